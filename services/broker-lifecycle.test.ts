@@ -89,6 +89,7 @@ function stage(options: Partial<LifecycleOptions> = {}) {
     local: { registerBroker: register, session },
     metadataEnd: () => now.metadataEnd,
     offlineDirectoryIds: () => [],
+    trouble: () => ({ stalledDirectoryIds: [], strainedDirectoryIds: [], unreachableBrokerIds: [] }),
     onRegistered: () => {},
     onChange: () => {
       seen.changes += 1;

@@ -11,6 +11,7 @@ import type { Log } from "../base/ports/log.ts";
 import type { Random } from "../base/ports/random.ts";
 import type { Uuid } from "../base/uuid.ts";
 import { withTimeout } from "../base/with-timeout.ts";
+import type { Trouble } from "../cluster/controller/handovers.ts";
 import { ErrorCode, type ErrorName, errorName } from "../proto/errors.ts";
 import type {
   PeerApi,
@@ -40,10 +41,12 @@ export interface LifecycleOptions {
   readonly sessionTimeoutMs: number;
   /** Node id of the active controller; -1: not known. */
   readonly leaderId: () => number;
-  /** The connection to another node. The owner of the connection closes it. */
+  /** The connection to a controller. The owner of the connection closes it. */
   readonly connect: (nodeId: number) => PeerCaller;
   /** The controller of this node; null: it has none. */
   readonly local: Pick<PeerApi, "registerBroker" | "session"> | null;
+  /** What keeps this broker, or those that it follows, from committing writes. */
+  readonly trouble: () => Trouble;
   /** End of the metadata that this broker has applied. */
   readonly metadataEnd: () => number;
   /** Directories that failed while the broker runs. */
@@ -346,6 +349,7 @@ export class BrokerLifecycle {
       metadataEnd: metadataEnd(),
       wantShutdown: this.#wantsShutdown,
       offlineDirectoryIds: offlineDirectoryIds(),
+      ...this.#options.trouble(),
     });
   }
 }

@@ -14,7 +14,7 @@ import { knownVersions, requiredVersion } from "../cluster/metadata/metadata-ver
 import type { RaftNode } from "../cluster/raft/driver/raft-node.ts";
 import { ReplicaSet } from "../cluster/replication/replica-set.ts";
 import type { GatedBroker } from "../proto/broker-api.ts";
-import type { RegisteredListener } from "../proto/peer/peer-api.ts";
+import type { Peers, RegisteredListener } from "../proto/peer/peer-api.ts";
 import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
 import { type BrokerIdentity, BrokerLifecycle } from "./broker-lifecycle.ts";
@@ -30,10 +30,13 @@ import {
   createTransactionCoordinator,
 } from "./coordinators.ts";
 import { DirectoryAssignments } from "./directory-assignments.ts";
+import { DiskTrouble } from "./disk-trouble.ts";
 import { LeadershipCheck } from "./leadership-check.ts";
 import { type LogDirectories, logDirStates } from "./log-directories.ts";
 import { MarkerWriter } from "./marker-writer.ts";
+import { connectionError } from "./peer/probe.ts";
 import type { PeerConnections } from "./peer-connections.ts";
+import { PeerReachability } from "./peer-reachability.ts";
 import type { ProblemSource } from "./problems/node-problem.ts";
 import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
@@ -59,7 +62,10 @@ interface BrokerServerOptions {
   readonly directories: LogDirectories;
   readonly raft: RaftNode;
   readonly metadata: MetadataHolder;
+  readonly peers: Peers;
+  /** To other brokers. */
   readonly connections: PeerConnections;
+  readonly controllers: PeerConnections;
   /** The controller of this node; null: it has none. */
   readonly localController: ControllerApi | null;
   readonly controller: ControllerChannel;
@@ -70,6 +76,8 @@ interface BrokerServerOptions {
   /** The result of `notReady` may have changed. */
   readonly onReadinessChange: () => void;
 }
+
+const probeTimeoutMsMin = 1_000;
 
 const levelTooLow =
   `ottla.brokers.per.node needs metadata.version ${requiredVersion.extraBrokers}; once every node ` +
@@ -85,6 +93,8 @@ export class BrokerServer implements MetadataFollower {
   readonly leadership: LeadershipCheck;
   readonly schemas: BrokerSchemas;
   readonly handlers: GatedBroker;
+  readonly diskTrouble: DiskTrouble;
+  readonly reachability: PeerReachability;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
   readonly #retention: RetentionRounds;
@@ -108,6 +118,8 @@ export class BrokerServer implements MetadataFollower {
       directories: directories.data,
       configOf: (topic) => topicConfigs.logConfig(topic),
     });
+    this.diskTrouble = new DiskTrouble({ ...env, directories, patienceMs: config.replicaLagTimeMaxMs });
+    this.reachability = this.#createReachability();
     this.replicas = this.#createReplicas();
     const { logs, replicas } = this;
     const settings = coordinatorSettingsOf(config);
@@ -186,6 +198,20 @@ export class BrokerServer implements MetadataFollower {
     this.#connectParts();
   }
 
+  #createReachability(): PeerReachability {
+    const { config, env, broker, peers, metadata } = this.#options;
+    // Two probes in a row must fail, which takes longer than a broker may be silent.
+    const timeoutMs = Math.max(probeTimeoutMsMin, (2 * config.sessionTimeoutMs) / 3);
+    return new PeerReachability({
+      clock: env.clock,
+      log: env.log,
+      nodeId: broker.nodeId,
+      image: () => (metadata.isCurrent ? metadata.image : null),
+      probe: (address) => connectionError(peers, address, timeoutMs),
+      onChange: () => this.#lifecycle.sendHeartbeatSoon(),
+    });
+  }
+
   #createReplicas(): ReplicaSet {
     const { config, env, broker, directories, connections, controller, timeline } = this.#options;
     return new ReplicaSet(env, {
@@ -197,7 +223,7 @@ export class BrokerServer implements MetadataFollower {
       lagTimeMaxMs: config.replicaLagTimeMaxMs,
       catchUpBytesPerSecondMax: () => this.#topicConfigs.catchUpBytesPerSecondMax(),
       intake: directories.intake,
-      connect: (id) => connections.connect(id),
+      connect: (id) => this.reachability.watch(id, connections.connect(id)),
       alterPartition: (request) => controller.alterPartition(request),
       onDirectoryFailed: (id) => directories.failed.add(id),
       onEvent: (event) => timeline.addReplicaEvent(event),
@@ -205,7 +231,7 @@ export class BrokerServer implements MetadataFollower {
   }
 
   #createLifecycle(): BrokerLifecycle {
-    const { config, env, broker, directories, raft, metadata, connections, timeline } = this.#options;
+    const { config, env, broker, directories, raft, metadata, controllers, timeline } = this.#options;
     return new BrokerLifecycle({
       clock: env.clock,
       random: env.random,
@@ -214,7 +240,12 @@ export class BrokerServer implements MetadataFollower {
       heartbeatIntervalMs: config.heartbeatIntervalMs,
       sessionTimeoutMs: config.sessionTimeoutMs,
       leaderId: () => raft.leaderId(),
-      connect: (id) => connections.connect(id),
+      trouble: () => ({
+        stalledDirectoryIds: this.diskTrouble.stalledIds,
+        strainedDirectoryIds: this.diskTrouble.strainedIds,
+        unreachableBrokerIds: this.reachability.unreachableIds,
+      }),
+      connect: (id) => controllers.connect(id),
       local: this.#options.localController,
       metadataEnd: () => metadata.image.end,
       offlineDirectoryIds: () => [...directories.failed.ids].filter((id) => this.#assignments.isReported(id)),
@@ -293,6 +324,8 @@ export class BrokerServer implements MetadataFollower {
 
   async stop(): Promise<void> {
     this.#lifecycle.stop();
+    this.diskTrouble.stop();
+    this.reachability.stop();
     this.schemas.stop();
     this.#retention.stop();
     this.#cleaner?.stop();

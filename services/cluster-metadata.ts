@@ -263,6 +263,7 @@ function newController(
     disconnectGraceMs: config.disconnectGraceMs,
     isCutOff: (id) => raft.isDisconnected(id),
     isGone: (id) => raft.isGone(id),
+    mayBeUnreachable: () => raft.mayBeUnreachable(),
     refusesConnections: (address) => refusesConnections(peers, env.clock, address),
     quorum: () => quorumVersions(raft.status()),
     bootstrapUser,

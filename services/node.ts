@@ -32,7 +32,7 @@ import { ControllerChannel } from "./controller-channel.ts";
 import { controllerApi, peerApi } from "./controller-requests.ts";
 import { LogDirectories } from "./log-directories.ts";
 import { withCallStreams } from "./peer/call-stream.ts";
-import { PeerConnections, peerAddress } from "./peer-connections.ts";
+import { PeerConnections, registeredAddress } from "./peer-connections.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
 import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
 import type { Audit } from "./security/audit-event.ts";
@@ -106,7 +106,7 @@ export class RunningNode {
   readonly problems: NodeProblems;
   readonly #parts: NodeParts;
   readonly #metadata: ClusterMetadata;
-  readonly #connections: PeerConnections;
+  readonly #connections: readonly PeerConnections[];
   readonly #controller: ControllerChannel;
   #recovery: Promise<Uuid[]> | null = null;
   #security: Promise<BrokerSecurity> | null = null;
@@ -126,7 +126,7 @@ export class RunningNode {
     const broker: BrokerIdentity = { nodeId, incarnationId: this.incarnationId, epoch: -1 };
 
     const events = new MetadataLogEvents(env.host);
-    const raft = createRaft(parts, events, this.timeline);
+    const raft = createRaft(parts, { events, timeline: this.timeline, image: () => this.image });
     this.raft = raft;
 
     const { clusterId, timeline } = this;
@@ -148,16 +148,20 @@ export class RunningNode {
         ? null
         : controllerApi(metadata.controller, raft, { clusterId, tickMs, clock: env.clock });
 
-    const connections = new PeerConnections(withCallStreams(peers, env.clock), (id) =>
-      peerAddress(id, { image: metadata.image, status: raft.status(), configured: config.voters }),
+    const registered = (id: number) => registeredAddress(metadata.image, id);
+    const connections = new PeerConnections(
+      withCallStreams(peers, env.clock),
+      (id) => registered(id) ?? raft.addressOf(id),
     );
-    this.#connections = connections;
+    // Raft finds out where a controller is now. The metadata may only know where it was.
+    const controllers = new PeerConnections(peers, (id) => raft.addressOf(id) ?? registered(id));
+    this.#connections = [connections, controllers];
     const controller = new ControllerChannel({
       clock: env.clock,
       random: env.random,
       broker,
       leaderId: () => raft.leaderId(),
-      connect: (id) => connections.connect(id),
+      connect: (id) => controllers.connect(id),
       local: localController,
     });
     this.#controller = controller;
@@ -170,7 +174,9 @@ export class RunningNode {
           directories,
           raft,
           metadata: metadata.holder,
+          peers,
           connections,
+          controllers,
           localController,
           controller,
           executor,
@@ -290,7 +296,7 @@ export class RunningNode {
     await this.brokerServer?.stop();
     await this.raft.stop();
     this.#metadata.close();
-    this.#connections.close();
+    for (const connections of this.#connections) connections.close();
     (await this.#security?.catch(() => null))?.close();
     this.#parts.audit.close();
     await this.#parts.directories.close();
@@ -306,8 +312,7 @@ export class RunningNode {
 
 function createRaft(
   { config, env, peers, directories }: NodeParts,
-  events: MetadataLogEvents,
-  timeline: NodeTimeline,
+  { events, timeline, image }: { events: MetadataLogEvents; timeline: NodeTimeline; image(): MetadataImage },
 ): RaftNode {
   const { metadata } = directories;
   // The store of snapshots writes when it is opened. On a full disk the node waits for room.
@@ -323,6 +328,7 @@ function createRaft(
     voters: config.voters.map(({ directoryId, ...voter }) =>
       directoryId === null ? voter : { ...voter, directoryId },
     ),
+    otherAddressOf: (id) => registeredAddress(image(), id),
     log,
     folder,
     peers,

@@ -1,9 +1,7 @@
 // shell: one connection to each other node, opened when it is first needed, and again when the address of the
 // node has changed.
 import type { MetadataImage } from "../cluster/metadata/image.ts";
-import type { RaftStatus } from "../cluster/raft/driver/raft-status.ts";
 import type { PeerAddress, PeerCaller, Peers } from "../proto/peer/peer-api.ts";
-import type { VoterConfig } from "./config/listeners.ts";
 
 export class PeerConnections {
   readonly #peers: Peers;
@@ -35,15 +33,8 @@ export class PeerConnections {
   }
 }
 
-/** From the registration of the broker, else from the recorded voters, else from the configuration. */
-export function peerAddress(
-  nodeId: number,
-  known: { image: MetadataImage; status: RaftStatus | null; configured: readonly VoterConfig[] },
-): PeerAddress | null {
-  const broker = known.image.brokers.get(nodeId);
-  if (broker !== undefined) return { nodeId, host: broker.peerHost, port: broker.peerPort };
-  const recorded = known.status?.voters.find(({ id }) => id === nodeId);
-  if (recorded?.host != null) return { nodeId, host: recorded.host, port: recorded.port ?? 0 };
-  const voter = known.configured.find(({ id }) => id === nodeId);
-  return voter === undefined ? null : { nodeId, host: voter.host, port: voter.port };
+/** The address with which a broker has registered; null if there is no such broker. */
+export function registeredAddress(image: MetadataImage, nodeId: number): PeerAddress | null {
+  const broker = image.brokers.get(nodeId);
+  return broker === undefined ? null : { nodeId, host: broker.peerHost, port: broker.peerPort };
 }

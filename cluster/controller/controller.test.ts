@@ -64,6 +64,9 @@ class Session {
       metadataEnd: this.controller.image.end,
       wantShutdown: false,
       offlineDirectoryIds: [],
+      stalledDirectoryIds: [],
+      strainedDirectoryIds: [],
+      unreachableBrokerIds: [],
       ...change,
     });
   }
@@ -121,6 +124,7 @@ function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []
       isCutOff: (id) => refusing.has(id),
       isGone: (id) => refusing.has(id),
       refusesConnections: async ({ nodeId }) => refusing.has(nodeId),
+      mayBeUnreachable: () => false,
       quorum: () => [],
       bootstrapUser: bootstrapUsers[index] ?? null,
       onEvent: (event) => void events.push(event),

@@ -38,6 +38,7 @@ import {
 } from "./controller-events.ts";
 import { rebalanceRecords } from "./elections.ts";
 import { prepareForwarded } from "./forwarded-requests.ts";
+import { BrokerTroubles, decideHandovers } from "./handovers.ts";
 import { type HeartbeatStream, HeartbeatStreams } from "./heartbeat-streams.ts";
 import { BrokerSessions, fenceRecords, heartbeatAnswer, heartbeatRecords, senderOf } from "./heartbeats.ts";
 import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
@@ -59,6 +60,8 @@ interface ControllerOptions {
   readonly isCutOff: (nodeId: number) => boolean;
   /** True if this node is already known to refuse connections. */
   readonly isGone: (nodeId: number) => boolean;
+  /** True while other nodes seem unable to connect to this one. Their silence then proves nothing. */
+  readonly mayBeUnreachable: () => boolean;
   /** Tries to connect, and resolves with true if that is refused. Never rejects. */
   readonly refusesConnections: (address: PeerAddress) => Promise<boolean>;
   /** The nodes that follow the metadata log, as its leader knows them. */
@@ -74,11 +77,14 @@ interface ControllerOptions {
 const ticksPerGrace = 4;
 const tickMsMin = 5;
 const tickMsMax = 50;
+/** A disk or network that fails on and off must not take leaderships back between its failures. */
+const probationMs = 30_000;
 
 export class Controller {
   readonly #options: ControllerOptions;
   readonly #runtime: MachineRuntime<MetadataImage, MetadataRecord, MetadataDelta, NewRecord>;
   readonly #sessions: BrokerSessions;
+  readonly #troubles: BrokerTroubles;
   readonly #streams: HeartbeatStreams;
   readonly #metrics: ControllerMetrics;
   readonly #mutations: MutationQuotas;
@@ -101,6 +107,10 @@ export class Controller {
       ticks: ticksFor(sessionTimeoutMs),
       graceTicks: ticksFor(disconnectGraceMs),
       missedTicks: ticksFor(2 * heartbeatIntervalMs),
+    });
+    this.#troubles = new BrokerTroubles({
+      stuck: ticksFor(sessionTimeoutMs),
+      probation: ticksFor(probationMs),
     });
     this.#mutations = new MutationQuotas(options.settings.mutationBurstMs);
     this.#metrics = new ControllerMetrics(env.metrics);
@@ -246,6 +256,7 @@ export class Controller {
     this.#epoch = epoch;
     this.#rebalancedMs = env.clock.monotonicMs();
     this.#sessions.reset(this.image, isCutOff);
+    this.#troubles.reset();
     this.#dead.reset();
     this.#metrics.active.set(1);
     onEvent({ kind: "controller-active", detail: { epoch } });
@@ -282,8 +293,10 @@ export class Controller {
   }
 
   #tick(): void {
-    const { onEvent } = this.#options;
+    const { onEvent, mayBeUnreachable } = this.#options;
+    if (mayBeUnreachable()) return;
     const missed = this.#sessions.tick();
+    this.#troubles.tick(this.image);
     const image = this.#runtime.speculative;
     if (image === null) return;
     for (const broker of missed)
@@ -295,12 +308,44 @@ export class Controller {
     this.#rebalanceLeaders(image);
     this.#replaceDeadBrokers(image);
     this.#fenceExpired();
+    this.#handOver();
+    this.#fenceStuck();
+  }
+
+  #handOver(): void {
+    const { settings, env } = this.#options;
+    const image = this.#runtime.speculative;
+    const troubles = image && this.#troubles.takeUnchecked(image);
+    if (image === null || troubles === null) return;
+    const { records, counts } = decideHandovers(image, troubles, settings.topics);
+    if (counts.size === 0) return;
+    for (const [broker, partitions] of counts) {
+      const stalledDirectoryIds = troubles.get(broker)?.stalledDirectoryIds ?? [];
+      const cutOff = [...troubles].filter(([, one]) => one.unreachableBrokerIds.includes(broker));
+      const fields = { broker, partitions, stalledDirectoryIds, unreachableFrom: cutOff.map(([id]) => id) };
+      env.log.warn(fields, `broker ${broker} cannot commit writes, so other replicas take over from it`);
+    }
+    void this.#proposeRecords("handing over leaderships", () => records).then((isDone) => {
+      if (!isDone) this.#troubles.checkAgain();
+    });
+  }
+
+  #fenceStuck(): void {
+    const { settings, env } = this.#options;
+    const image = this.#runtime.speculative;
+    const stuck = image === null ? [] : this.#troubles.stuck(image);
+    if (stuck.length === 0) return;
+    for (const broker of stuck) {
+      env.log.warn({ broker: broker.id }, "fencing a broker whose disk keeps it from following the metadata");
+      this.#sessions.fellBehind(broker, this.image.end);
+    }
+    void this.#proposeRecords("fencing", (now) => fenceRecords(now, stuck, settings));
   }
 
   #fenceExpired(): void {
-    const { settings, onEvent } = this.#options;
+    const { settings, onEvent, mayBeUnreachable } = this.#options;
     const image = this.#runtime.speculative;
-    if (image === null) return;
+    if (image === null || mayBeUnreachable()) return;
     const expired = this.#sessions.expired(image);
     if (expired.length === 0) return;
     for (const { id } of expired) onEvent({ kind: "session-expired", detail: { broker: id } });
@@ -313,9 +358,11 @@ export class Controller {
     const { isEnabled, everyMs } = settings.leaderRebalance(image);
     if (nowMs - this.#rebalancedMs < everyMs) return;
     this.#rebalancedMs = nowMs;
-    if (!isEnabled || rebalanceRecords(image, settings).length === 0) return;
+    const decide = (now: MetadataImage): NewRecord[] =>
+      rebalanceRecords(now, settings, (id) => this.#troubles.isOnProbation(id));
+    if (!isEnabled || decide(image).length === 0) return;
     env.log.info({}, "moving leadership back to preferred replicas");
-    void this.#proposeRecords("electing preferred leaders", (now) => rebalanceRecords(now, settings));
+    void this.#proposeRecords("electing preferred leaders", decide);
   }
 
   #replaceDeadBrokers(image: MetadataImage): void {
@@ -348,6 +395,7 @@ export class Controller {
     if (image === null || typeof sender === "number")
       return heartbeatAnswer(this.image, beat, this.#sessions);
     const sessionStart = this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
+    this.#troubles.heartbeat(beat);
     const records = heartbeatRecords(image, beat, this.#options.settings, sessionStart);
     if (records.length > 0) {
       void this.#proposeRecords("following a heartbeat", () => records).then((isDone) => {

@@ -254,8 +254,15 @@ function electAny(
 
 // ---- Rebalance ----
 
-/** Elects preferred leaders for brokers that lead too few of the partitions for which they are preferred. */
-export function rebalanceRecords(image: MetadataImage, settings: ControllerSettings): NewRecord[] {
+/**
+ * Elects preferred leaders for brokers that lead too few of the partitions for which they are preferred.
+ * Brokers on probation are left out.
+ */
+export function rebalanceRecords(
+  image: MetadataImage,
+  settings: ControllerSettings,
+  isOnProbation: (id: number) => boolean = () => false,
+): NewRecord[] {
   const { imbalancePercentMax } = settings.leaderRebalance(image);
   const byPreferred = new Map<number, { preferred: number; ledByOthers: PartitionImage[] }>();
   for (const partition of allPartitions(image)) {
@@ -266,8 +273,8 @@ export function rebalanceRecords(image: MetadataImage, settings: ControllerSetti
     if (partition.leader !== id) counts.ledByOthers.push(partition);
   }
   const records: NewRecord[] = [];
-  for (const { preferred, ledByOthers } of byPreferred.values()) {
-    if (100 * ledByOthers.length <= imbalancePercentMax * preferred) continue;
+  for (const [id, { preferred, ledByOthers }] of byPreferred) {
+    if (isOnProbation(id) || 100 * ledByOthers.length <= imbalancePercentMax * preferred) continue;
     for (const partition of ledByOthers) {
       if (records.length >= limits.leadersMovedPerRoundMax) return records;
       if (canPreferredLead(image, partition)) records.push(preferredLeaderRecord(partition));

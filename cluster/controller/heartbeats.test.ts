@@ -17,6 +17,9 @@ describe("heartbeats", () => {
     metadataEnd: image.end,
     wantShutdown: false,
     offlineDirectoryIds: [],
+    stalledDirectoryIds: [],
+    strainedDirectoryIds: [],
+    unreachableBrokerIds: [],
     ...change,
   });
 

@@ -104,8 +104,8 @@ interface Session {
   isDisconnected: boolean;
   /** False if this controller created the session without receiving a heartbeat. */
   readonly hasHeartbeat: boolean;
-  /** The metadata end offset at the session's first heartbeat. */
-  readonly start: number;
+  /** The metadata end offset at the session's first heartbeat, or when the broker fell behind. */
+  start: number;
   /** End of the metadata that the broker has applied; -1 while it is unknown. */
   metadataEnd: number;
   /** The broker's controlled shutdown was recorded before this offset; null if it is not shutting down. */
@@ -165,6 +165,12 @@ export class BrokerSessions {
       shutdownEnd: known?.shutdownEnd ?? null,
     });
     return began;
+  }
+
+  /** The broker is fenced although it is alive. It stays so until it has applied the metadata up to `end`. */
+  fellBehind(broker: BrokerImage, end: number): void {
+    const session = this.#sessionOf(broker.id, broker.epoch);
+    if (session !== undefined) session.start = end;
   }
 
   /** The broker's connection closed: without another heartbeat, only the grace period is left. */

@@ -209,6 +209,11 @@ export class LogDirectory implements ParentDirectory {
     return this.integrity.wasClean;
   }
 
+  /** For how long syncs have waited without one of them finishing; 0 if none waits. */
+  get syncStalledMs(): number {
+    return Math.max(this.rounds.stalledMs, this.journal.stalledMs);
+  }
+
   /** Null while the directory works. */
   get failure(): string | null {
     return this.#health.failure;

@@ -112,6 +112,11 @@ export class SyncJournal {
     } else this.#options.rounds.request(log);
   }
 
+  /** For how long the current block has waited for the disk. */
+  get stalledMs(): number {
+    return this.#slowSyncs.stalledMs;
+  }
+
   /** The number of blocks so far. A sync of a log's files covers its entries in all earlier blocks. */
   get blocks(): number {
     return this.#blocks;

@@ -72,6 +72,14 @@ export class SyncRounds {
     this.#again.delete(log);
   }
 
+  /**
+   * For how long a round has been running without completing the sync of any log. A background round counts
+   * half, because it is large by design.
+   */
+  get stalledMs(): number {
+    return Math.max(this.#awaited.slowSyncs.stalledMs, this.#background.slowSyncs.stalledMs / 2);
+  }
+
   /** Resolves when no round runs and no log waits for one. */
   async idle(): Promise<void> {
     while (!this.#awaited.isIdle || !this.#background.isIdle) {
@@ -93,8 +101,8 @@ interface RoundQueueOptions extends SyncRoundsOptions {
 
 /** Rounds of one kind, one at a time. */
 class RoundQueue {
+  readonly slowSyncs: SlowSyncLog;
   readonly #options: RoundQueueOptions;
-  readonly #slowSyncs: SlowSyncLog;
   readonly #waiting = new Set<Syncable>();
   /** The logs in the running round that are not synced yet. */
   readonly #syncing = new Set<Syncable>();
@@ -104,7 +112,7 @@ class RoundQueue {
 
   constructor(options: RoundQueueOptions) {
     this.#options = options;
-    this.#slowSyncs = new SlowSyncLog(options);
+    this.slowSyncs = new SlowSyncLog(options);
   }
 
   add(log: Syncable): void {
@@ -153,12 +161,12 @@ class RoundQueue {
     this.#waiting.clear();
     for (const log of logs) this.#syncing.add(log);
     const beganMs = clock.monotonicMs();
-    this.#slowSyncs.began(logs.length);
+    this.slowSyncs.began(logs.length);
     const ended = (): number => {
       this.#running = null;
       this.#syncing.clear();
       const ms = clock.monotonicMs() - beganMs;
-      this.#slowSyncs.ended(ms);
+      this.slowSyncs.ended(ms);
       return ms;
     };
     this.#running = this.#round(logs).then(
@@ -181,6 +189,7 @@ class RoundQueue {
       const synced = await log.syncNow(onWritten);
       bytes += synced;
       this.#syncing.delete(log);
+      this.slowSyncs.progressed();
       this.#options.onSynced(log);
     };
     const worker = async (): Promise<void> => {
@@ -211,6 +220,8 @@ export class SlowSyncLog {
   readonly #path: string;
   #timer: Timer | null = null;
   #isLogged = false;
+  /** Null between rounds. */
+  #progressedMs: number | null = null;
 
   constructor(options: { clock: Clock; log: Log; path: string }) {
     this.#clock = options.clock;
@@ -218,7 +229,16 @@ export class SlowSyncLog {
     this.#path = options.path;
   }
 
+  get stalledMs(): number {
+    return this.#progressedMs === null ? 0 : this.#clock.monotonicMs() - this.#progressedMs;
+  }
+
+  progressed(): void {
+    if (this.#progressedMs !== null) this.#progressedMs = this.#clock.monotonicMs();
+  }
+
   began(logs: number): void {
+    this.#progressedMs = this.#clock.monotonicMs();
     this.#timer = this.#clock.after(slowMs, () => {
       this.#isLogged = true;
       this.#log.warn(
@@ -229,6 +249,7 @@ export class SlowSyncLog {
   }
 
   ended(ms: number): void {
+    this.#progressedMs = null;
     this.#timer?.cancel();
     if (!this.#isLogged) return;
     this.#isLogged = false;

@@ -200,6 +200,12 @@ export interface SessionBeat {
   wantShutdown: boolean;
   /** Log directories that failed since the broker started. */
   offlineDirectoryIds: Uuid[];
+  /** Log directories that cannot commit writes for now, because they hang or are full. */
+  stalledDirectoryIds: Uuid[];
+  /** Log directories that are stalled or may soon be. They should take over no leaderships. */
+  strainedDirectoryIds: Uuid[];
+  /** Unfenced brokers that this one cannot connect to. */
+  unreachableBrokerIds: number[];
 }
 
 export interface SessionAnswer {
@@ -268,6 +274,11 @@ export interface RaftMessage {
    * The highest metadata.version that the sender supports; 0 from the first release, which does not send it.
    */
   versionMax: number;
+  /**
+   * hello: as the first message of a stream, it asks for a hello on the same stream, which has this flag too.
+   * Older releases neither ask nor answer.
+   */
+  echo: boolean;
 }
 
 // ---- Replication: the follower sends positions, the leader returns records. ----

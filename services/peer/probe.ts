@@ -1,9 +1,11 @@
-// shell: checks whether a node's peer port refuses connections, which suggests that its process is gone.
+// shell: checks whether a node's peer port accepts connections. A refusal suggests that its process is gone.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { PeerAddress, Peers } from "../../proto/peer/peer-api.ts";
 import { isRefusal } from "../../proto/peer/refusal.ts";
 
-const timeoutMs = 200;
+const refusalTimeoutMs = 200;
+/** gRPC's status for a call that the peer does not know. */
+const unimplemented = 12;
 /** A dying process may close its listener after its connections, which resets the first attempt. */
 const attempts = 2;
 const retryMs = 10;
@@ -13,7 +15,7 @@ export async function refusesConnections(peers: Peers, clock: Clock, address: Pe
   for (let attempt = 0; attempt < attempts; attempt++) {
     if (attempt > 0) await new Promise<void>((resolve) => clock.after(retryMs, resolve));
     try {
-      await callOnce(peers, address);
+      await callOnce(peers, address, refusalTimeoutMs);
       return false;
     } catch (error) {
       if (isRefusal(error)) return true;
@@ -22,7 +24,23 @@ export async function refusesConnections(peers: Peers, clock: Clock, address: Pe
   return false;
 }
 
-async function callOnce(peers: Peers, address: PeerAddress): Promise<void> {
+/** Resolves with the reason why a broker does not answer on a new connection, or with null if it does. */
+export async function connectionError(
+  peers: Peers,
+  address: PeerAddress,
+  timeoutMs: number,
+): Promise<string | null> {
+  try {
+    await callOnce(peers, address, timeoutMs);
+    return null;
+  } catch (error) {
+    const { message, cause } = error as Error & { cause?: { code?: number } };
+    // The first two releases lack the call, and answer that.
+    return cause?.code === unimplemented ? null : message;
+  }
+}
+
+async function callOnce(peers: Peers, address: PeerAddress, timeoutMs: number): Promise<void> {
   const caller = peers.connect(address);
   try {
     // Any call without an effect will do.

@@ -14,15 +14,15 @@ import { limits } from "../../../base/limits.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { Env } from "../../../base/ports/env.ts";
 import { BrokerError } from "../../../proto/errors.ts";
-import type { PeerStream, RaftMessage } from "../../../proto/peer/peer-api.ts";
+import type { PeerAddress, PeerStream, RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { AppendResult, Journal } from "../../machine/state-machine.ts";
-import type { RaftEvent, SnapshotMark, VoterChange } from "../core/events.ts";
+import type { RaftEvent, SnapshotMark, Voter, VoterChange } from "../core/events.ts";
 import { mergeAppends } from "../core/messages.ts";
 import { RaftCore } from "../core/step.ts";
-import type { VoterSet } from "../core/voters.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import { EffectRunner } from "./effect-runner.ts";
+import { LeaderFitness, type Unfitness } from "./leader-fitness.ts";
 import { Proposals, TransferWaiters, VoterRequests } from "./pending-requests.ts";
 import { type RaftNodeOptions, type RaftTiming, raftTiming, ticksOf } from "./raft-settings.ts";
 import { RaftMetrics, type RaftStatus, statusOf } from "./raft-status.ts";
@@ -44,6 +44,13 @@ interface Running {
 /** After its disk was full, the node may lead again once this many bytes are free. */
 const roomToLead = 64 * 1024;
 
+const handoverTexts: Readonly<Record<Unfitness, string>> = {
+  unreachable:
+    "most voters cannot connect to this node, so it tries to hand over the metadata log. Check the " +
+    "network, and its address in their controller.quorum.voters",
+  hungDisk: "fsync of the metadata log does not return, so this node tries to hand that log over",
+};
+
 export class RaftNode {
   readonly journal: Journal;
   private readonly options: RaftNodeOptions;
@@ -57,7 +64,9 @@ export class RaftNode {
   private readonly voterRequests = new VoterRequests((event) => this.post(event));
   private readonly transferWaiters: TransferWaiters;
   private running: Running | null = null;
-  private connectedTo: VoterSet | null = null;
+  private readonly fitness: LeaderFitness;
+  /** The voters of the log, and those that other nodes have reported, when streams were last opened. */
+  private connectedTo: readonly (readonly Voter[] | undefined)[] = [];
   private messages: RaftMessage[] = [];
   private events: RaftEvent[] = [];
   private isTurnScheduled = false;
@@ -70,6 +79,7 @@ export class RaftNode {
     this.clock = options.env.clock;
     this.log = options.log;
     this.timing = options.timing ?? raftTiming();
+    this.fitness = new LeaderFitness(ticksOf(this.timing));
     this.transferWaiters = new TransferWaiters(this.clock);
     this.proposals = new Proposals(options.env.codecs);
     this.metrics = new RaftMetrics(options.env.metrics);
@@ -121,6 +131,8 @@ export class RaftNode {
       codecs: env.codecs,
       random: env.random,
       electionTimeoutMs: this.timing.electionTimeoutMs,
+      addressesOf: (id) => this.addressesOf(id),
+      isNeeded: (id) => core.state.leaderId < 0 || core.state.voterSet.get(id) !== null,
       hello: (toId) => core.hello(toId),
       onMessage: (message) => this.received(message),
       onBroken: (id) => this.post({ kind: "unreachable", id }),
@@ -208,6 +220,19 @@ export class RaftNode {
     return this.running?.transport.isGone(nodeId) ?? false;
   }
 
+  /** Where this node connects to a voter. Null for other nodes. */
+  addressOf(nodeId: number): PeerAddress | null {
+    return this.running?.transport.addressOf(nodeId) ?? null;
+  }
+
+  /**
+   * True if this node leads, but most voters have no working stream to it. Brokers that are silent may then
+   * have the same problem, and the node is about to hand over.
+   */
+  mayBeUnreachable(): boolean {
+    return this.isLeader() && !this.isReachable() && !this.fitness.hasNoSuccessor;
+  }
+
   term(): number {
     return this.running?.core.state.term ?? 0;
   }
@@ -224,7 +249,12 @@ export class RaftNode {
   }
 
   status(): RaftStatus | null {
-    return this.running === null ? null : statusOf(this.running.core.state, this.running.applyQueue.end);
+    if (this.running === null) return null;
+    const { core, applyQueue, transport } = this.running;
+    // The voters record keeps the address that a voter had when it was added.
+    return statusOf(core.state, applyQueue.end, (id) =>
+      transport.isWorking(id) ? transport.addressOf(id) : (this.addressesOf(id)[0] ?? null),
+    );
   }
 
   /** For PeerApi.raft: a peer has opened a stream. */
@@ -337,7 +367,8 @@ export class RaftNode {
       runner.step(event);
       if (event.kind === "snapshotSaved") trimLog(this.log, event.end, event.trailing);
     }
-    if (core.state.voterSet !== this.connectedTo) this.connect();
+    const [voters, hinted] = this.connectedTo;
+    if (core.state.voterSet.voters !== voters || core.state.hint?.voters !== hinted) this.connect();
     if (applyQueue.run()) this.scheduleTurn();
     this.metrics.update(core.state, applyQueue.end);
   }
@@ -359,6 +390,7 @@ export class RaftNode {
     if (this.isStopped) return;
     this.running!.transport.check();
     this.checkRoom();
+    this.checkFitness();
     this.post({ kind: "tick" });
     // The next tick is scheduled only now, so that a long suspension of the process counts as one tick.
     this.timer = this.clock.after(this.timing.tickMs, () => this.ticked());
@@ -369,12 +401,43 @@ export class RaftNode {
       this.post({ kind: "room" });
   }
 
-  /** Opens streams to all voters, both the configured ones and those in the log. */
+  private checkFitness(): void {
+    const { role, commitEnd, term } = this.running!.core.state;
+    const { durableEnd } = this.log;
+    const view = role === "leader" ? { isReachable: this.isReachable(), durableEnd, commitEnd } : null;
+    const reason = this.fitness.tick(view);
+    if (reason === null) return;
+    this.env.log.warn({ term }, handoverTexts[reason]);
+    this.post({ kind: "transfer" });
+  }
+
+  /** For a leader. Followers answer each heartbeat, on their own streams if those work. */
+  private isReachable(): boolean {
+    const { core, transport } = this.running!;
+    const { voterSet, nodeId } = core.state;
+    const recentMs = (2 * this.timing.heartbeatTicks + 1) * this.timing.tickMs;
+    const connected = voterSet.ids.filter((id) => id === nodeId || transport.hasConnected(id, recentMs));
+    return connected.length >= voterSet.majority;
+  }
+
+  /** The settings come first, because that is where an operator corrects an address. */
+  private addressesOf(nodeId: number): PeerAddress[] {
+    const known = this.knownVoters().filter(({ id }) => id === nodeId);
+    const addresses = known.map(({ host, port }) => ({ nodeId, host, port }));
+    const other = this.options.otherAddressOf?.(nodeId) ?? null;
+    return other === null ? addresses : [...addresses, other];
+  }
+
+  private knownVoters(): Pick<Voter, "id" | "host" | "port">[] {
+    const { voterSet, hint } = this.running!.core.state;
+    return [...this.options.voters, ...(hint?.voters ?? []), ...voterSet.voters];
+  }
+
+  /** Opens streams to all voters: the configured ones, those in the log, and those that others report. */
   private connect(): void {
     const { core, transport } = this.running!;
-    this.connectedTo = core.state.voterSet;
-    const known = [...this.options.voters, ...this.connectedTo.voters];
-    transport.connect(known.map(({ id: nodeId, host, port }) => ({ nodeId, host, port })));
+    this.connectedTo = [core.state.voterSet.voters, core.state.hint?.voters];
+    transport.connect(this.knownVoters().map(({ id }) => id));
   }
 
   // ---- Results of the core ----

@@ -1,7 +1,7 @@
 // core: settings of a Raft node: its identity, its voters and its timing.
 import type { Env } from "../../../base/ports/env.ts";
 import type { Uuid } from "../../../base/uuid.ts";
-import type { Peers } from "../../../proto/peer/peer-api.ts";
+import type { PeerAddress, Peers } from "../../../proto/peer/peer-api.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { JournalEvents } from "../../machine/state-machine.ts";
 import type { RaftTicks } from "../core/events.ts";
@@ -57,6 +57,8 @@ export interface RaftNodeOptions {
   readonly versionMax?: number;
   /** All configured voters. */
   readonly voters: readonly ConfiguredVoter[];
+  /** Another address of a voter, for when neither the configured nor the recorded one works. */
+  otherAddressOf?(id: number): PeerAddress | null;
   /** An open log. The owner closes it after `stop`. */
   readonly log: ReplicaLog;
   /** An existing folder for the vote file and the snapshots. */

@@ -50,7 +50,11 @@ export interface RaftStatus {
   readonly observers: readonly FollowerStatus[];
 }
 
-export function statusOf(state: RaftState, appliedEnd: number): RaftStatus {
+export function statusOf(
+  state: RaftState,
+  appliedEnd: number,
+  addressOf: (voterId: number) => { host: string; port: number } | null,
+): RaftStatus {
   const { log, voterSet } = state;
   const isTwin = ({ id, directoryId }: FollowerProgress): boolean =>
     directoryId !== null && voterSet.get(id) !== null && !voterSet.has(id, directoryId);
@@ -93,7 +97,7 @@ export function statusOf(state: RaftState, appliedEnd: number): RaftStatus {
     snapshotEnd: state.snapshot.end,
     votersAreRecorded: state.voters.isRecorded,
     lastVoterOffset: state.voters.lastOffsetWith(state.nodeId, state.directoryId, state.commitEnd),
-    voters: voterSet.voters.map((voter) => follower(voter.id, voter)),
+    voters: voterSet.voters.map((voter) => follower(voter.id, addressOf(voter.id) ?? voter)),
     observers: observers.map((id) => follower(id, null)),
   };
 }

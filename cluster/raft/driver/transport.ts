@@ -1,33 +1,27 @@
 // shell: the streams between Raft nodes. A node sends to a voter on the stream that it has opened, and to
-// others, or while that stream is broken, on the stream that the other node has opened.
+// others, or while that stream does not work, on the stream that the other node has opened.
 //
 // Invariants: there is one inbound stream from each node. A newer one replaces it, since the older one
 // belongs to a process that has ended or given it up. Invalid messages (from another cluster, for another
 // node, with damaged batches) are dropped here.
-import { Backoff } from "../../../base/backoff.ts";
 import { limits } from "../../../base/limits.ts";
-import type { Clock, Timer } from "../../../base/ports/clock.ts";
+import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import type { Random } from "../../../base/ports/random.ts";
 import { verifyCrc, walkBatches } from "../../../proto/batch/walk.ts";
-import type {
-  PeerAddress,
-  PeerCaller,
-  PeerStream,
-  Peers,
-  RaftMessage,
-} from "../../../proto/peer/peer-api.ts";
-import { isRefusal } from "../../../proto/peer/refusal.ts";
+import type { PeerAddress, Peers, RaftMessage } from "../../../proto/peer/peer-api.ts";
 import { reasonToReject } from "../core/messages.ts";
 import type { RaftTimelineEvent } from "./raft-settings.ts";
-
-type RaftStream = PeerStream<RaftMessage, RaftMessage>;
+import { type RaftStream, VoterLink } from "./voter-link.ts";
 
 interface Inbound {
   readonly stream: RaftStream;
   /** Null before the first message. */
   id: number | null;
+  /** Its first message asked for an echo, so the node sends echoes too. */
+  echoes: boolean;
+  heardMs: number;
 }
 
 interface TransportOptions {
@@ -39,6 +33,10 @@ interface TransportOptions {
   readonly codecs: Codecs;
   readonly log: Log;
   readonly electionTimeoutMs: number;
+  /** All addresses under which a node is known, the most likely first. */
+  addressesOf(id: number): readonly PeerAddress[];
+  /** False if nobody needs to know that this node cannot be reached. */
+  isNeeded(id: number): boolean;
   hello(toId: number): RaftMessage;
   onMessage(message: RaftMessage): void;
   onBroken(id: number): void;
@@ -61,27 +59,51 @@ export class RaftTransport {
     this.options = options;
   }
 
-  /** Opens a stream to each voter that has none. */
-  connect(voters: readonly PeerAddress[]): void {
+  /** Opens a stream to each voter that has none. Their addresses must be known. */
+  connect(ids: readonly number[]): void {
     const { nodeId, peers, clock, random, electionTimeoutMs } = this.options;
-    for (const address of voters) {
-      const { nodeId: id } = address;
+    for (const id of ids) {
       if (id === nodeId || this.links.has(id) || this.isClosed) continue;
       const link = new VoterLink({
-        address,
+        addresses: () => this.options.addressesOf(id),
         peers,
         clock,
         random,
         pauseMsMax: Math.max(20, electionTimeoutMs / 2),
         silenceMsMax: timeoutsWithoutAnswer * electionTimeoutMs,
-        hello: () => this.options.hello(id),
-        onMessage: (message) => this.received(message),
+        hello: () => ({ ...this.options.hello(id), echo: true }),
+        onMessage: (message) => this.received(message, message.echo),
         onBroken: () => this.options.onBroken(id),
         onRefused: () => this.options.onRefused(id),
+        onUnreachable: (failures) => this.warnUnreachable(id, failures),
         onTimelineEvent: (kind) => this.options.onTimelineEvent({ kind, peer: id }),
       });
       this.links.set(id, link);
     }
+  }
+
+  private warnUnreachable(id: number, failures: ReadonlyMap<string, string>): void {
+    if (!this.options.isNeeded(id)) return;
+    this.options.log.warn(
+      { controller: id, errors: Object.fromEntries(failures) },
+      `cannot connect to controller ${id} at ${[...failures.keys()].join(" or ")}. If it is running, check ` +
+        "the network and its address in controller.quorum.voters",
+    );
+  }
+
+  /** The address at which this voter answers, or else the one that is being tried. Null for other nodes. */
+  addressOf(id: number): PeerAddress | null {
+    return this.links.get(id)?.address ?? null;
+  }
+
+  isWorking(id: number): boolean {
+    return this.links.get(id)?.isWorking ?? false;
+  }
+
+  /** True if a message has arrived within `ms` on a stream that this voter has opened. */
+  hasConnected(id: number, ms: number): boolean {
+    const inbound = this.inbound.get(id);
+    return inbound !== undefined && this.options.clock.monotonicMs() - inbound.heardMs <= ms;
   }
 
   /**
@@ -104,13 +126,14 @@ export class RaftTransport {
 
   send(message: RaftMessage): void {
     const link = this.links.get(message.toId);
-    if (link?.isOpen) link.send(message);
-    else this.inbound.get(message.toId)?.stream.send(message);
+    const inbound = this.inbound.get(message.toId);
+    if (link?.isOpen && (link.isWorking || !inbound?.echoes)) link.send(message);
+    else inbound?.stream.send(message);
   }
 
   /** A peer has opened a stream. */
   accept(stream: RaftStream): void {
-    const inbound: Inbound = { stream, id: null };
+    const inbound: Inbound = { stream, id: null, echoes: false, heardMs: 0 };
     this.inboundCount += 1;
     stream.start({
       onMessage: (message) => this.receivedOn(inbound, message),
@@ -124,7 +147,7 @@ export class RaftTransport {
 
   /** Must be called once a tick. */
   check(): void {
-    for (const link of this.links.values()) link.check();
+    for (const [id, link] of this.links) link.check(this.inbound.get(id)?.echoes ?? true);
   }
 
   close(): void {
@@ -140,15 +163,18 @@ export class RaftTransport {
       inbound.stream.close();
       return;
     }
-    if (inbound.id === message.fromId) return;
+    inbound.heardMs = this.options.clock.monotonicMs();
+    if (inbound.id === message.fromId || this.isClosed) return;
+    inbound.echoes = message.echo;
+    if (message.echo) inbound.stream.send({ ...this.options.hello(message.fromId), echo: true });
     const older = this.inbound.get(message.fromId);
     inbound.id = message.fromId;
     this.inbound.set(message.fromId, inbound);
     older?.stream.close();
   }
 
-  /** False if the message is invalid. */
-  private received(message: RaftMessage): boolean {
+  /** False if the message is invalid. An echo only shows that a stream works. */
+  private received(message: RaftMessage, isEcho = false): boolean {
     if (this.isClosed) return true;
     const why = reasonToReject(message, this.options) ?? this.findDamage(message);
     if (why !== null) {
@@ -158,7 +184,7 @@ export class RaftTransport {
     }
     this.links.get(message.fromId)?.heard();
     if (message.kind === "append") this.lastLeaderId = message.fromId;
-    this.options.onMessage(message);
+    if (!isEcho) this.options.onMessage(message);
     return true;
   }
 
@@ -176,147 +202,5 @@ export class RaftTransport {
       return String(error);
     }
     return end === payload.length ? null : `its last batch is cut off at byte ${payload.length}`;
-  }
-}
-
-interface VoterLinkOptions {
-  readonly address: PeerAddress;
-  readonly peers: Peers;
-  readonly clock: Clock;
-  readonly random: Random;
-  /** The maximum delay between attempts. */
-  readonly pauseMsMax: number;
-  /** A stream that stays silent for this long is reopened. */
-  readonly silenceMsMax: number;
-  /** The first message on each stream. */
-  hello(): RaftMessage;
-  onMessage(message: RaftMessage): void;
-  /** The stream broke, and messages in flight may be lost. */
-  onBroken(): void;
-  /** The first refused connection after a stream that lasted. Called before `onBroken`. */
-  onRefused(): void;
-  onTimelineEvent(kind: "peer-heard" | "peer-connection-lost"): void;
-}
-
-/** The stream that this node opens to a voter, and opens again whenever it breaks. */
-class VoterLink {
-  isGone = false;
-  private readonly options: VoterLinkOptions;
-  private readonly backoff: Backoff;
-  private caller: PeerCaller | null = null;
-  private stream: RaftStream | null = null;
-  private openedMs = 0;
-  private timer: Timer | null = null;
-  private unansweredSinceMs: number | null = null;
-  private heardMs = Number.NEGATIVE_INFINITY;
-  private isHeard = false;
-  private isLost = false;
-  /** A wrong address or a firewall refuses every attempt, so only one refusal counts per lasting stream. */
-  private trustsRefusal = false;
-  private isClosed = false;
-
-  constructor(options: VoterLinkOptions) {
-    this.options = options;
-    const { pauseMsMax } = options;
-    this.backoff = new Backoff({ baseMs: Math.min(20, pauseMsMax), maxMs: pauseMsMax }, options.random);
-    this.open();
-  }
-
-  /** True if there is no stream, or no message has arrived since the last one was closed. */
-  get isDisconnected(): boolean {
-    return this.stream === null || this.isLost;
-  }
-
-  /** Infinite before the first message. */
-  get silentMs(): number {
-    return this.options.clock.monotonicMs() - this.heardMs;
-  }
-
-  get isOpen(): boolean {
-    return this.stream !== null;
-  }
-
-  send(message: RaftMessage): void {
-    if (this.stream === null) return;
-    this.unansweredSinceMs ??= this.options.clock.monotonicMs();
-    this.stream.send(message);
-  }
-
-  /** A message came from this voter, on any stream. */
-  heard(): void {
-    this.unansweredSinceMs = null;
-    this.heardMs = this.options.clock.monotonicMs();
-    this.isLost = false;
-    this.isGone = false;
-    if (this.isHeard || this.stream === null) return;
-    this.isHeard = true;
-    this.options.onTimelineEvent("peer-heard");
-  }
-
-  /**
-   * Replaces a silent stream, because the other machine may have failed without closing it. Must be called
-   * once per tick.
-   */
-  check(): void {
-    const { clock, silenceMsMax } = this.options;
-    const since = this.unansweredSinceMs;
-    if (this.stream === null || since === null || clock.monotonicMs() - since < silenceMsMax) return;
-    this.broken(this.stream, false);
-  }
-
-  close(): void {
-    this.isClosed = true;
-    this.timer?.cancel();
-    this.drop();
-  }
-
-  private open(): void {
-    const { peers, address, clock, hello, onMessage } = this.options;
-    this.timer = null;
-    this.openedMs = clock.monotonicMs();
-    this.unansweredSinceMs = null;
-    this.caller = peers.connect(address);
-    const stream = this.caller.openRaft();
-    this.stream = stream;
-    stream.start({
-      onMessage: (message) => {
-        if (this.stream === stream) onMessage(message);
-      },
-      onClose: (error) => this.broken(stream, true, isRefusal(error)),
-    });
-    if (this.stream === stream) stream.send(hello());
-  }
-
-  /**
-   * `isClosedByPeer` is false if the stream was dropped for being silent, which is normal between two
-   * followers.
-   */
-  private broken(stream: RaftStream, isClosedByPeer: boolean, isRefused = false): void {
-    if (this.stream !== stream || this.isClosed) return;
-    const { clock, pauseMsMax, onBroken, onRefused, onTimelineEvent } = this.options;
-    this.drop();
-    if (isClosedByPeer) this.isLost = true;
-    if (isClosedByPeer && this.isHeard) {
-      this.isHeard = false;
-      onTimelineEvent("peer-connection-lost");
-    }
-    const hasLasted = clock.monotonicMs() - this.openedMs > 2 * pauseMsMax;
-    if (hasLasted) this.backoff.reset();
-    this.timer = clock.after(this.backoff.nextMs(), () => this.open());
-    if (isRefused && this.trustsRefusal) {
-      this.trustsRefusal = false;
-      this.isGone = true;
-      onRefused();
-    }
-    if (hasLasted && !isRefused) this.trustsRefusal = true;
-    onBroken();
-  }
-
-  private drop(): void {
-    const { stream, caller } = this;
-    this.stream = null;
-    this.caller = null;
-    stream?.close();
-    caller?.close();
   }
 }

@@ -215,6 +215,9 @@ export interface SessionBeat {
   metadataEnd: number;
   wantShutdown: boolean;
   offlineDirectoryIds: string[];
+  stalledDirectoryIds: string[];
+  strainedDirectoryIds: string[];
+  unreachableBrokerIds: number[];
 }
 
 export const sessionBeatTable: MessageTable<SessionBeat> = {
@@ -225,6 +228,9 @@ export const sessionBeatTable: MessageTable<SessionBeat> = {
     { id: 3, name: "metadataEnd", type: "sint64" },
     { id: 4, name: "wantShutdown", type: "bool" },
     { id: 5, name: "offlineDirectoryIds", type: "string", repeated: true },
+    { id: 6, name: "stalledDirectoryIds", type: "string", repeated: true },
+    { id: 7, name: "strainedDirectoryIds", type: "string", repeated: true },
+    { id: 8, name: "unreachableBrokerIds", type: "uint32", repeated: true },
   ],
 };
 
@@ -519,6 +525,7 @@ export interface RaftMessage {
   lastPiece: boolean;
   transfer: boolean;
   versionMax: number;
+  echo: boolean;
 }
 
 export const raftMessageTable: MessageTable<RaftMessage> = {
@@ -543,6 +550,7 @@ export const raftMessageTable: MessageTable<RaftMessage> = {
     { id: 17, name: "lastPiece", type: "bool" },
     { id: 18, name: "transfer", type: "bool" },
     { id: 19, name: "versionMax", type: "uint32" },
+    { id: 20, name: "echo", type: "bool" },
   ],
 };
 

@@ -157,6 +157,9 @@ export class DecisionHarness {
       metadataEnd: this.image.end,
       wantShutdown: false,
       offlineDirectoryIds: [],
+      stalledDirectoryIds: [],
+      strainedDirectoryIds: [],
+      unreachableBrokerIds: [],
       ...change,
     };
     this.alive.add(id);

@@ -1,0 +1,213 @@
+// core: moves leaderships away from brokers that are alive but cannot commit writes. Heartbeats say which log
+// directories hang or are full, and which brokers the sender cannot connect to. None of this is stored in the
+// metadata: a new active controller learns it with the next heartbeats.
+//
+// A leadership moves only to a replica that has all committed records and is strictly better off. So it never
+// goes back and forth while the reports stay the same, and the only complete copy keeps its leadership.
+import { limits } from "../../base/limits.ts";
+import { zeroUuid } from "../../base/uuid.ts";
+import type { SessionBeat } from "../../proto/peer/peer-api.ts";
+import {
+  allPartitions,
+  areEqual,
+  type BrokerImage,
+  directoryOf,
+  isActive,
+  isReplicaOnline,
+  type MetadataImage,
+  type PartitionImage,
+} from "../metadata/image.ts";
+import type { NewRecord } from "../metadata/records.ts";
+import { ElectionSettings } from "./elections.ts";
+import { changePartition } from "./partition-change.ts";
+import type { TopicSettings } from "./settings.ts";
+
+export type Trouble = Pick<
+  SessionBeat,
+  "stalledDirectoryIds" | "strainedDirectoryIds" | "unreachableBrokerIds"
+>;
+
+/** By broker id; only brokers that report something. */
+export type Troubles = ReadonlyMap<number, Trouble>;
+
+interface Report {
+  readonly brokerEpoch: number;
+  readonly trouble: Trouble;
+  metadataEnd: number;
+  /** For how long the broker has been behind without applying any metadata. */
+  stuckTicks: number;
+}
+
+/** What brokers have reported to the active controller. Time is measured in its ticks. */
+export class BrokerTroubles {
+  readonly #ticks: { readonly stuck: number; readonly probation: number };
+  readonly #reports = new Map<number, Report>();
+  /** By broker id: ticks until it is trusted again. */
+  readonly #probation = new Map<number, number>();
+  #checked: MetadataImage | null = null;
+
+  /** `stuck`: until a broker counts as unable to apply metadata. `probation`: see `isOnProbation`. */
+  constructor(ticks: { readonly stuck: number; readonly probation: number }) {
+    this.#ticks = ticks;
+  }
+
+  reset(): void {
+    this.#reports.clear();
+    this.#probation.clear();
+  }
+
+  heartbeat(beat: SessionBeat): void {
+    const { nodeId, brokerEpoch, metadataEnd } = beat;
+    const { stalledDirectoryIds, strainedDirectoryIds, unreachableBrokerIds } = beat;
+    const trouble = { stalledDirectoryIds, strainedDirectoryIds, unreachableBrokerIds };
+    const known = this.#reports.get(nodeId);
+    if (Object.values(trouble).every(({ length }) => length === 0)) {
+      if (this.#reports.delete(nodeId)) this.#checked = null;
+    } else if (known?.brokerEpoch !== brokerEpoch || !areEqual(known.trouble, trouble)) {
+      this.#reports.set(nodeId, { brokerEpoch, trouble, metadataEnd, stuckTicks: 0 });
+      this.#checked = null;
+    } else if (known.metadataEnd !== metadataEnd) {
+      known.metadataEnd = metadataEnd;
+      known.stuckTicks = 0;
+    }
+  }
+
+  /** `committed` is the committed image. */
+  tick(committed: MetadataImage): void {
+    for (const [id, ticks] of this.#probation) {
+      if (ticks > 1) this.#probation.set(id, ticks - 1);
+      else this.#probation.delete(id);
+    }
+    for (const [id, report] of this.#reports) {
+      // A fenced broker starts from zero when it returns.
+      if (!isActive(committed.brokers.get(id))) report.stuckTicks = 0;
+    }
+    for (const [id, report] of this.#current(committed)) {
+      const { stalledDirectoryIds, unreachableBrokerIds } = report.trouble;
+      report.stuckTicks = report.metadataEnd < committed.end ? report.stuckTicks + 1 : 0;
+      if (stalledDirectoryIds.length > 0) this.#probation.set(id, this.#ticks.probation);
+      for (const other of unreachableBrokerIds)
+        if (committed.brokers.has(other)) this.#probation.set(other, this.#ticks.probation);
+    }
+  }
+
+  /** True if the broker is in trouble, or was a short while ago. It gets no preferred leaderships back. */
+  isOnProbation(id: number): boolean {
+    return this.#probation.has(id) || (this.#reports.get(id)?.trouble.strainedDirectoryIds.length ?? 0) > 0;
+  }
+
+  /** The troubles, unless there are none, or neither they nor the image have changed since the last call. */
+  takeUnchecked(image: MetadataImage): Troubles | null {
+    if (this.#reports.size === 0 || this.#checked === image) return null;
+    this.#checked = image;
+    return new Map(this.#current(image).map(([id, { trouble }]) => [id, trouble]));
+  }
+
+  checkAgain(): void {
+    this.#checked = null;
+  }
+
+  /**
+   * Brokers whose disks keep them from following the metadata. They cannot learn that they have lost their
+   * leaderships, so they must be fenced, unless clients have no better broker to go to.
+   */
+  stuck(image: MetadataImage): BrokerImage[] {
+    if (this.#reports.size === 0) return [];
+    const stalled = new Map(
+      this.#current(image).filter(([, one]) => one.trouble.stalledDirectoryIds.length > 0),
+    );
+    const active = [...image.brokers.values()].filter(isActive);
+    if (active.every(({ id }) => stalled.has(id))) return [];
+    return active.filter(({ id }) => (stalled.get(id)?.stuckTicks ?? 0) >= this.#ticks.stuck);
+  }
+
+  /** The reports of fenced brokers and of earlier processes do not count. */
+  #current(image: MetadataImage): [number, Report][] {
+    return [...this.#reports].filter(([id, { brokerEpoch }]) => {
+      const broker = image.brokers.get(id);
+      return isActive(broker) && broker.epoch === brokerEpoch;
+    });
+  }
+}
+
+export interface Handovers {
+  readonly records: NewRecord[];
+  /** The number of leaderships that each broker loses. */
+  readonly counts: ReadonlyMap<number, number>;
+}
+
+export function decideHandovers(image: MetadataImage, troubles: Troubles, topics: TopicSettings): Handovers {
+  const ranking = new Ranking(image, troubles);
+  const settings = new ElectionSettings(image, topics);
+  const records: NewRecord[] = [];
+  const counts = new Map<number, number>();
+  for (const partition of allPartitions(image)) {
+    const leader = ranking.successorIn(partition);
+    if (leader === null) continue;
+    const { topicId, isr } = partition;
+    const isOnline = (id: number): boolean => id === leader;
+    // A member of the ELR takes over as if the in-sync replicas had failed.
+    const target = { isr: isr.includes(leader) ? isr : [], isOnline, ...settings.of(topicId) };
+    records.push(changePartition(partition, target)!);
+    counts.set(partition.leader, (counts.get(partition.leader) ?? 0) + 1);
+    if (records.length >= limits.leadersMovedPerRoundMax) break;
+  }
+  return { records, counts };
+}
+
+/** One follower that cannot replicate outweighs all other brokers, which only send transaction markers. */
+const followerWeight = limits.brokersMax;
+
+class Ranking {
+  readonly #image: MetadataImage;
+  readonly #troubles: Troubles;
+  /** By broker id: the brokers that cannot connect to it. */
+  readonly #cutOff = new Map<number, number[]>();
+
+  constructor(image: MetadataImage, troubles: Troubles) {
+    this.#image = image;
+    this.#troubles = troubles;
+    for (const [from, { unreachableBrokerIds }] of troubles)
+      for (const to of new Set(unreachableBrokerIds))
+        this.#cutOff.set(to, [...(this.#cutOff.get(to) ?? []), from]);
+  }
+
+  /** The replica that should lead instead of the current leader; null if none is better off. */
+  successorIn(partition: PartitionImage): number | null {
+    const { leader, replicas, isr, elr } = partition;
+    let least = leader < 0 ? 0 : this.#costOf(partition, leader);
+    if (least === 0) return null;
+    // The leader may have shrunk the in-sync set to itself already. Those who can reach it will rejoin.
+    const stranded = elr.filter((id) => this.#cutOff.get(leader)?.includes(id));
+    let successor: number | null = null;
+    for (const id of [...replicas.filter((one) => isr.includes(one)), ...stranded]) {
+      const cost = this.#costOf(partition, id);
+      if (cost >= least || !isReplicaOnline(this.#image, partition, id)) continue;
+      if (this.#isIn(partition, id, "strainedDirectoryIds")) continue;
+      least = cost;
+      successor = id;
+    }
+    return successor;
+  }
+
+  /** 0 for a replica with no trouble. */
+  #costOf(partition: PartitionImage, id: number): number {
+    if (this.#isIn(partition, id, "stalledDirectoryIds")) return Number.POSITIVE_INFINITY;
+    let cost = 0;
+    for (const from of this.#cutOff.get(id) ?? [])
+      cost += partition.replicas.includes(from) ? followerWeight : 1;
+    return cost;
+  }
+
+  #isIn(
+    partition: PartitionImage,
+    id: number,
+    list: "stalledDirectoryIds" | "strainedDirectoryIds",
+  ): boolean {
+    const ids = this.#troubles.get(id)?.[list];
+    if (ids === undefined) return false;
+    const directory = directoryOf(partition, id);
+    const possible = directory === zeroUuid ? (this.#image.brokers.get(id)?.directoryIds ?? []) : [directory];
+    return possible.some((one) => ids.includes(one));
+  }
+}

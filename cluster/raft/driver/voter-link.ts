@@ -1,0 +1,198 @@
+// shell: the stream that a Raft node opens to a voter, and opens again whenever it breaks.
+//
+// A stream counts as working once a message has arrived on it, and the voter echoes the first hello for that
+// purpose. A voter may be known under several addresses, of which some are out of date. After a stream that
+// never worked, the next address is tried.
+import { Backoff } from "../../../base/backoff.ts";
+import type { Clock, Timer } from "../../../base/ports/clock.ts";
+import type { Random } from "../../../base/ports/random.ts";
+import type {
+  PeerAddress,
+  PeerCaller,
+  PeerStream,
+  Peers,
+  RaftMessage,
+} from "../../../proto/peer/peer-api.ts";
+import { isRefusal } from "../../../proto/peer/refusal.ts";
+
+export type RaftStream = PeerStream<RaftMessage, RaftMessage>;
+
+/** Longer than an ordinary restart of a voter. */
+const warnAfterMs = 5_000;
+const warnEveryMs = 60_000;
+
+interface VoterLinkOptions {
+  /** At least one, the most likely first. */
+  addresses(): readonly PeerAddress[];
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** The maximum delay between attempts. */
+  readonly pauseMsMax: number;
+  /** A stream that stays silent for this long is reopened. */
+  readonly silenceMsMax: number;
+  /** The first message on each stream. */
+  hello(): RaftMessage;
+  /** Returns false if the message is invalid. */
+  onMessage(message: RaftMessage): boolean;
+  /** The stream broke, and messages in flight may be lost. */
+  onBroken(): void;
+  /** The first refused connection after a stream that lasted. Called before `onBroken`. */
+  onRefused(): void;
+  /** No stream has worked for a while. `failures`: the last error at each address, by host:port. */
+  onUnreachable(failures: ReadonlyMap<string, string>): void;
+  onTimelineEvent(kind: "peer-heard" | "peer-connection-lost"): void;
+}
+
+const textOf = ({ host, port }: PeerAddress): string => `${host}:${port}`;
+
+export class VoterLink {
+  isGone = false;
+  /** A message has arrived on the current stream. */
+  isWorking = false;
+  /** Of the current stream, or of the next one. */
+  address: PeerAddress;
+  private readonly options: VoterLinkOptions;
+  private readonly backoff: Backoff;
+  private readonly failures = new Map<string, string>();
+  private caller: PeerCaller | null = null;
+  private stream: RaftStream | null = null;
+  private openedMs = 0;
+  private warnAtMs: number;
+  private timer: Timer | null = null;
+  private unansweredSinceMs: number | null = null;
+  private heardMs = Number.NEGATIVE_INFINITY;
+  private isHeard = false;
+  private isLost = false;
+  /** A wrong address or a firewall refuses every attempt, so only one refusal counts per lasting stream. */
+  private trustsRefusal = false;
+  private isClosed = false;
+
+  constructor(options: VoterLinkOptions) {
+    this.options = options;
+    const { pauseMsMax, clock } = options;
+    this.backoff = new Backoff({ baseMs: Math.min(20, pauseMsMax), maxMs: pauseMsMax }, options.random);
+    this.address = options.addresses()[0]!;
+    this.warnAtMs = clock.monotonicMs() + warnAfterMs;
+    this.open();
+  }
+
+  /** True if there is no stream, or no message has arrived since the last one was closed. */
+  get isDisconnected(): boolean {
+    return this.stream === null || this.isLost;
+  }
+
+  /** Infinite before the first message. */
+  get silentMs(): number {
+    return this.options.clock.monotonicMs() - this.heardMs;
+  }
+
+  get isOpen(): boolean {
+    return this.stream !== null;
+  }
+
+  send(message: RaftMessage): void {
+    if (this.stream === null) return;
+    this.unansweredSinceMs ??= this.options.clock.monotonicMs();
+    this.stream.send(message);
+  }
+
+  /** A message came from this voter, on any stream. */
+  heard(): void {
+    this.unansweredSinceMs = null;
+    this.heardMs = this.options.clock.monotonicMs();
+    this.isLost = false;
+    this.isGone = false;
+    if (this.isHeard || this.stream === null) return;
+    this.isHeard = true;
+    this.options.onTimelineEvent("peer-heard");
+  }
+
+  /**
+   * Replaces a silent stream, because the other machine may have failed without closing it. Must be called
+   * once per tick. `expectsEcho` is false for a voter of a release that sends none.
+   */
+  check(expectsEcho: boolean): void {
+    const { clock, silenceMsMax } = this.options;
+    const since = expectsEcho && !this.isWorking ? this.openedMs : this.unansweredSinceMs;
+    if (this.stream === null || since === null || clock.monotonicMs() - since < silenceMsMax) return;
+    this.broken(this.stream, { isClosedByPeer: false, error: null });
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.timer?.cancel();
+    this.drop();
+  }
+
+  private open(): void {
+    const { peers, clock, hello, onMessage } = this.options;
+    this.timer = null;
+    this.openedMs = clock.monotonicMs();
+    this.unansweredSinceMs = null;
+    this.caller = peers.connect(this.address);
+    const stream = this.caller.openRaft();
+    this.stream = stream;
+    stream.start({
+      onMessage: (message) => {
+        if (this.stream === stream && onMessage(message)) this.isWorking = true;
+      },
+      onClose: (error) => this.broken(stream, { isClosedByPeer: true, error }),
+    });
+    if (this.stream === stream) stream.send(hello());
+  }
+
+  /** `isClosedByPeer` is false if the stream was dropped for being silent. */
+  private broken(stream: RaftStream, how: { isClosedByPeer: boolean; error: Error | null }): void {
+    if (this.stream !== stream || this.isClosed) return;
+    const { clock, pauseMsMax, onBroken, onRefused, onTimelineEvent } = this.options;
+    const { isClosedByPeer, error } = how;
+    const isRefused = isRefusal(error);
+    const hasLasted = clock.monotonicMs() - this.openedMs > 2 * pauseMsMax;
+    if (this.isWorking) this.worked();
+    else this.failed(error?.message ?? (isClosedByPeer ? "it closed the stream" : "it does not answer"));
+    this.drop();
+    if (isClosedByPeer) this.isLost = true;
+    if (isClosedByPeer && this.isHeard) {
+      this.isHeard = false;
+      onTimelineEvent("peer-connection-lost");
+    }
+    if (hasLasted) this.backoff.reset();
+    this.timer = clock.after(this.backoff.nextMs(), () => this.open());
+    if (isRefused && this.trustsRefusal) {
+      this.trustsRefusal = false;
+      this.isGone = true;
+      onRefused();
+    }
+    if (hasLasted && !isRefused) this.trustsRefusal = true;
+    onBroken();
+  }
+
+  private worked(): void {
+    this.failures.clear();
+    this.warnAtMs = this.options.clock.monotonicMs() + warnAfterMs;
+  }
+
+  /** Notes why the current address did not work, and moves on to the next one. */
+  private failed(reason: string): void {
+    const { clock, addresses, onUnreachable } = this.options;
+    const current = textOf(this.address);
+    const known = new Map(addresses().map((address) => [textOf(address), address]));
+    const texts = [...known.keys()];
+    this.address = known.get(texts[(texts.indexOf(current) + 1) % texts.length]!) ?? this.address;
+    for (const text of this.failures.keys()) if (!known.has(text)) this.failures.delete(text);
+    this.failures.set(current, reason);
+    if (clock.monotonicMs() < this.warnAtMs || this.failures.size < known.size) return;
+    this.warnAtMs = clock.monotonicMs() + warnEveryMs;
+    onUnreachable(this.failures);
+  }
+
+  private drop(): void {
+    const { stream, caller } = this;
+    this.stream = null;
+    this.caller = null;
+    this.isWorking = false;
+    stream?.close();
+    caller?.close();
+  }
+}

@@ -1,0 +1,101 @@
+// shell: finds the log directories that cannot commit writes although they have not failed: their syncs hang,
+// or they are full. The broker reports them in its heartbeats, and the controller moves its leaderships.
+//
+// A directory is stalled once that has lasted as long as a follower may lag. It is strained well before, and
+// then takes over no leaderships, so that nothing moves between disks that suffer from the same cause.
+import type { Clock, Timer } from "../base/ports/clock.ts";
+import type { Log } from "../base/ports/log.ts";
+import type { Uuid } from "../base/uuid.ts";
+import type { LogDirectory } from "../cluster/log/log-directory.ts";
+import type { LogDirectories } from "./log-directories.ts";
+
+/** With less room, a batch of the default maximum size is refused. */
+const roomBytesMin = 1024 * 1024;
+const checksPerPatience = 5;
+const checkMsMin = 100;
+const checkMsMax = 1_000;
+
+interface DiskTroubleOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly directories: Pick<LogDirectories, "all" | "data">;
+  /** replica.lag.time.max.ms. */
+  readonly patienceMs: number;
+}
+
+export class DiskTrouble {
+  stalledIds: Uuid[] = [];
+  strainedIds: Uuid[] = [];
+  readonly #options: DiskTroubleOptions;
+  readonly #fullSinceMs = new Map<LogDirectory, number>();
+  readonly #problems = new Map<LogDirectory, string>();
+  #timer: Timer;
+
+  constructor(options: DiskTroubleOptions) {
+    this.#options = options;
+    this.#timer = this.#schedule();
+  }
+
+  /** One sentence for each directory that hangs or is full. */
+  problems(): string[] {
+    return [...this.#problems.values()];
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  #schedule(): Timer {
+    const { clock, patienceMs } = this.#options;
+    const delayMs = Math.max(checkMsMin, Math.min(checkMsMax, patienceMs / checksPerPatience));
+    return clock.after(delayMs, () => {
+      this.#timer = this.#schedule();
+      this.#check();
+    });
+  }
+
+  #check(): void {
+    const { directories, patienceMs } = this.#options;
+    const stalled = new Set<LogDirectory>();
+    const strained = new Set<LogDirectory>();
+    for (const directory of directories.all) {
+      const { path, failure, syncStalledMs, backlog } = directory;
+      const fullMs = failure === null ? this.#fullForMs(directory) : null;
+      const isHung = failure === null && syncStalledMs >= patienceMs;
+      const isFull = fullMs !== null && fullMs >= patienceMs;
+      if (fullMs !== null || (failure === null && syncStalledMs >= patienceMs / 4)) strained.add(directory);
+      if (isHung || isFull) stalled.add(directory);
+      // A full backlog stops the producers of all directories.
+      if (isHung && backlog.isClosed) for (const other of directories.data) stalled.add(other);
+      const full = isFull ? `log directory ${path} has no room for producers` : null;
+      this.#note(directory, isHung ? `fsync in log directory ${path} does not return` : full);
+    }
+    this.stalledIds = [...stalled].map(({ identity }) => identity.directoryId);
+    this.strainedIds = [...strained].map(({ identity }) => identity.directoryId);
+  }
+
+  /** Null if it has room. */
+  #fullForMs(directory: LogDirectory): number | null {
+    if (directory.room.has(roomBytesMin, false)) {
+      this.#fullSinceMs.delete(directory);
+      return null;
+    }
+    const nowMs = this.#options.clock.monotonicMs();
+    const sinceMs = this.#fullSinceMs.get(directory) ?? nowMs;
+    this.#fullSinceMs.set(directory, sinceMs);
+    return nowMs - sinceMs;
+  }
+
+  #note(directory: LogDirectory, problem: string | null): void {
+    if (problem === (this.#problems.get(directory) ?? null)) return;
+    const { log } = this.#options;
+    const fields = { directory: directory.path };
+    if (problem === null) {
+      this.#problems.delete(directory);
+      if (directory.failure === null) log.info(fields, "the log directory can commit writes again");
+      return;
+    }
+    this.#problems.set(directory, problem);
+    log.error(fields, `${problem}; other in-sync replicas take over its partitions where they can`);
+  }
+}
