@@ -79,6 +79,8 @@ const tickMsMin = 5;
 const tickMsMax = 50;
 /** A disk or network that fails on and off must not take leaderships back between its failures. */
 const probationMs = 30_000;
+/** The others need this long to find out whether they can connect to a broker that was unfenced. */
+const probingMs = 5_000;
 
 export class Controller {
   readonly #options: ControllerOptions;
@@ -111,6 +113,7 @@ export class Controller {
     this.#troubles = new BrokerTroubles({
       stuck: ticksFor(sessionTimeoutMs),
       probation: ticksFor(probationMs),
+      probing: ticksFor(probingMs),
     });
     this.#mutations = new MutationQuotas(options.settings.mutationBurstMs);
     this.#metrics = new ControllerMetrics(env.metrics);

@@ -38,16 +38,24 @@ interface Report {
   stuckTicks: number;
 }
 
+interface TroubleTicks {
+  /** Until a broker that applies no metadata counts as unable to. */
+  readonly stuck: number;
+  /** The probation after a trouble has ended. */
+  readonly probation: number;
+  /** The probation after a broker was unfenced. */
+  readonly probing: number;
+}
+
 /** What brokers have reported to the active controller. Time is measured in its ticks. */
 export class BrokerTroubles {
-  readonly #ticks: { readonly stuck: number; readonly probation: number };
+  readonly #ticks: TroubleTicks;
   readonly #reports = new Map<number, Report>();
   /** By broker id: ticks until it is trusted again. */
   readonly #probation = new Map<number, number>();
   #checked: MetadataImage | null = null;
 
-  /** `stuck`: until a broker counts as unable to apply metadata. `probation`: see `isOnProbation`. */
-  constructor(ticks: { readonly stuck: number; readonly probation: number }) {
+  constructor(ticks: TroubleTicks) {
     this.#ticks = ticks;
   }
 
@@ -78,9 +86,10 @@ export class BrokerTroubles {
       if (ticks > 1) this.#probation.set(id, ticks - 1);
       else this.#probation.delete(id);
     }
-    for (const [id, report] of this.#reports) {
-      // A fenced broker starts from zero when it returns.
-      if (!isActive(committed.brokers.get(id))) report.stuckTicks = 0;
+    for (const { id, fenced } of committed.brokers.values()) {
+      if (!fenced) continue;
+      this.#reports.delete(id);
+      this.#probation.set(id, Math.max(this.#ticks.probing, this.#probation.get(id) ?? 0));
     }
     for (const [id, report] of this.#current(committed)) {
       const { stalledDirectoryIds, unreachableBrokerIds } = report.trouble;

@@ -275,7 +275,7 @@ export interface RaftMessage {
    */
   versionMax: number;
   /**
-   * hello: as the first message of a stream, it asks for a hello on the same stream, which has this flag too.
+   * hello: the node that opened the stream asks for a hello on the same stream, which has this flag too.
    * Older releases neither ask nor answer.
    */
   echo: boolean;

@@ -6,6 +6,8 @@ import { ProducerClient } from "../../client/producer/producer.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
 import { dataPath, kafkaPort, SimNode } from "../sim/sim-node.ts";
 
+type Settings = Record<string, string | number | null>;
+
 export class VirtualBrokers {
   readonly world = createVirtualWorld({ seed: 1, logLevel: "info", logLinesMax: 400 });
   readonly env = this.world.addNode("client").start();
@@ -13,9 +15,12 @@ export class VirtualBrokers {
   readonly bootstrap: string;
   readonly admin: AdminClient;
 
-  /** The first three brokers are the voters. */
-  static async start(count: number, settings: Record<string, string | number> = {}): Promise<VirtualBrokers> {
-    const cluster = new VirtualBrokers(count, settings);
+  /** The first three brokers are the voters. Settings may differ by node; null removes one. */
+  static async start(
+    count: number,
+    settings: Settings | ((id: number) => Settings) = {},
+  ): Promise<VirtualBrokers> {
+    const cluster = new VirtualBrokers(count, typeof settings === "function" ? settings : () => settings);
     for (const node of cluster.nodes) node.start();
     await cluster.until("all are ready", () =>
       cluster.nodes.every(({ running }) => running?.notReady().length === 0),
@@ -23,7 +28,7 @@ export class VirtualBrokers {
     return cluster;
   }
 
-  private constructor(count: number, settings: Record<string, string | number>) {
+  private constructor(count: number, settingsOf: (id: number) => Settings) {
     const { world } = this;
     const newId = (): string => uuidFromBytes(world.random.bytes(16));
     const clusterId = newId();
@@ -38,8 +43,8 @@ export class VirtualBrokers {
         listeners: `PLAINTEXT://n${id}:${kafkaPort}`,
         "ottla.peer.listener": `n${id}:1`,
         "log.dirs": dataPath,
-        ...settings,
-      }).map(([name, value]) => `${name}=${value}`);
+        ...settingsOf(id),
+      }).flatMap(([name, value]) => (value === null ? [] : [`${name}=${value}`]));
       return new SimNode({
         world,
         config: resolveConfig({ environment: {}, overrides }),
@@ -50,7 +55,8 @@ export class VirtualBrokers {
         },
       });
     });
-    this.bootstrap = ids.map((id) => `n${id}:${kafkaPort}`).join(",");
+    const brokers = this.nodes.filter(({ config }) => config.isBroker);
+    this.bootstrap = brokers.map(({ id }) => `n${id}:${kafkaPort}`).join(",");
     this.admin = new AdminClient(this.env, { bootstrap: this.bootstrap });
   }
 

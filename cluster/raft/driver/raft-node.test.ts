@@ -304,6 +304,8 @@ describe("a consensus node", () => {
       (error) => error.errorName,
     );
     expect(await group.world.run(lost)).toBe("NOT_CONTROLLER");
+    // Until then the old leader could win again, and commit its entry after all.
+    await group.until(() => group.hosts.some((host) => host !== leader && host.node!.isLeader()));
     group.world.fabric.healAll();
     await group.commit(["b"]);
     await group.until(() => group.hosts.every(({ list }) => list.values.join("") === "ab"));

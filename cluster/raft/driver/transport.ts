@@ -70,6 +70,7 @@ export class RaftTransport {
         clock,
         random,
         pauseMsMax: Math.max(20, electionTimeoutMs / 2),
+        echoMsMax: electionTimeoutMs / 2,
         silenceMsMax: timeoutsWithoutAnswer * electionTimeoutMs,
         hello: () => ({ ...this.options.hello(id), echo: true }),
         onMessage: (message) => this.received(message, message.echo),
@@ -158,22 +159,22 @@ export class RaftTransport {
   }
 
   private receivedOn(inbound: Inbound, message: RaftMessage): void {
-    if (!this.received(message)) {
+    if (!this.received(message, message.echo && inbound.id !== null)) {
       // Later messages on this stream would be invalid, too.
       inbound.stream.close();
       return;
     }
     inbound.heardMs = this.options.clock.monotonicMs();
-    if (inbound.id === message.fromId || this.isClosed) return;
-    inbound.echoes = message.echo;
     if (message.echo) inbound.stream.send({ ...this.options.hello(message.fromId), echo: true });
+    if (inbound.id === message.fromId) return;
+    inbound.echoes = message.echo;
     const older = this.inbound.get(message.fromId);
     inbound.id = message.fromId;
     this.inbound.set(message.fromId, inbound);
     older?.stream.close();
   }
 
-  /** False if the message is invalid. An echo only shows that a stream works. */
+  /** False if the message is invalid. Echoes, and later requests for them, do not go to the core. */
   private received(message: RaftMessage, isEcho = false): boolean {
     if (this.isClosed) return true;
     const why = reasonToReject(message, this.options) ?? this.findDamage(message);

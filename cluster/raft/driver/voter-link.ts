@@ -1,8 +1,8 @@
 // shell: the stream that a Raft node opens to a voter, and opens again whenever it breaks.
 //
-// A stream counts as working once a message has arrived on it, and the voter echoes the first hello for that
-// purpose. A voter may be known under several addresses, of which some are out of date. After a stream that
-// never worked, the next address is tried.
+// The voter replies on a stream of its own, so its replies say nothing about this one. This node therefore
+// asks for an echo: with the first hello, and regularly while it sends. A voter may be known under several
+// addresses, of which some are out of date. After a stream on which nothing arrived, the next one is tried.
 import { Backoff } from "../../../base/backoff.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { Random } from "../../../base/ports/random.ts";
@@ -31,7 +31,9 @@ interface VoterLinkOptions {
   readonly pauseMsMax: number;
   /** A stream that stays silent for this long is reopened. */
   readonly silenceMsMax: number;
-  /** The first message on each stream. */
+  /** A stream whose echo takes longer does not count as working. */
+  readonly echoMsMax: number;
+  /** Asks for an echo. It is the first message on each stream. */
   hello(): RaftMessage;
   /** Returns false if the message is invalid. */
   onMessage(message: RaftMessage): boolean;
@@ -48,8 +50,6 @@ const textOf = ({ host, port }: PeerAddress): string => `${host}:${port}`;
 
 export class VoterLink {
   isGone = false;
-  /** A message has arrived on the current stream. */
-  isWorking = false;
   /** Of the current stream, or of the next one. */
   address: PeerAddress;
   private readonly options: VoterLinkOptions;
@@ -58,6 +58,12 @@ export class VoterLink {
   private caller: PeerCaller | null = null;
   private stream: RaftStream | null = null;
   private openedMs = 0;
+  /** When the last message arrived on the current stream; null if none has. */
+  private receivedMs: number | null = null;
+  /** When an echo was asked for; null if a message has arrived on the stream since. */
+  private askedMs: number | null = null;
+  /** The voter has sent an echo on the current stream. Older releases send none. */
+  private echoes = false;
   private warnAtMs: number;
   private timer: Timer | null = null;
   private unansweredSinceMs: number | null = null;
@@ -91,10 +97,20 @@ export class VoterLink {
     return this.stream !== null;
   }
 
+  get isWorking(): boolean {
+    if (this.receivedMs === null) return false;
+    return this.askedMs === null || this.options.clock.monotonicMs() - this.askedMs <= this.options.echoMsMax;
+  }
+
   send(message: RaftMessage): void {
     if (this.stream === null) return;
-    this.unansweredSinceMs ??= this.options.clock.monotonicMs();
+    const { clock, echoMsMax, hello } = this.options;
+    const nowMs = clock.monotonicMs();
+    this.unansweredSinceMs ??= nowMs;
     this.stream.send(message);
+    if (!this.echoes || this.askedMs !== null || nowMs - this.receivedMs! < echoMsMax / 2) return;
+    this.askedMs = nowMs;
+    this.stream?.send(hello());
   }
 
   /** A message came from this voter, on any stream. */
@@ -114,7 +130,7 @@ export class VoterLink {
    */
   check(expectsEcho: boolean): void {
     const { clock, silenceMsMax } = this.options;
-    const since = expectsEcho && !this.isWorking ? this.openedMs : this.unansweredSinceMs;
+    const since = (expectsEcho ? this.askedMs : null) ?? this.unansweredSinceMs;
     if (this.stream === null || since === null || clock.monotonicMs() - since < silenceMsMax) return;
     this.broken(this.stream, { isClosedByPeer: false, error: null });
   }
@@ -129,13 +145,17 @@ export class VoterLink {
     const { peers, clock, hello, onMessage } = this.options;
     this.timer = null;
     this.openedMs = clock.monotonicMs();
+    this.askedMs = this.openedMs;
     this.unansweredSinceMs = null;
     this.caller = peers.connect(this.address);
     const stream = this.caller.openRaft();
     this.stream = stream;
     stream.start({
       onMessage: (message) => {
-        if (this.stream === stream && onMessage(message)) this.isWorking = true;
+        if (this.stream !== stream || !onMessage(message)) return;
+        this.receivedMs = clock.monotonicMs();
+        this.askedMs = null;
+        this.echoes ||= message.echo;
       },
       onClose: (error) => this.broken(stream, { isClosedByPeer: true, error }),
     });
@@ -149,7 +169,7 @@ export class VoterLink {
     const { isClosedByPeer, error } = how;
     const isRefused = isRefusal(error);
     const hasLasted = clock.monotonicMs() - this.openedMs > 2 * pauseMsMax;
-    if (this.isWorking) this.worked();
+    if (this.receivedMs !== null) this.worked();
     else this.failed(error?.message ?? (isClosedByPeer ? "it closed the stream" : "it does not answer"));
     this.drop();
     if (isClosedByPeer) this.isLost = true;
@@ -191,7 +211,8 @@ export class VoterLink {
     const { stream, caller } = this;
     this.stream = null;
     this.caller = null;
-    this.isWorking = false;
+    this.receivedMs = null;
+    this.echoes = false;
     stream?.close();
     caller?.close();
   }

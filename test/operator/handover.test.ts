@@ -1,0 +1,201 @@
+// test: a leader that is alive but cannot commit hands over, does not get its leadership back while the fault
+// lasts, and recovers by itself afterwards. Whole brokers in virtual time, with the default timeouts.
+import { describe, expect, it } from "vitest";
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { VirtualBrokers } from "../support/virtual-brokers.ts";
+
+const settings = { "leader.imbalance.check.interval.seconds": 1 };
+
+const controllerOf = ({ nodes }: VirtualBrokers): number =>
+  nodes.find(({ running }) => running!.raft.isLeader())?.id ?? -1;
+
+/** As the active controller has it. */
+function partitionOf(cluster: VirtualBrokers, topic = "t") {
+  const ends = cluster.nodes.map(({ running }) => running!.image);
+  const image = ends.reduce((newest, one) => (one.end > newest.end ? one : newest));
+  return image.topics.get(image.topicIdsByName.get(topic)!)!.partitions[0]!;
+}
+
+const logOf = ({ world }: VirtualBrokers): string => world.logs.tail(800);
+
+/** Broker `sick` leads topic "t", and the other two follow. */
+async function stage(role: "controller" | "broker", more: Record<string, string | number> = {}, minIsr = 2) {
+  const cluster = await VirtualBrokers.start(3, { ...settings, ...more });
+  const controller = controllerOf(cluster);
+  const sick = role === "controller" ? controller : (controller % 3) + 1;
+  const others = [1, 2, 3].filter((id) => id !== sick);
+  const configs = { "min.insync.replicas": minIsr };
+  await cluster.run(
+    cluster.admin.createTopics([{ name: "t", replicaAssignments: [[sick, ...others]], configs }]),
+  );
+  expect(await cluster.write("t", 10)).toBe(true);
+  await cluster.world.runFor(2_500);
+  const firewall = (rule: "refuse" | "drop" | null, from = others): void => {
+    for (const id of from) cluster.world.fabric.setFirewall(`n${id}`, `n${sick}`, rule);
+  };
+  return { cluster, sick, others, firewall, hungPaths: cluster.node(sick).machine.disk.faults.hungPaths };
+}
+
+/** Resolves with the time until a write was acknowledged. */
+async function msUntilWritten(cluster: VirtualBrokers): Promise<number> {
+  const { scheduler } = cluster.world;
+  const startMs = scheduler.nowMs;
+  await cluster.until("a write succeeds", () => cluster.write("t", 10));
+  return scheduler.nowMs - startMs;
+}
+
+async function expectStable(cluster: VirtualBrokers, sick: number, forMs = 5_000): Promise<void> {
+  const { leader, leaderEpoch } = partitionOf(cluster);
+  await cluster.world.runFor(forMs);
+  expect(partitionOf(cluster)).toMatchObject({ leader, leaderEpoch });
+  expect([leader, controllerOf(cluster)]).not.toContain(sick);
+  expect(await cluster.write("t", 10)).toBe(true);
+}
+
+async function expectRecovery(cluster: VirtualBrokers, sick: number): Promise<void> {
+  await cluster.until("it leads again", () => partitionOf(cluster).leader === sick);
+  expect(await cluster.write("t", 10)).toBe(true);
+  expect(partitionOf(cluster).isr).toHaveLength(3);
+}
+
+async function countRecords(cluster: VirtualBrokers, topic: string): Promise<number> {
+  const consumer = new ConsumerClient(cluster.env, { bootstrap: cluster.bootstrap });
+  await consumer.assign([{ topic, from: "earliest" }]);
+  let count = 0;
+  for await (const _ of consumer.readToEnd()) count++;
+  await consumer.close();
+  return count;
+}
+
+describe("a leader that its followers cannot connect to", () => {
+  it.each([
+    ["controller", "refuse"],
+    ["controller", "drop"],
+    ["broker", "refuse"],
+    ["broker", "drop"],
+  ] as const)("hands over as %s when its port does %s, and fences nobody", async (role, rule) => {
+    const { cluster, sick, others, firewall } = await stage(role);
+    const fenced = new Set<number>();
+    cluster.world.scheduler.afterEvent.push(() => {
+      for (const { running } of cluster.nodes)
+        for (const id of others) if (running!.image.brokers.get(id)!.fenced) fenced.add(id);
+    });
+    firewall(rule);
+    expect(await msUntilWritten(cluster)).toBeLessThan(10_000);
+    await cluster.until("it follows", () => partitionOf(cluster).isr.length === 3);
+    await expectStable(cluster, sick);
+    expect([...fenced]).toEqual([]);
+    expect(logOf(cluster)).toContain(`cannot connect to broker ${sick} at n${sick}:1`);
+  });
+
+  it("gets its leadership back only after the port has opened", async () => {
+    const { cluster, sick, firewall } = await stage("broker");
+    firewall("refuse");
+    await msUntilWritten(cluster);
+    await expectStable(cluster, sick, 35_000);
+    firewall(null);
+    await expectRecovery(cluster, sick);
+  });
+
+  it("hands over before it is the only in-sync replica", async () => {
+    const { cluster, sick, firewall } = await stage("broker", {}, 1);
+    firewall("drop");
+    await msUntilWritten(cluster);
+    expect(partitionOf(cluster).leader).not.toBe(sick);
+  });
+
+  it("hands over to an eligible replica after it has shrunk the in-sync set to itself", async () => {
+    const { cluster, sick, firewall } = await stage("broker", { "replica.lag.time.max.ms": 500 });
+    firewall("drop");
+    void cluster.write("t", 10).catch(() => {});
+    await cluster.until("it is alone", () => partitionOf(cluster).isr.join() === String(sick));
+    await msUntilWritten(cluster);
+    await expectStable(cluster, sick);
+  });
+
+  it("stays if neither of two replicas can connect to the other, after one attempt at most", async () => {
+    const { cluster, sick, others, firewall } = await stage("broker");
+    const other = others.find((id) => id !== controllerOf(cluster))!;
+    await cluster.run(cluster.admin.createTopics([{ name: "pair", replicaAssignments: [[sick, other]] }]));
+    firewall("refuse", [other]);
+    cluster.world.fabric.setFirewall(`n${sick}`, `n${other}`, "refuse");
+    await cluster.world.runFor(15_000);
+    expect(partitionOf(cluster, "pair").leaderEpoch).toBeLessThanOrEqual(1);
+  });
+});
+
+describe("a disk whose fsync hangs", () => {
+  it.each(["controller", "broker"] as const)(
+    "costs the %s its leaderships until it works again",
+    async (role) => {
+      const { cluster, sick, hungPaths } = await stage(role);
+      hungPaths.add("/");
+      expect(await msUntilWritten(cluster)).toBeLessThan(15_000);
+      await cluster.until("another controller", () => ![sick, -1].includes(controllerOf(cluster)));
+      await cluster.world.runFor(2_000);
+      await expectStable(cluster, sick);
+      expect(cluster.node(sick).running!.brokerServer!.diskTrouble.problems()).toEqual([
+        "fsync in log directory /data does not return",
+      ]);
+      // After an election it cannot store the new term, so it would tell clients about old leaders.
+      const { brokers } = await cluster.run(cluster.admin.describeCluster());
+      expect(brokers.some(({ id }) => id === sick)).toBe(role === "broker");
+      hungPaths.clear();
+      await expectRecovery(cluster, sick);
+    },
+  );
+
+  it("on a follower delays writes once", async () => {
+    const { cluster, sick, others } = await stage("controller");
+    cluster.node(others[0]!).machine.disk.faults.hungPaths.add("/");
+    expect(await msUntilWritten(cluster)).toBeLessThan(7_000);
+    for (let round = 0; round < 3; round++) {
+      await cluster.world.runFor(3_000);
+      expect(await msUntilWritten(cluster)).toBeLessThan(500);
+    }
+    expect(partitionOf(cluster)).toMatchObject({ leader: sick, leaderEpoch: 0 });
+  });
+
+  it("keeps the leadership of the only in-sync copy, and loses nothing", async () => {
+    const { cluster, sick, others, hungPaths } = await stage("broker", {}, 1);
+    await cluster.run(cluster.admin.createTopics([{ name: "one", replicaAssignments: [[sick]] }]));
+    expect(await cluster.write("one", 10)).toBe(true);
+    hungPaths.add("/");
+    await msUntilWritten(cluster);
+    expect(others).toContain(partitionOf(cluster).leader);
+    expect(partitionOf(cluster, "one")).toMatchObject({ leader: sick, leaderEpoch: 0 });
+    expect(await cluster.run(countRecords(cluster, "one"))).toBe(1);
+    hungPaths.clear();
+    expect(await cluster.write("one", 10)).toBe(true);
+    expect(await cluster.run(countRecords(cluster, "one"))).toBe(2);
+  });
+
+  it("moves nothing if all disks hang together, or if one is only slow", async () => {
+    const { cluster, sick } = await stage("controller");
+    const disks = cluster.nodes.map(({ machine }) => machine.disk.faults);
+    for (const { hungPaths } of disks) hungPaths.add("/");
+    for (let round = 0; round < 4; round++) expect(await cluster.write("t", 10)).toBe(false);
+    for (const { hungPaths } of disks) hungPaths.clear();
+    disks[sick - 1]!.syncMs = [3_000, 4_000];
+    for (let round = 0; round < 5; round++) await cluster.write("t", 10);
+    expect(partitionOf(cluster)).toMatchObject({ leader: sick, leaderEpoch: 0 });
+    expect(controllerOf(cluster)).toBe(sick);
+  });
+});
+
+describe("a full disk", () => {
+  it("costs a broker its leaderships if the others have room", async () => {
+    const { cluster, sick } = await stage("broker");
+    cluster.leaveFree(sick, 100_000);
+    await cluster.world.runFor(200);
+    expect(await msUntilWritten(cluster)).toBeLessThan(15_000);
+    await expectStable(cluster, sick);
+  });
+
+  it("moves nothing if all are full", async () => {
+    const { cluster, sick } = await stage("broker");
+    for (const id of [1, 2, 3]) cluster.leaveFree(id, 100_000);
+    await cluster.world.runFor(10_000);
+    expect(partitionOf(cluster)).toMatchObject({ leader: sick, leaderEpoch: 0 });
+  });
+});
