@@ -93,10 +93,10 @@ export class BrokerServer implements MetadataFollower {
   readonly leadership: LeadershipCheck;
   readonly schemas: BrokerSchemas;
   readonly handlers: GatedBroker;
-  readonly diskTrouble: DiskTrouble;
   readonly reachability: PeerReachability;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
+  readonly #diskTrouble: DiskTrouble;
   readonly #retention: RetentionRounds;
   readonly #cleaner: Cleaner | null;
   readonly #assignments: DirectoryAssignments;
@@ -118,7 +118,7 @@ export class BrokerServer implements MetadataFollower {
       directories: directories.data,
       configOf: (topic) => topicConfigs.logConfig(topic),
     });
-    this.diskTrouble = new DiskTrouble({ ...env, directories, patienceMs: config.replicaLagTimeMaxMs });
+    this.#diskTrouble = new DiskTrouble({ ...env, directories, patienceMs: config.replicaLagTimeMaxMs });
     this.reachability = this.#createReachability();
     this.replicas = this.#createReplicas();
     const { logs, replicas } = this;
@@ -241,8 +241,8 @@ export class BrokerServer implements MetadataFollower {
       sessionTimeoutMs: config.sessionTimeoutMs,
       leaderId: () => raft.leaderId(),
       trouble: () => ({
-        stalledDirectoryIds: this.diskTrouble.stalledIds,
-        strainedDirectoryIds: this.diskTrouble.strainedIds,
+        stalledDirectoryIds: this.#diskTrouble.stalledIds,
+        strainedDirectoryIds: this.#diskTrouble.strainedIds,
         unreachableBrokerIds: this.reachability.unreachableIds,
       }),
       connect: (id) => controllers.connect(id),
@@ -324,7 +324,7 @@ export class BrokerServer implements MetadataFollower {
 
   async stop(): Promise<void> {
     this.#lifecycle.stop();
-    this.diskTrouble.stop();
+    this.#diskTrouble.stop();
     this.reachability.stop();
     this.schemas.stop();
     this.#retention.stop();

@@ -28,17 +28,13 @@ export class DiskTrouble {
   strainedIds: Uuid[] = [];
   readonly #options: DiskTroubleOptions;
   readonly #fullSinceMs = new Map<LogDirectory, number>();
+  /** What was last logged about each directory. */
   readonly #problems = new Map<LogDirectory, string>();
   #timer: Timer;
 
   constructor(options: DiskTroubleOptions) {
     this.#options = options;
     this.#timer = this.#schedule();
-  }
-
-  /** One sentence for each directory that hangs or is full. */
-  problems(): string[] {
-    return [...this.#problems.values()];
   }
 
   stop(): void {
@@ -76,11 +72,14 @@ export class DiskTrouble {
 
   /** Null if it has room. */
   #fullForMs(directory: LogDirectory): number | null {
-    if (directory.room.has(roomBytesMin, false)) {
+    const { clock, patienceMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    // Without inodes, or beyond a quota, writes are refused although space is free.
+    const refusedMs = directory.lastRefusal?.atMs ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - refusedMs > patienceMs / 2 && directory.room.has(roomBytesMin, false)) {
       this.#fullSinceMs.delete(directory);
       return null;
     }
-    const nowMs = this.#options.clock.monotonicMs();
     const sinceMs = this.#fullSinceMs.get(directory) ?? nowMs;
     this.#fullSinceMs.set(directory, sinceMs);
     return nowMs - sinceMs;

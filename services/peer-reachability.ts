@@ -8,6 +8,7 @@ import type { Log } from "../base/ports/log.ts";
 import type { BrokerImage, MetadataImage } from "../cluster/metadata/image.ts";
 import { pullHeartbeatMs } from "../cluster/replication/pull-pacing.ts";
 import type { PeerAddress, PeerCaller, PeerStream, PullData, PullPositions } from "../proto/peer/peer-api.ts";
+import type { NodeProblem } from "./problems/node-problem.ts";
 
 const tickMs = 250;
 /** A leader sends something at least once a heartbeat interval, and checks that twice as often. */
@@ -16,6 +17,7 @@ const silenceMs = 1.75 * pullHeartbeatMs;
 const failuresMin = 2;
 const reprobeMs = 1_000;
 const warnEveryMs = 60_000;
+const problemsMax = 3;
 
 interface PeerReachabilityOptions {
   readonly clock: Clock;
@@ -31,12 +33,20 @@ interface PeerReachabilityOptions {
 /** One registration of another broker, while it is unfenced. */
 interface Peer {
   readonly epoch: number;
+  readonly address: PeerAddress;
   /** Null if no probe is needed. */
   probeAtMs: number | null;
   /** A probe is in flight, and nothing has been heard since it began. */
   probe: object | null;
   failures: number;
   warnAtMs: number;
+}
+
+function textOf({ nodeId, host, port }: PeerAddress): string {
+  return (
+    `cannot connect to broker ${nodeId} at ${host}:${port}, which is running. Check the network, and set ` +
+    "that broker's ottla.peer.advertised.listener to an address that the others can reach"
+  );
 }
 
 export class PeerReachability {
@@ -51,6 +61,11 @@ export class PeerReachability {
 
   get unreachableIds(): number[] {
     return [...this.#peers].filter(([, { failures }]) => failures >= failuresMin).map(([id]) => id);
+  }
+
+  problems(): NodeProblem[] {
+    const unreachable = this.unreachableIds.slice(0, problemsMax).map((id) => this.#peers.get(id)!);
+    return unreachable.map(({ address }) => ({ kind: "peer-unreachable", text: `it ${textOf(address)}` }));
   }
 
   /** Returns a caller whose pull streams count as evidence. */
@@ -94,22 +109,28 @@ export class PeerReachability {
       const broker = brokers.get(id);
       if (broker?.epoch !== epoch || broker.fenced) this.#peers.delete(id);
     }
-    for (const broker of brokers.values()) {
-      const { id, epoch, fenced } = broker;
-      if (fenced || id === nodeId) continue;
-      const peer = this.#peers.get(id);
-      if (peer === undefined)
-        this.#peers.set(id, { epoch, probeAtMs: nowMs + silenceMs, probe: null, failures: 0, warnAtMs: 0 });
-      else if (peer.probe === null && nowMs >= (peer.probeAtMs ?? Number.POSITIVE_INFINITY))
-        void this.#probe(broker, peer);
+    for (const { id, epoch, fenced, peerHost: host, peerPort: port } of brokers.values()) {
+      if (fenced || id === nodeId || this.#peers.has(id)) continue;
+      const address = { nodeId: id, host, port };
+      this.#peers.set(id, {
+        epoch,
+        address,
+        probeAtMs: nowMs + silenceMs,
+        probe: null,
+        failures: 0,
+        warnAtMs: 0,
+      });
     }
+    for (const [id, peer] of this.#peers)
+      if (peer.probe === null && peer.probeAtMs !== null && nowMs >= peer.probeAtMs)
+        void this.#probe(id, peer);
   }
 
-  async #probe({ id, peerHost: host, peerPort: port }: BrokerImage, peer: Peer): Promise<void> {
+  async #probe(id: number, peer: Peer): Promise<void> {
     const { clock, log, onChange } = this.#options;
     const probe = {};
     peer.probe = probe;
-    const error = await this.#options.probe({ nodeId: id, host, port });
+    const error = await this.#options.probe(peer.address);
     if (peer.probe !== probe || this.#peers.get(id) !== peer) return;
     if (error === null) {
       this.#heard(id, peer, null);
@@ -123,11 +144,7 @@ export class PeerReachability {
     if (peer.failures === failuresMin) onChange();
     if (nowMs < peer.warnAtMs) return;
     peer.warnAtMs = nowMs + warnEveryMs;
-    log.warn(
-      { broker: id, error },
-      `cannot connect to broker ${id} at ${host}:${port}, although it is running. Check the network, and ` +
-        "set its ottla.peer.advertised.listener to an address that the other brokers can reach",
-    );
+    log.warn({ broker: id, error }, textOf(peer.address));
   }
 
   #heard(id: number, peer: Peer, probeAtMs: number | null): void {

@@ -82,10 +82,13 @@ describe("a leader that its followers cannot connect to", () => {
     });
     firewall(rule);
     expect(await msUntilWritten(cluster)).toBeLessThan(10_000);
+    await cluster.until("another controller", () => ![sick, -1].includes(controllerOf(cluster)));
     await cluster.until("it follows", () => partitionOf(cluster).isr.length === 3);
     await expectStable(cluster, sick);
     expect([...fenced]).toEqual([]);
-    expect(logOf(cluster)).toContain(`cannot connect to broker ${sick} at n${sick}:1`);
+    const text = `cannot connect to broker ${sick} at n${sick}:1`;
+    expect(logOf(cluster)).toContain(text);
+    expect(cluster.node(others[0]!).running!.problems.warnings().join()).toContain(text);
   });
 
   it("gets its leadership back only after the port has opened", async () => {
@@ -134,9 +137,7 @@ describe("a disk whose fsync hangs", () => {
       await cluster.until("another controller", () => ![sick, -1].includes(controllerOf(cluster)));
       await cluster.world.runFor(2_000);
       await expectStable(cluster, sick);
-      expect(cluster.node(sick).running!.brokerServer!.diskTrouble.problems()).toEqual([
-        "fsync in log directory /data does not return",
-      ]);
+      expect(logOf(cluster)).toContain("fsync in log directory /data does not return");
       // After an election it cannot store the new term, so it would tell clients about old leaders.
       const { brokers } = await cluster.run(cluster.admin.describeCluster());
       expect(brokers.some(({ id }) => id === sick)).toBe(role === "broker");

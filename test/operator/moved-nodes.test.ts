@@ -30,7 +30,7 @@ async function start({ nodes, dedicated, voters }: Layout): Promise<VirtualBroke
   return cluster;
 }
 
-/** Restarts all nodes. Those in `moved` listen on port 2, and all settings list `voters` at their addresses. */
+/** Restarts all nodes, those in `moved` on port 2. All settings list `voters` at their new addresses. */
 function move(cluster: VirtualBrokers, moved: readonly number[], voters: readonly number[]): void {
   const addressOf = (id: number) => ({ host: `n${id}`, port: moved.includes(id) ? 2 : 1 });
   for (const node of cluster.nodes) {
@@ -68,19 +68,21 @@ describe("nodes with new addresses", () => {
     await expectWorking(cluster, moved);
   });
 
-  it.each([[[2]], [[1, 2]]])(
-    "are found after the voters have changed, with %j in the settings",
-    async (listed) => {
-      const cluster = await start({ nodes: 3, dedicated: [1, 2], voters: [1] });
-      const { admin } = cluster;
-      const { voters, observers } = await cluster.run(admin.describeQuorum());
-      await cluster.run(admin.addVoter({ ...observers.find(({ id }) => id === 2)!, endpoints: [{ name: "CONTROLLER", host: "n2", port: 1 }] }));
-      await cluster.run(admin.removeVoter(voters[0]!));
-      await cluster.world.runFor(3_000);
-      move(cluster, [2], listed);
-      await expectWorking(cluster, [2]);
-    },
-  );
+  it.each([[[2]], [[1, 2]]])("are found among changed voters, with %j listed", async (listed) => {
+    const cluster = await start({ nodes: 3, dedicated: [1, 2], voters: [1] });
+    const { admin } = cluster;
+    const { voters, observers } = await cluster.run(admin.describeQuorum());
+    await cluster.run(
+      admin.addVoter({
+        ...observers.find(({ id }) => id === 2)!,
+        endpoints: [{ name: "CONTROLLER", host: "n2", port: 1 }],
+      }),
+    );
+    await cluster.run(admin.removeVoter(voters[0]!));
+    await cluster.world.runFor(3_000);
+    move(cluster, [2], listed);
+    await expectWorking(cluster, [2]);
+  });
 
   it("are named in the log while the settings are wrong", async () => {
     const cluster = await start(oneController);

@@ -14,7 +14,7 @@ it("requires nothing of a few seeds", () => {
 });
 
 it("requires every fault and invariant of general and focused seeds together", () => {
-  const all = required([...mixedSeeds(100, 15), ...fixedSeeds(15, "outages")]);
+  const all = required(mixedSeeds(100, 15));
   for (const kind of allFaultKinds) expect(all).toContain(`the fault ${kind} never happened`);
   for (const name of invariants) expect(all).toContain(`never checked: ${name}`);
 });

@@ -45,11 +45,6 @@ const neverZero = [
 
 /** The faults, events and invariants that only one subject's seeds reach, by how their names begin. */
 const ownedBy: Readonly<Record<string, Aim>> = {
-  closedPort: "outages",
-  hungDisk: "outages",
-  movedAddress: "outages",
-  "progress: writes succeed": "outages",
-  "progress: a fault of one node": "outages",
   machineLoss: "machines",
   machineStop: "machines",
   "workers crashed with unwritten records": "connect",

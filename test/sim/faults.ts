@@ -129,6 +129,7 @@ export class Faults {
     this.#absent = null;
     const { cluster } = this.#options;
     cluster.world.fabric.healAll();
+    this.outages.finishMoves();
     for (const node of cluster.nodes) if (node.foreignDiskOf !== null) node.crash({ kind: "process" });
     for (const node of cluster.nodes) {
       this.#healDisk(node);

@@ -19,6 +19,8 @@ export class Outages {
   readonly #plan: Plan;
   readonly #cluster: SimCluster;
   readonly #random: SeededRandom;
+  /** Restarts that the operator still has to make after a move. */
+  readonly #restarts = new Set<() => void>();
   #lastPort = 1;
 
   constructor(plan: Plan, cluster: SimCluster, random: SeededRandom) {
@@ -31,6 +33,11 @@ export class Outages {
     if (kind === "closedPort") return this.#closePort(node);
     if (kind === "hungDisk") return this.#hangDisk(node);
     return kind === "fullDisk" ? this.#fillDisk(node) : this.#move(node);
+  }
+
+  /** Makes the remaining restarts now. */
+  finishMoves(): void {
+    for (const restart of [...this.#restarts]) restart();
   }
 
   /** Nobody can connect to the node, or it cannot connect to one other node, or to any. */
@@ -88,9 +95,11 @@ export class Outages {
     for (const [index, one] of nodes.entries()) {
       const isGraceful = this.#random.chance(0.5);
       const run = (): void => {
+        if (!this.#restarts.delete(run)) return;
         if (isGraceful && one.running !== null) one.stop();
         else if (one.isUp) one.crash({ kind: "process" });
       };
+      this.#restarts.add(run);
       world.scheduler.after(index * apartMs, { label: "fault.move", life: null, run });
     }
     return { text: `${moved.map(({ name }) => name)} moved`, affected: nodes, end: () => {} };

@@ -17,6 +17,7 @@ import {
   type FaultKind,
   faultKinds,
   holdUpKinds,
+  outageKinds,
   takesPart,
   transactionFaultKinds,
 } from "./subjects.ts";
@@ -172,7 +173,7 @@ function outagePlanOf(seed: string): Pick<Plan, "voters" | "hasDedicatedControll
   return {
     voters: hasDedicatedControllers ? random.pick([1, 3, 3]) : 3,
     hasDedicatedControllers,
-    hasLastingFault: isAimed,
+    hasLastingFault: takesPart(seed, "outages", aimOf(seed) === null && random.chance(0.15)),
   };
 }
 
@@ -229,6 +230,7 @@ function anyFaultsOf(
     ...(directories === 2 ? directoryFaultsOf(disks) : []),
     ...aimedFaultsOf(new SeededRandom(seed).fork("aimed faults")),
     ...holdUpsOf(new SeededRandom(seed).fork("hold-ups")),
+    ...outagesOf(new SeededRandom(seed).fork("kinds of outages")),
     ...(hasTransactions ? endingFaultsOf(new SeededRandom(seed).fork("endings")) : []),
     ...(compactionPlanOf(seed) === null ? [] : absencesOf(new SeededRandom(seed).fork("absences"))),
   ];
@@ -242,6 +244,10 @@ function endingFaultsOf(random: SeededRandom): { kind: FaultKind; weight: number
 
 function absencesOf(random: SeededRandom): Plan["faults"] {
   return random.chance(0.5) ? [{ kind: "longAbsence", weight: 2 + random.below(4) }] : [];
+}
+
+function outagesOf(random: SeededRandom): Plan["faults"] {
+  return outageKinds.filter(() => random.chance(0.2)).map((kind) => ({ kind, weight: 1 + random.below(2) }));
 }
 
 function holdUpsOf(random: SeededRandom): { kind: FaultKind; weight: number }[] {

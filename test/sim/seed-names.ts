@@ -18,6 +18,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "connect",
     "security",
     "machines",
+    "outages",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }

@@ -54,7 +54,9 @@ export class SimCluster {
     this.#configOf = (id) => configOf(plan, { id, clusterId, directoryIds, addresses });
     this.nodes = directoryIds.map((directoryId, index) => {
       const config = this.#configOf(index + 1);
-      return new SimNode({ world, config, directoryId, tap, onNodeFailure });
+      // Earlier releases do not outlast a port that drops connections.
+      const olderRaftShare = plan.hasLastingFault ? 0 : 0.2;
+      return new SimNode({ world, config, directoryId, olderRaftShare, tap, onNodeFailure });
     });
     this.brokers = this.nodes.slice(0, plan.brokers);
     this.bootstrap = this.brokers.map(({ name }) => `${name}:${kafkaPort}`).join(",");

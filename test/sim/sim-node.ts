@@ -12,7 +12,13 @@ import type { NodeConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { type RunningNode, startNode } from "../../services/node.ts";
 import { type PeerTap, peersOver, servePeers } from "../../services/peer/link-peers.ts";
-import { asOlderBroker, olderListener, withoutCallStreams } from "./older-broker.ts";
+import {
+  asOlderBroker,
+  callingWithoutEchoes,
+  olderListener,
+  servingWithoutEchoes,
+  withoutCallStreams,
+} from "./older-broker.ts";
 
 export const kafkaPort = 9092;
 export const dataPath = "/data";
@@ -24,6 +30,8 @@ export interface SimNodeOptions {
   world: VirtualWorld;
   config: NodeConfig;
   directoryId: string;
+  /** The share of its processes that speak Raft as the first three releases did. Default: 0. */
+  olderRaftShare?: number;
   tap: PeerTap;
   /** A start or a stop of the node failed. */
   onNodeFailure: (failure: { node: SimNode; kind: "startFailed" | "stopFailed"; error: unknown }) => void;
@@ -96,7 +104,7 @@ export class SimNode {
   }
 
   async #run(env: Env): Promise<void> {
-    const { directoryId, tap } = this.#options;
+    const { directoryId, tap, olderRaftShare = 0 } = this.#options;
     const { config } = this;
     const { port } = config.peerListener;
     const { name } = this;
@@ -110,10 +118,12 @@ export class SimNode {
       connect: (address) =>
         peersOver({ links: atPort(links, address.port), env, name, tap }).connect(address),
     };
-    const node = await startNode(config, env, peers);
+    const isOlder = olderRaftShare > 0 && env.random.float() < olderRaftShare;
+    const node = await startNode(config, env, isOlder ? callingWithoutEchoes(peers) : peers);
     if (this.foreignDiskOf !== null) throw new Error("it accepted the disk of another node");
     this.running = node;
-    servePeers(env.random.float() < 0.25 ? withoutCallStreams(node.peer) : node.peer, {
+    const peer = isOlder ? servingWithoutEchoes(node.peer) : node.peer;
+    servePeers(env.random.float() < 0.25 ? withoutCallStreams(peer) : peer, {
       links: atPort(links, port),
       env,
       name,

@@ -11,7 +11,7 @@ import type { Plan } from "./plan.ts";
 
 export const probedTopic = "probed";
 const transactedTopic = "probed-in-transactions";
-const pauseMs = 250;
+const pauseMs = 500;
 const slowMs = 1_500;
 const timeouts = { requestTimeoutMs: 2_000, apiTimeoutMs: 4_000 };
 const producerTimeouts = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000, maxBlockMs: 4_000 };

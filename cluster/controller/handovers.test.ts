@@ -1,0 +1,108 @@
+// test: who takes over from a leader that cannot commit, and when nobody does.
+import { describe, expect, it } from "vitest";
+import { DecisionHarness, uuid } from "../../test/support/controller/decision-harness.ts";
+import { BrokerTroubles, decideHandovers, type Trouble } from "./handovers.ts";
+
+const none: Trouble = { stalledDirectoryIds: [], strainedDirectoryIds: [], unreachableBrokerIds: [] };
+const strained = (id: number): Trouble => ({ ...none, strainedDirectoryIds: [uuid(100 + id)] });
+const stalled = (id: number): Trouble => ({ ...strained(id), stalledDirectoryIds: [uuid(100 + id)] });
+const cutFrom = (...unreachableBrokerIds: number[]): Trouble => ({ ...none, unreachableBrokerIds });
+
+function stage(isr = [1, 2, 3], minIsr = "2"): DecisionHarness {
+  const harness = DecisionHarness.withBrokers(1, 2, 3, 4);
+  harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": minIsr });
+  if (isr.length < 3) harness.proposeIsr(harness.partition("t"), isr);
+  return harness;
+}
+
+/** The leader after the handovers. A second round must move nothing. */
+function leaderAfter(harness: DecisionHarness, byId: Record<number, Trouble>): number {
+  const troubles = new Map(Object.entries(byId).map(([id, trouble]) => [Number(id), trouble]));
+  const decide = () => decideHandovers(harness.image, troubles, harness.settings.topics).records;
+  harness.apply(decide());
+  expect(decide()).toEqual([]);
+  return harness.partition("t").leader;
+}
+
+describe("a handover", () => {
+  it.each<[string, Record<number, Trouble>, number]>([
+    ["a stalled leader", { 1: stalled(1) }, 2],
+    ["a stalled leader and a strained follower", { 1: stalled(1), 2: strained(2) }, 3],
+    ["no follower that is better off", { 1: stalled(1), 2: strained(2), 3: stalled(3) }, 1],
+    ["a leader that is only strained", { 1: strained(1) }, 1],
+    ["another directory of the leader", { 1: stalled(9) }, 1],
+    ["an unreachable leader", { 2: cutFrom(1), 3: cutFrom(1) }, 2],
+    ["two unreachable replicas", { 3: cutFrom(1, 2) }, 3],
+    ["a leader that a coordinator cannot reach", { 4: cutFrom(1) }, 2],
+    ["a follower's complaint against another broker's", { 2: cutFrom(1), 4: cutFrom(2, 3) }, 2],
+    ["replicas that all are unreachable", { 1: cutFrom(2, 3), 2: cutFrom(1) }, 1],
+  ])("with %s", (_, troubles, leader) => {
+    expect(leaderAfter(stage(), troubles)).toBe(leader);
+  });
+
+  it("never goes to a replica that may lack committed records, even if unclean elections are allowed", () => {
+    const harness = DecisionHarness.withBrokers(1, 2);
+    harness.createTopic("t", [[1, 2]], {
+      "min.insync.replicas": "1",
+      "unclean.leader.election.enable": "true",
+    });
+    harness.proposeIsr(harness.partition("t"), [1]);
+    expect(leaderAfter(harness, { 1: stalled(1), 2: cutFrom(1) })).toBe(1);
+  });
+
+  it("goes to an eligible replica only if that cannot rejoin the in-sync set", () => {
+    const harness = stage([1]);
+    expect(leaderAfter(harness, { 1: stalled(1) })).toBe(1);
+    expect(leaderAfter(harness, { 3: cutFrom(1) })).toBe(3);
+    expect(harness.partition("t")).toMatchObject({ isr: [3], elr: [1, 2] });
+  });
+});
+
+describe("the troubles of brokers", () => {
+  function watch() {
+    const { image } = stage();
+    const troubles = new BrokerTroubles({ stuck: 3, probation: 10, probing: 2 });
+    const beat = (nodeId: number, trouble: Trouble, metadataEnd = image.end): void => {
+      const brokerEpoch = image.brokers.get(nodeId)!.epoch;
+      troubles.heartbeat({
+        nodeId,
+        brokerEpoch,
+        metadataEnd,
+        wantShutdown: false,
+        offlineDirectoryIds: [],
+        ...trouble,
+      });
+    };
+    const tick = (count: number): void => {
+      for (let done = 0; done < count; done++) troubles.tick(image);
+    };
+    return { image, troubles, beat, tick };
+  }
+
+  it("keep a broker on probation for a while after they end", () => {
+    const { troubles, beat, tick } = watch();
+    beat(2, cutFrom(1));
+    tick(20);
+    beat(2, none);
+    tick(9);
+    expect([1, 2].map((id) => troubles.isOnProbation(id))).toEqual([true, false]);
+    tick(1);
+    expect(troubles.isOnProbation(1)).toBe(false);
+  });
+
+  it("get a broker fenced only if it is stalled, applies no metadata, and another one is not stalled", () => {
+    const { image, troubles, beat, tick } = watch();
+    const stuck = (): number[] => troubles.stuck(image).map(({ id }) => id);
+    beat(1, stalled(1), 1);
+    beat(2, stalled(2));
+    beat(3, strained(3), 1);
+    tick(2);
+    beat(1, stalled(1), 2);
+    tick(2);
+    expect(stuck()).toEqual([]);
+    tick(1);
+    expect(stuck()).toEqual([1]);
+    for (const id of [3, 4]) beat(id, stalled(id));
+    expect(stuck()).toEqual([]);
+  });
+});
