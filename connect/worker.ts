@@ -198,6 +198,12 @@ export class ConnectWorker implements AsyncDisposable {
       query: new URLSearchParams(),
       authorization,
     });
+    if (status === 401 && authorization === null) {
+      const problem = `this worker has no login with which to send the connector ${name} to its leader`;
+      throw new ConfigError(
+        `${problem}; hashed passwords cannot be sent, so add a writer to rest.token.file`,
+      );
+    }
     if (status >= 300) throw new Error((body as { message?: string }).message ?? `status ${status}`);
   }
 

@@ -1,11 +1,12 @@
 // adapter: the logins of an HTTP server: Basic authentication and bearer tokens. Both come from files of
-// `name=secret` lines, which are read again while the server runs.
+// `name=secret` lines, which are read again while the server runs. A password may be hashed.
 import { readFileSync, statSync } from "node:fs";
 import { parseProperties } from "../formats/properties.ts";
 import { GuessGate } from "../guess-gate.ts";
 import { isUsableToken, tokenForm } from "../http-token.ts";
 import { realClock } from "./clock.ts";
 import { realHashes } from "./hashes.ts";
+import { looksHashed, PasswordChecks, parsePasswordHash } from "./password-hash.ts";
 import { realRandom } from "./random.ts";
 
 const reloadMs = 1_000;
@@ -16,11 +17,16 @@ export interface HttpCaller {
   readonly mayWrite: boolean;
 }
 
+type Identified = HttpCaller | null | "busy";
+
 export interface HttpLogins {
   /** The values of the WWW-Authenticate header. */
   readonly challenges: readonly string[];
-  /** Takes an Authorization header. Returns null if it is malformed or its secret is wrong. */
-  identify(authorization: string): HttpCaller | null;
+  /**
+   * Takes an Authorization header and the sender's address. Resolves with null if the header is malformed or
+   * its secret is wrong, and with "busy" if it was not checked, because too many others are waiting.
+   */
+  identify(authorization: string, address: string): Promise<Identified>;
 }
 
 export interface LoginFile {
@@ -57,12 +63,18 @@ function nameWithSecret(given: string, secrets: Secrets): string | null {
   return matches[0]?.[0] ?? null;
 }
 
-function nameOf(authorization: string, passwords: Secrets, tokens: Secrets): string | null {
+function partsOf(authorization: string): { scheme: string; value: string } {
   const [, scheme = "", value = ""] = /^(\w+) +(\S+)$/.exec(authorization) ?? [];
-  if (scheme.toLowerCase() === "bearer") return nameWithSecret(value, tokens);
-  if (scheme.toLowerCase() !== "basic") return null;
-  const pairs = passwords.map(([name, password]) => [name, `${name}:${password}`] as const);
-  return nameWithSecret(Buffer.from(value, "base64").toString(), pairs);
+  return { scheme: scheme.toLowerCase(), value };
+}
+
+/** Checks Authorization headers no faster than an address may guess. */
+function guarded(
+  verify: (authorization: string) => Identified | Promise<Identified>,
+): HttpLogins["identify"] {
+  const guesses = realGuessGate();
+  const isRight = (result: Identified): boolean | null => (result === "busy" ? null : result !== null);
+  return (secret, address) => guesses.check({ address, secret }, () => verify(secret), isRight);
 }
 
 /** Accepts any of these tokens, with all rights. */
@@ -70,10 +82,11 @@ export function tokenLogins(tokens: readonly string[]): HttpLogins {
   const secrets = tokens.map((token) => ["token", token] as const);
   return {
     challenges: [bearerChallenge],
-    identify: (authorization) => {
-      const name = nameOf(authorization, [], secrets);
+    identify: guarded((authorization) => {
+      const { scheme, value } = partsOf(authorization);
+      const name = scheme === "bearer" ? nameWithSecret(value, secrets) : null;
       return name === null ? null : { name, mayWrite: true };
-    },
+    }),
   };
 }
 
@@ -87,6 +100,10 @@ function readSecrets({ setting, path }: LoginFile, kind: "password" | "token"): 
         throw new Error(`line ${line} should be name=${kind}`);
       if (kind === "token" && !isUsableToken(value))
         throw new Error(`the token in line ${line} should have ${tokenForm}`);
+      if (looksHashed(value) && kind === "token")
+        throw new Error(`the token in line ${line} is hashed, but only passwords can be`);
+      if (looksHashed(value) && parsePasswordHash(value) === null)
+        throw new Error(`the hash in line ${line} is damaged; make one with ottla security hash-password`);
       return [name, value];
     });
   } catch (error) {
@@ -124,6 +141,8 @@ function watchSecrets(
 /** A name may have several lines, so that its secret can be replaced without an interruption. */
 export class FileLogins implements HttpLogins {
   readonly challenges: readonly string[];
+  readonly identify: HttpLogins["identify"] = guarded((authorization) => this.#verify(authorization));
+  readonly #checks = new PasswordChecks();
   readonly #passwords: () => Secrets;
   readonly #tokens: () => Secrets;
   readonly #writers: readonly string[] | null;
@@ -140,16 +159,46 @@ export class FileLogins implements HttpLogins {
     return this.#writers?.includes(name) ?? true;
   }
 
-  identify(authorization: string): HttpCaller | null {
-    const name = nameOf(authorization, this.#passwords(), this.#tokens());
-    return name === null ? null : { name, mayWrite: this.#mayWrite(name) };
+  async #verify(authorization: string): Promise<Identified> {
+    const { scheme, value } = partsOf(authorization);
+    try {
+      const pair = scheme === "basic" ? Buffer.from(value, "base64").toString() : "";
+      const name = scheme === "bearer" ? nameWithSecret(value, this.#tokens()) : await this.#userOf(pair);
+      return name === null ? null : { name, mayWrite: this.#mayWrite(name) };
+    } catch {
+      // Too many passwords are waiting to be hashed.
+      return "busy";
+    }
   }
 
-  /** The Authorization header of the first writer, for calls to a server that has the same files. */
+  /** Takes `name:password`. */
+  async #userOf(pair: string): Promise<string | null> {
+    const lines = this.#passwords();
+    const plain = lines.filter(([, secret]) => !looksHashed(secret));
+    const found = nameWithSecret(
+      pair,
+      plain.map(([name, password]) => [name, `${name}:${password}`]),
+    );
+    const [, name, password] = /^([^:]+):(.+)$/s.exec(pair) ?? [];
+    if (found !== null || name === undefined || password === undefined) return found;
+    const hashed = lines.filter(([, secret]) => looksHashed(secret));
+    const own = hashed.filter(([one]) => one === name);
+    // A name without a hash takes as long as one that has one.
+    for (const line of own.length > 0 ? own : hashed.slice(0, 1)) {
+      const matches = await this.#checks.matches(name, password, parsePasswordHash(line[1])!);
+      if (matches && line[0] === name) return name;
+    }
+    return null;
+  }
+
+  /**
+   * The Authorization header of the first writer, for calls to a server that has the same files. Null if all
+   * writers have only hashed passwords.
+   */
   writerAuthorization(): string | null {
     const token = this.#tokens().find(([name]) => this.#mayWrite(name));
     if (token !== undefined) return `Bearer ${token[1]}`;
-    const login = this.#passwords().find(([name]) => this.#mayWrite(name));
+    const login = this.#passwords().find(([name, secret]) => this.#mayWrite(name) && !looksHashed(secret));
     return login === undefined ? null : basicAuthorization(...login);
   }
 }

@@ -1,13 +1,15 @@
 // test: logins and TLS of the shared HTTP server, and the client that calls it, over real sockets.
+import crypto from "node:crypto";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { connect } from "node:net";
-import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { type IssuedFiles, PemFiles } from "../../test/security/pem-files.ts";
 import type { ClientTls } from "../ports/tls.ts";
 import { fetchWith, type HttpAccess, openAccess, urlAt } from "./http-client.ts";
 import { basicAuthorization as basic, FileLogins, type LoginFiles } from "./http-logins.ts";
 import { type HttpListenerOptions, listenHttp, readBody, serverTlsOf } from "./http-server.ts";
+import { hashPassword } from "./password-hash.ts";
 import { loadTlsSource } from "./tls/source.ts";
 
 const files = await PemFiles.create();
@@ -92,17 +94,61 @@ describe("logins", () => {
     const failures: string[] = [];
     const known = logins("ada=first", { onReloadFailure: (message) => failures.push(message) });
     const path = files.write("passwords", "ada=second");
-    await expect.poll(() => known.identify(basic("ada", "first")), within).toBeNull();
+    await expect.poll(() => known.identify(basic("ada", "first"), "::1"), within).toBeNull();
     rmSync(path);
-    await expect.poll(() => known.identify(basic("ada", "second")) && failures.length, within).toBe(1);
+    await expect
+      .poll(async () => (await known.identify(basic("ada", "second"), "::1")) && failures.length, within)
+      .toBe(1);
     files.write("passwords", "");
-    await expect.poll(() => known.identify(basic("ada", "second")), within).toBeNull();
+    await expect.poll(() => known.identify(basic("ada", "second"), "::1"), within).toBeNull();
+  });
+
+  it("takes hashed passwords beside plain ones, and hashes each once, off the thread", {
+    timeout: 60_000,
+  }, async () => {
+    const hash = await hashPassword("pä:ss");
+    // The third test vector of RFC 7914.
+    const foreignHash =
+      "$scrypt$ln=14,r=8,p=1$U29kaXVtQ2hsb3JpZGU$cCO9yzr9c0hGHAbNgf046/2o+7qQT44+qbVD9lRdofI";
+    const { ask } = await start({ logins: logins(`ada=${hash}\nbob=plain\ncy=${foreignHash}`) });
+    const as = (name: string, password: string) => ask({ authorization: basic(name, password) });
+    const scrypt = vi.spyOn(crypto, "scrypt");
+    for (const _ of [1, 2]) {
+      const tries = [1, 2, 3].flatMap(() => [as("ada", "pä:ss"), as("bob", "plain"), as("ada", "outdated")]);
+      expect(new Set(await Promise.all(tries))).toEqual(new Set(["200 ada", "200 bob", wrong]));
+    }
+    expect(scrypt).toHaveBeenCalledTimes(2);
+    expect([await as("ada", hash), await as("eve", "pä:ss"), await as("cy", "pleaseletmein")]).toEqual([
+      wrong,
+      wrong,
+      "200 cy",
+    ]);
+    expect(scrypt).toHaveBeenCalledTimes(5);
+    files.write("passwords", `ada=${foreignHash}`);
+    await expect.poll(() => as("ada", "pä:ss"), { timeout: 30_000 }).toBe(wrong);
+  });
+
+  it("does not check a flood of guesses, and goes on serving a user who has logged in", async () => {
+    const { ask } = await start({ logins: logins("ada=a") });
+    expect(await ask({ authorization: basic("ada", "a") })).toBe("200 ada");
+    const guesses = Array.from({ length: 60 }, (_, index) =>
+      ask({ authorization: basic("ada", `${index}`) }),
+    );
+    await Promise.any(guesses.map(async (answer) => expect(await answer).toMatch(/^429 Too many logins/)));
+    expect([await ask({ authorization: basic("ada", "a") }), await ask({}, "GET", "/health")]).toEqual([
+      "200 ada",
+      "200 -",
+    ]);
   });
 
   it("refuses a malformed file without quoting it", () => {
     expect(() => logins("ada=a\nhunter2")).toThrow(
       /^passwords: \S+ cannot be used: line 2 should be name=password$/,
     );
+    for (const cost of ["ln=14,r=8", "ln=30,r=8,p=1"])
+      expect(() => logins(`ada=$scrypt$${cost}$${"A".repeat(22)}$${"A".repeat(43)}`)).toThrow(
+        "hash in line 1 is damaged",
+      );
     expect(() => logins("# nobody")).toThrow("has no line name=password");
     const tokens = { setting: "tokens", path: files.write("short", "ci=hunter2") };
     expect(() => logins("ada=a", { tokens })).toThrow(/the token in line 1 should have at least 16/);

@@ -3,6 +3,7 @@
 // supply the routes and the format of errors. No request reaches a route without passing `admit`.
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tooManyGuesses } from "../guess-gate.ts";
 import { isAllowedHost, isAllowedOrigin, isLoopback } from "../host-check.ts";
 import type { ClientTls, ServerTls } from "../ports/tls.ts";
 import type { HttpCaller, HttpLogins } from "./http-logins.ts";
@@ -107,7 +108,9 @@ export async function listenHttp(options: HttpListenerOptions): Promise<HttpList
   let isLocal = true;
   const serve = async (request: IncomingMessage, response: ServerResponse, asksFirst: boolean) => {
     try {
-      const caller = admit(request, options, isLocal);
+      const caller = await admit(request, options, isLocal);
+      // A login can take seconds, and a handler would wait in vain for the end of a closed connection.
+      if (request.socket.destroyed) return;
       if (caller instanceof HttpRefusal) {
         if (caller.status === 401) response.setHeader("www-authenticate", options.logins!.challenges);
         return options.refuse(caller, response);
@@ -155,11 +158,11 @@ function createLimitedServer(options: HttpListenerOptions): Server {
 }
 
 /** Returns the caller, which is null if no login is needed, or the reason to refuse the request. */
-function admit(
+async function admit(
   request: IncomingMessage,
   options: HttpListenerOptions,
   isLocal: boolean,
-): HttpCaller | HttpRefusal | null {
+): Promise<HttpCaller | HttpRefusal | null> {
   const foreign = foreignSiteRefusal(request, options, isLocal);
   if (foreign !== null) return foreign;
   const { tls, logins, openPaths = [], isReadOnly = false } = options;
@@ -170,7 +173,8 @@ function admit(
     return new HttpRefusal(400, "This port requires TLS; use https://.");
   if (!logins) return null;
   if (headers.authorization === undefined) return new HttpRefusal(401, "A login is required.");
-  const caller = logins.identify(headers.authorization);
+  const caller = await logins.identify(headers.authorization, socket.remoteAddress ?? "");
+  if (caller === "busy") return new HttpRefusal(429, tooManyGuesses);
   if (caller === null) {
     options.onFailure?.(socket.remoteAddress ?? "", "its user name, password or token is wrong");
     return new HttpRefusal(401, "The user name, password or token is wrong.");

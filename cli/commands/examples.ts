@@ -73,6 +73,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "ottla security init secrets --for machines --host a.example.org,b.example.org,c.example.org",
   ],
   "security check": ["ottla security check", "ottla security check --expiry-days 14 --json"],
+  "security hash-password": ["ottla security hash-password ada --ask-password >> passwords.properties"],
 
   produce: [
     "echo hello | ottla produce orders",

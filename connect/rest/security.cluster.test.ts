@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import { basicAuthorization } from "../../base/real/http-logins.ts";
+import { hashPassword } from "../../base/real/password-hash.ts";
 import { clientTlsOf } from "../../client/shells.ts";
 import { TestWorker, untilAborted } from "../../test/connect/test-worker.ts";
 import { PemFiles } from "../../test/security/pem-files.ts";
@@ -21,7 +22,7 @@ const callers = {
   nobody: null,
 };
 const logins = {
-  "rest.password.file": files.write("passwords", "ada=ada-pw\nbob=bob-pw"),
+  "rest.password.file": files.write("passwords", `ada=${await hashPassword("ada-pw")}\nbob=bob-pw`),
   "rest.token.file": files.write("tokens", `pipeline=${token}`),
   "rest.writers": "ada,pipeline",
 };
@@ -124,6 +125,19 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
     expect((await ask("bob", "POST", "/ottla/connectors/rights/differences", config)).status).toBe(403);
     expect((await ask("ada", "POST", "/connectors/rights/tasks/0/restart")).status).toBe(204);
     expect((await ask("ada", "DELETE", "/connectors/rights")).status).toBe(204);
+  });
+
+  it("says why a worker that has only hashed passwords cannot hand its leader a connector", async () => {
+    const { "rest.token.file": _, ...hashed } = logins;
+    const password = { "listeners.https.ssl.keystore.password": "store-pw" };
+    await using worker = await start({ "group.id": "secured", ...hashed, ...https, ...password });
+    await vi.waitUntil(() => worker.herder.leaderUrl !== null, 30_000);
+    const connector = {
+      name: "late",
+      config: { "connector.class": "generator" },
+      initialState: "STOPPED",
+    } as const;
+    await expect(worker.put(connector)).rejects.toThrow("add a writer to rest.token.file");
   });
 
   it("masks literal secrets, and keeps them when a masked configuration is put back", async () => {
