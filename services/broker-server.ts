@@ -43,6 +43,7 @@ import { BrokerSchemas } from "./schemas/broker-schemas.ts";
 import { ProduceValidation } from "./schemas/produce-validation.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { createGate } from "./security/gate/gate.ts";
+import type { NodeTls } from "./security/node-tls.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
 import type { NodeTimeline } from "./timeline.ts";
 import { TransactionPartitions } from "./transaction-partitions.ts";
@@ -60,6 +61,7 @@ interface BrokerServerOptions {
   readonly env: Env;
   readonly broker: BrokerIdentity;
   readonly directories: LogDirectories;
+  readonly tls: NodeTls;
   readonly raft: RaftNode;
   readonly metadata: MetadataHolder;
   readonly peers: Peers;
@@ -181,6 +183,7 @@ export class BrokerServer implements MetadataFollower {
       leadership: this.leadership,
       hasLostController: () => this.#lifecycle.hasLostController,
       config,
+      tls: options.tls,
       topicConfigs,
       intake: directories.intake,
       quotas: brokerQuotas(config, env, () => metadata.image.quotas),

@@ -172,6 +172,7 @@ export class RunningNode {
           env,
           broker,
           directories,
+          tls: this.tls,
           raft,
           metadata: metadata.holder,
           peers,

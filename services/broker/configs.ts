@@ -9,6 +9,7 @@ import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts
 import { configSource, dynamicNames, type SettingSynonym } from "../config/dynamic-settings.ts";
 import { schemasUrlSetting } from "../config/schema-settings.ts";
 import type { ConfigDefinition } from "../config/setting-types.ts";
+import { tlsStatusSetting } from "../config/tls-settings.ts";
 import { topicSettings } from "../config/topic-settings.ts";
 import { forwardToController, waitForImage } from "./forwarding.ts";
 import { expectedError, isValidTopicName, needTopicByName } from "./lookups.ts";
@@ -178,6 +179,15 @@ function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: s
     // For the defaults of all brokers, only the settings that have one are listed.
     if (!isDefaults || synonyms.length > 0)
       described.push({ definition, readOnly: !changeable.includes(name), synonyms });
+  }
+  const status = isDefaults ? null : ports.tls?.status();
+  if (status) {
+    const synonym = {
+      name: tlsStatusSetting.name,
+      text: JSON.stringify(status),
+      source: configSource.default,
+    };
+    described.push({ definition: tlsStatusSetting, readOnly: true, synonyms: [synonym] });
   }
   return described;
 }

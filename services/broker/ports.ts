@@ -13,6 +13,7 @@ import type { BrokerQuotas, CancelSignal, RecordIntake } from "../../proto/broke
 import type { BrokerError } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
+import type { TlsStatus } from "../../proto/security/tls-status.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { MarkerWriter } from "../marker-writer.ts";
@@ -157,6 +158,7 @@ export interface BrokerPorts {
     NodeConfig,
     "fetchBytesMax" | "deleteTopicEnabled" | "values" | "voters" | "isController" | "parentId"
   >;
+  readonly tls?: { status(): TlsStatus | null };
   readonly topicConfigs: TopicConfigs;
   readonly groups: Pick<GroupCoordinator, "shardFor" | "loadedShards" | "isLoading" | "heartbeatIntervalMs">;
   readonly groupSettings: () => CoordinatorSettings;

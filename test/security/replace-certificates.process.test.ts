@@ -6,12 +6,13 @@ import { copyFileSync, cpSync, readFileSync, renameSync, writeFileSync } from "n
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, it } from "vitest";
+import { issueCertificate } from "../../base/real/tls/authority.ts";
 import { DevCluster } from "../../cli/launch/dev-cluster.ts";
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
 import { nodeSettings } from "../../cli/setup/file-texts.ts";
 import { Admin } from "../../client/index.ts";
 import { EverythingAtWork, fewPartitions, rolesOfWork } from "../operator/everything-at-work.ts";
-import { ottlaJson } from "../process/command.ts";
+import { ottla, ottlaJson } from "../process/command.ts";
 import { allInSync, temporaryFolder } from "../process/running-cluster.ts";
 
 const ids = [1, 2, 3];
@@ -84,12 +85,26 @@ it("replaces certificates, the CA and passwords without a failed call", { timeou
     await work.progress();
   };
 
+  const problems = async (): Promise<string[]> =>
+    JSON.parse((await ottla(["security", "check", "--json", ...asAdmin])).out).problems;
+
+  // Many authorities issue certificates only for servers.
+  const forServers = await issueCertificate(
+    { key: read("ca.key"), certificate: oldCa },
+    { commonName: "ottla-node", hosts: ["127.0.0.1"], usage: "server" },
+  );
+  writeFileSync(join(folderOf(1), "node.pem"), forServers.key + forServers.certificate);
+  await expect
+    .poll(problems, { timeout: 60_000 })
+    .toEqual([expect.stringMatching(/^broker 1: new TLS stores were not taken.*clientAuth/)]);
+
   await init();
   await deliver(...ids);
   await init("--replace-ca", "trust");
   await deliver(...ids);
   await init("--replace-ca", "sign");
   await deliver(1, 3);
+  expect(await problems()).toEqual([]);
   await reconnect();
   await deliver(2);
   await init("--replace-ca", "finish");
@@ -111,7 +126,7 @@ it("replaces certificates, the CA and passwords without a failed call", { timeou
     ...asAdmin,
   ]);
   await init();
-  expect(await ottlaJson(["security", "check", ...asAdmin])).toMatchObject({ problems: [] });
+  expect(await problems()).toEqual([]);
   await work.finish();
 
   for (const id of ids) expect(readFileSync(cluster.folder.logPath(id), "utf8")).not.toContain("has no TLS");
