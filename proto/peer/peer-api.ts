@@ -279,6 +279,8 @@ export interface RaftMessage {
    * Older releases neither ask nor answer.
    */
   echo: boolean;
+  /** appendReply: the number of observers that keep asking the sender for the leader, so cannot reach it. */
+  seekers: number;
 }
 
 // ---- Replication: the follower sends positions, the leader returns records. ----

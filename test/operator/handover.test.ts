@@ -91,6 +91,18 @@ describe("a leader that its followers cannot connect to", () => {
     expect(cluster.node(others[0]!).running!.problems.warnings().join()).toContain(text);
   });
 
+  it("hands over as a dedicated controller that only the other voters can connect to", async () => {
+    const cluster = await VirtualBrokers.start(4, (id) =>
+      id <= 3 ? { "process.roles": "controller", listeners: null } : {},
+    );
+    await cluster.run(cluster.admin.createTopics([{ name: "t" }]));
+    const sick = controllerOf(cluster);
+    cluster.world.fabric.setFirewall("n4", `n${sick}`, "refuse");
+    await cluster.world.runFor(1_000);
+    expect(await msUntilWritten(cluster)).toBeLessThan(5_000);
+    await expectStable(cluster, sick);
+  });
+
   it("gets its leadership back only after the port has opened", async () => {
     const { cluster, sick, firewall } = await stage("broker");
     firewall("refuse");

@@ -40,20 +40,22 @@ export class Outages {
     for (const restart of [...this.#restarts]) restart();
   }
 
-  /** Nobody can connect to the node, or it cannot connect to one other node, or to any. */
+  /** Nobody can connect to the node, or no broker can, or it cannot connect to one other node, or to any. */
   #closePort(node: SimNode): Outage {
-    const { world, nodes } = this.#cluster;
+    const { world, nodes, brokers } = this.#cluster;
     const others = nodes.filter((other) => other !== node).map(({ name }) => name);
     const inward = others.map((other) => [other, node.name] as const);
     const outward = others.map((other) => [node.name, other] as const);
-    const ways = this.#random.pick([inward, inward, inward, outward, [this.#random.pick(outward)]]);
+    const ofBrokers = inward.filter(([from]) => brokers.some(({ name }) => name === from));
+    const ways = this.#random.pick([inward, inward, ofBrokers, outward, [this.#random.pick(outward)]]);
     const rule = this.#random.pick(["refuse", "drop"] as const);
     for (const [from, to] of ways) world.fabric.setFirewall(from, to, rule);
     const end = (): void => {
       for (const [from, to] of ways) world.fabric.setFirewall(from, to, null);
     };
-    // A rule between two nodes is a fault of both.
-    const affected = ways.length === 1 ? nodes.filter(({ name }) => ways[0]!.includes(name)) : [node];
+    // Unless the rule concerns all other nodes, it is a fault of both ends.
+    const ends: readonly string[] = ways.length < others.length ? ways.flat() : [node.name];
+    const affected = nodes.filter(({ name }) => ends.includes(name));
     return { text: `a firewall ${rule}s ${ways.map((way) => way.join(">"))}`, affected, end };
   }
 

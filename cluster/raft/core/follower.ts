@@ -14,6 +14,7 @@ import { batch } from "../../../proto/batch/header.ts";
 import { walkBatches } from "../../../proto/batch/walk.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { FollowerAppend, Voter } from "./events.ts";
+import { countSeekers } from "./leader-discovery.ts";
 import { type BatchSpan, largestAgreement, spansOf } from "./log-matching.ts";
 import type { RaftState, SnapshotReceiving } from "./state.ts";
 
@@ -123,6 +124,7 @@ function acknowledge(state: RaftState): void {
     granted: true,
     durableEnd: state.acknowledgedEnd,
     previousEnd: agreedEnd,
+    seekers: countSeekers(state),
   });
 }
 

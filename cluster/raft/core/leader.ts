@@ -257,6 +257,7 @@ export function onAppendReply(state: RaftState, message: RaftMessage): void {
   const progress = state.role === "leader" ? noteMessage(state, message) : null;
   if (progress === null) return;
   progress.isActive = true;
+  progress.seekers = message.seekers;
   if (message.granted) onAccepted(state, progress, message);
   else onRefused(state, progress, message);
   recordVoters(state);

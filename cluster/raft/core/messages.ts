@@ -51,6 +51,7 @@ export function makeMessage(
     lastPiece: false,
     transfer: false,
     echo: false,
+    seekers: 0,
     versionMax: from.versionMax,
     ...fields,
   };

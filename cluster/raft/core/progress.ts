@@ -53,6 +53,8 @@ export class FollowerProgress {
   isHeard = false;
   /** True if the node can be a voter. */
   mayVote = true;
+  /** As in its last reply. */
+  seekers = 0;
   sending: SnapshotSending | null = null;
   private inFlight: InFlight[] = [];
   private bytesInFlight = 0;

@@ -123,6 +123,8 @@ export class RaftState {
 
   /** The voters according to another node's log, used to find the leader. */
   hint: VoterHint | null = null;
+  /** Follower: the observers that ask it for the leader, with the ticks since their first and last hello. */
+  readonly seekers = new Map<number, { ticks: number; ticksSilent: number }>();
   readonly configuredIds: readonly number[];
   readonly mayVote: boolean;
 

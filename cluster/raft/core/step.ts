@@ -44,7 +44,7 @@ import {
   sendEntries,
   tickLeader,
 } from "./leader.ts";
-import { dropOldHint, onVoters, sendVoters } from "./leader-discovery.ts";
+import { dropOldHint, noteSeeker, onVoters, sendVoters, tickSeekers } from "./leader-discovery.ts";
 import { isFromLeader, reasonToReject } from "./messages.ts";
 import { RaftState } from "./state.ts";
 import { onChangeVoters } from "./voter-changes.ts";
@@ -153,6 +153,7 @@ export class RaftCore {
 
   private tick(): void {
     const { state } = this;
+    tickSeekers(state);
     if (state.role === "leader") {
       tickLeader(state);
       return;
@@ -186,6 +187,7 @@ export class RaftCore {
       if (message.kind === "preVote" && !isVoter) this.answerHello(message);
     } else if (message.kind === "hello") {
       this.answerHello(message);
+      noteSeeker(state, message.fromId);
       onVoterConnected(state, message);
     } else if (message.kind === "voters") {
       onVoters(state, message);

@@ -15,7 +15,7 @@ const handoverTimeouts = 2;
 export type Unfitness = "unreachable" | "hungDisk";
 
 export interface LeaderView {
-  /** A majority of the voters have working streams to this node. */
+  /** A majority of the voters can connect to this node, and at least half of the observers. */
   readonly isReachable: boolean;
   readonly durableEnd: number;
   readonly commitEnd: number;

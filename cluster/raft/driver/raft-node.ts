@@ -18,6 +18,7 @@ import type { PeerAddress, PeerStream, RaftMessage } from "../../../proto/peer/p
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { AppendResult, Journal } from "../../machine/state-machine.ts";
 import type { RaftEvent, SnapshotMark, Voter, VoterChange } from "../core/events.ts";
+import { isSoughtInVain } from "../core/leader-discovery.ts";
 import { mergeAppends } from "../core/messages.ts";
 import { RaftCore } from "../core/step.ts";
 import { ApplyQueue } from "./apply-queue.ts";
@@ -46,8 +47,8 @@ const roomToLead = 64 * 1024;
 
 const handoverTexts: Readonly<Record<Unfitness, string>> = {
   unreachable:
-    "most voters cannot connect to this node, so it tries to hand over the metadata log. Check the " +
-    "network, and its address in their controller.quorum.voters",
+    "most voters or brokers cannot connect to this node, so it tries to hand over the metadata log. Check " +
+    "the network, and its address in their controller.quorum.voters",
   hungDisk: "fsync of the metadata log does not return, so this node tries to hand that log over",
 };
 
@@ -226,8 +227,8 @@ export class RaftNode {
   }
 
   /**
-   * True if this node leads, but most voters have no working stream to it. Brokers that are silent may then
-   * have the same problem, and the node is about to hand over.
+   * True if this node leads, but most voters or observers cannot connect to it. Brokers that are silent may
+   * then have the same problem, and the node is about to hand over.
    */
   mayBeUnreachable(): boolean {
     return this.isLeader() && !this.isReachable() && !this.fitness.hasNoSuccessor;
@@ -417,7 +418,7 @@ export class RaftNode {
     const { voterSet, nodeId } = core.state;
     const recentMs = (2 * this.timing.heartbeatTicks + 1) * this.timing.tickMs;
     const connected = voterSet.ids.filter((id) => id === nodeId || transport.hasConnected(id, recentMs));
-    return connected.length >= voterSet.majority;
+    return connected.length >= voterSet.majority && !isSoughtInVain(core.state);
   }
 
   /** The settings come first, because that is where an operator corrects an address. */

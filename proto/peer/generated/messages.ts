@@ -526,6 +526,7 @@ export interface RaftMessage {
   transfer: boolean;
   versionMax: number;
   echo: boolean;
+  seekers: number;
 }
 
 export const raftMessageTable: MessageTable<RaftMessage> = {
@@ -551,6 +552,7 @@ export const raftMessageTable: MessageTable<RaftMessage> = {
     { id: 18, name: "transfer", type: "bool" },
     { id: 19, name: "versionMax", type: "uint32" },
     { id: 20, name: "echo", type: "bool" },
+    { id: 21, name: "seekers", type: "uint32" },
   ],
 };
 
