@@ -1,8 +1,9 @@
 // shell: finds the log directories that cannot commit writes although they have not failed: their syncs hang,
 // or they are full. The broker reports them in its heartbeats, and the controller moves its leaderships.
 //
-// A directory is stalled once that has lasted as long as a follower may lag. It is strained well before, and
-// then takes over no leaderships, so that nothing moves between disks that suffer from the same cause.
+// A directory is stalled once that has lasted as long as a follower may lag. It is strained from well
+// before until shortly after, and then takes over no leaderships. So nothing moves between disks that suffer
+// from the same cause, although their brokers do not notice its beginning and end at the same moment.
 import type { Clock, Timer } from "../base/ports/clock.ts";
 import type { Log } from "../base/ports/log.ts";
 import type { Uuid } from "../base/uuid.ts";
@@ -12,6 +13,8 @@ import type { LogDirectories } from "./log-directories.ts";
 /** With less room, a batch of the default maximum size is refused. */
 const roomBytesMin = 1024 * 1024;
 const checksPerPatience = 5;
+/** A directory stays strained for this many checks after the one that last found a reason. */
+const strainedChecks = 2;
 const checkMsMin = 100;
 const checkMsMax = 1_000;
 
@@ -28,6 +31,8 @@ export class DiskTrouble {
   strainedIds: Uuid[] = [];
   readonly #options: DiskTroubleOptions;
   readonly #fullSinceMs = new Map<LogDirectory, number>();
+  readonly #lastStrainedCheck = new Map<LogDirectory, number>();
+  #checks = 0;
   /** What was last logged about each directory. */
   readonly #problems = new Map<LogDirectory, string>();
   #timer: Timer;
@@ -53,13 +58,14 @@ export class DiskTrouble {
   #check(): void {
     const { directories, patienceMs } = this.#options;
     const stalled = new Set<LogDirectory>();
-    const strained = new Set<LogDirectory>();
+    this.#checks += 1;
     for (const directory of directories.all) {
       const { path, failure, syncStalledMs, backlog } = directory;
       const fullMs = failure === null ? this.#fullForMs(directory) : null;
       const isHung = failure === null && syncStalledMs >= patienceMs;
       const isFull = fullMs !== null && fullMs >= patienceMs;
-      if (fullMs !== null || (failure === null && syncStalledMs >= patienceMs / 4)) strained.add(directory);
+      if (fullMs !== null || (failure === null && syncStalledMs >= patienceMs / 2))
+        this.#lastStrainedCheck.set(directory, this.#checks);
       if (isHung || isFull) stalled.add(directory);
       // A full backlog stops the producers of all directories.
       if (isHung && backlog.isClosed) for (const other of directories.data) stalled.add(other);
@@ -67,7 +73,10 @@ export class DiskTrouble {
       this.#note(directory, isHung ? `fsync in log directory ${path} does not return` : full);
     }
     this.stalledIds = [...stalled].map(({ identity }) => identity.directoryId);
-    this.strainedIds = [...strained].map(({ identity }) => identity.directoryId);
+    const strained = [...this.#lastStrainedCheck].filter(
+      ([, check]) => this.#checks - check <= strainedChecks,
+    );
+    this.strainedIds = strained.map(([{ identity }]) => identity.directoryId);
   }
 
   /** Null if it has room. */
