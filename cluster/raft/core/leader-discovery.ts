@@ -2,7 +2,7 @@
 // configuration. It asks every node that it knows. A node that does not lead answers with the voters in its
 // own log, and these are asked next. Such an answer never decides who votes; only the node's own log does.
 //
-// An observer that keeps asking although there is a leader cannot connect to it. Followers report how many do.
+// An observer that keeps asking although there is a leader cannot reach it. Followers report how many do.
 import { limits } from "../../../base/limits.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { RaftState } from "./state.ts";
