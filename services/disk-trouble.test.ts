@@ -27,7 +27,7 @@ function stage() {
   return { first, after, clock };
 }
 
-it("stays strained after its syncs have resumed, while other brokers may still report the stall", async () => {
+it("stays strained after its syncs resume, while others may still report the stall", async () => {
   const { first, after } = stage();
   first.syncStalledMs = 3_000;
   expect(await after(1_100)).toEqual({ stalled: "", strained: "a" });
