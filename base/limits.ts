@@ -29,6 +29,22 @@ export const limits = {
   messageNestingMax: 16,
   /** Fields in all array elements of a decoded message. */
   messageValuesMax: 4_000_000,
+  /** Elements of all arrays in a client's request: enough for every partition that a broker can hold. */
+  requestItemsMax: 200_000,
+  /** Strings of a client's request, in bytes. */
+  requestTextBytesMax: 16 * MiB,
+  /** Characters in the topic names of a request, if each is counted once per partition. */
+  requestPartitionNamesMax: 32 * MiB,
+  /** Topics that one request can list: more than a cluster can have. */
+  requestTopicsMax: 25_000,
+  /** Topics, resources or other entries that one request can change. */
+  requestChangesMax: 20_000,
+  /** Repeated items that are each answered. A request with more gets one answer per distinct item. */
+  requestRepeatsMax: 10,
+  /** The results of a request that is served in slices, in bytes. */
+  slicedResponseBytesMax: 256 * MiB,
+  /** Assignors that a member of a classic group can offer. */
+  groupProtocolsMax: 100,
   /** The text of one schema, in bytes. */
   schemaBytesMax: 1 * MiB,
   /** Nesting of a schema, and of a value that it describes. */
@@ -45,10 +61,14 @@ export const limits = {
   registryAnswerBytesMax: 32 * MiB,
   /** Decompressed records of a batch, in bytes. */
   batchDecompressedBytesMax: 128 * MiB,
+  /** zstd frames or snappy blocks in a batch. Each costs a call of the library, however small it is. */
+  batchPiecesMax: 20_000,
   recordsPerBatchMax: 1_000_000,
   /** Records of one batch that a Produce response can name as invalid. */
   recordErrorsMax: 10_000,
   headersPerRecordMax: 10_000,
+  /** Headers in a produced batch. An empty one takes two bytes, and no bytes once compressed. */
+  headersPerBatchMax: 10_000_000,
   /** A message between brokers that carries no partition records, in bytes. */
   peerMessageBytesMax: 64 * MiB,
   /** A message with records: it holds whole batches, and the length of a batch is an int32. */
@@ -104,6 +124,8 @@ export const limits = {
   brokersMax: 1_000,
   /** Partitions that one CreateTopics request can create. */
   partitionsPerRequestMax: 10_000,
+  /** Topics whose settings a CreateTopics response lists. Each has about 35. */
+  describedNewTopicsMax: 2_000,
   partitionsPerTopicMax: 10_000,
   /** Leaderships that move back to preferred replicas in one batch. */
   leadersMovedPerRoundMax: 1_000,

@@ -9,6 +9,7 @@ export function nearestName(wrong: string, known: readonly string[]): string | n
   let best: string | null = null;
   let least = Math.floor(wrong.length / 2) + 1;
   for (const name of known) {
+    if (Math.abs(name.length - wrong.length) >= least) continue;
     const edits = editDistance(wrong, name);
     if (edits < least) {
       best = name;

@@ -29,6 +29,19 @@ export interface RequestContext {
   readonly rights?: Rights;
   /** Undefined if no quota applies to the client. */
   readonly quota?: QuotaMeter | undefined;
+  /** Undefined if the caller does not mind how long the request holds the thread. */
+  readonly turns?: RequestTurns;
+}
+
+/** For work whose cost the size of a request does not show, such as decompressing batches. */
+export interface RequestTurns {
+  /** True if further work has to go to `mapLater`: the turn is used up, or earlier work waits there. */
+  readonly isOver: boolean;
+  /**
+   * Calls `run` for each item in later turns of the event loop, after the connection's earlier work. The
+   * connection starts no other request meanwhile.
+   */
+  mapLater<Item, Result>(items: readonly Item[], run: (item: Item) => Result): Promise<Result[]>;
 }
 
 /** Counts what one request uses against its client's quotas. */

@@ -4,9 +4,11 @@ import * as fc from "fast-check";
 import lz4 from "lz4-napi";
 import snappy from "snappy";
 import { describe, expect, it } from "vitest";
+import { limits } from "../limits.ts";
 import type { CompressionName } from "../ports/codecs.ts";
 import { SeededRandom } from "../virtual/seeded-random.ts";
 import { crc32cByTable, loadCrc32c, realCodecs } from "./codecs.ts";
+import { xerialHeader } from "./compressed-frames.ts";
 
 const names: readonly CompressionName[] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const { compress, decompress, crc32c } = realCodecs;
@@ -155,4 +157,12 @@ describe("data from other implementations", () => {
     const plain = Buffer.from(decompress("snappy", two, text.length + 4));
     expect(Buffer.compare(plain, Buffer.concat([text, Buffer.from("more")]))).toBe(0);
   });
+});
+
+it("refuses countless empty zstd frames or snappy blocks", () => {
+  const pieces = (piece: Uint8Array): Uint8Array[] => new Array(limits.batchPiecesMax + 1).fill(piece);
+  const frames = Buffer.concat(pieces(compress("zstd", new Uint8Array(0))));
+  expect(() => decompress("zstd", frames, 1_000)).toThrow("20000 frames");
+  const blocks = Buffer.concat([xerialHeader, ...pieces(Uint8Array.of(0, 0, 0, 1, 0))]);
+  expect(() => decompress("snappy", blocks, 1_000)).toThrow("20000 blocks");
 });

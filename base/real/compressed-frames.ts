@@ -6,6 +6,10 @@
 // https://github.com/google/snappy/blob/main/format_description.txt, snappy-java's SnappyOutputStream, RFC
 // 8878 section 3.1 (zstd)
 
+import { limits } from "../limits.ts";
+
+const piecesMax = limits.batchPiecesMax;
+
 const lz4Magic = 0x184d2204;
 
 function u32(bytes: Uint8Array, at: number): number {
@@ -126,6 +130,7 @@ export function snappyBlocks(bytes: Uint8Array, maxBytes: number): Uint8Array[] 
         throw new Error(`damaged xerial snappy: a block of ${length} bytes, ${bytes.length - at} are left`);
       }
       blocks.push(bytes.subarray(at, at + length));
+      if (blocks.length > piecesMax) throw new Error(`snappy has more than the ${piecesMax} blocks allowed`);
       at += length;
     }
   }
@@ -179,6 +184,7 @@ export function zstdFrames(bytes: Uint8Array): Uint8Array[] {
     const end = isSkippable ? at + 8 + u32(bytes, at + 4) : endOfFrame(bytes, at);
     if (end > bytes.length) throw new Error(`damaged zstd: the frame at byte ${at} is cut off`);
     if (!isSkippable) frames.push(bytes.subarray(at, end));
+    if (frames.length > piecesMax) throw new Error(`zstd has more than the ${piecesMax} frames allowed`);
     at = end;
   }
   return frames;

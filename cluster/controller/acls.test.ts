@@ -142,6 +142,14 @@ describe("DeleteAcls", () => {
     expect([...harness.image.acls.values()]).toEqual([aclWith()]);
   });
 
+  it("deletes nothing if many filters would each have to look at every ACL", () => {
+    const { harness, create, remove } = setUp();
+    create(manyAcls(1_000));
+    const filters = Array.from({ length: 5_001 }, () => ({ host: "nowhere" }));
+    expect(remove([...filters, {}])[0]!.errorMessage).toContain("send fewer, or name a principal in each");
+    expect(harness.image.acls.size).toBe(1_000);
+  });
+
   it("does not look at every ACL for every filter", () => {
     let reads = 0;
     const plain = manyAcls(1_000);

@@ -52,6 +52,9 @@ function validAcl(creation: RequestOf<"CreateAcls">["creations"][number]): Acl |
   return invalid(`the principal ${JSON.stringify(principal)} has no type; write it as User:NAME`);
 }
 
+/** A filter without an exact name or a principal is compared with every ACL. */
+const scannedMax = 5_000_000;
+
 export function decideDeleteAcls(
   image: MetadataImage,
   { filters }: RequestOf<"DeleteAcls">,
@@ -62,7 +65,10 @@ export function decideDeleteAcls(
   };
   const tooMany = sizeProblem(filters.length, "filters");
   if (tooMany !== null) return refuse(tooMany);
-  const find = aclFinder([...image.acls.values()]);
+  let scanned = 0;
+  const find = aclFinder([...image.acls.values()], (count) => {
+    scanned += count;
+  });
   const deleted = new Set<Acl>();
   const filterResults: ResponseOf<"DeleteAcls">["filterResults"] = [];
   let matchCount = 0;
@@ -73,6 +79,10 @@ export function decideDeleteAcls(
       continue;
     }
     const matches = find(filter);
+    if (scanned > scannedMax) {
+      const text = `the filters take over ${scannedMax} comparisons; send fewer, or name a principal in each`;
+      return refuse({ error: "POLICY_VIOLATION", text });
+    }
     for (const acl of matches) deleted.add(acl);
     // Filters may overlap, and the response lists an ACL for each filter that matches it.
     matchCount += matches.length;

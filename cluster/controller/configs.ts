@@ -265,8 +265,8 @@ class ConfigChanges {
     }
     const present = itemsOf(after.get(name) ?? configs.inForce(this.#image, subject, name));
     const given = itemsOf(value);
-    if (operation === operations.subtract) return present.filter((item) => !given.includes(item)).join(",");
-    return [...present, ...given.filter((item) => !present.includes(item))].join(",");
+    if (operation === operations.subtract) return without(present, given).join(",");
+    return [...present, ...without(given, present)].join(",");
   }
 
   #unknownConfig(scope: ConfigScope, name: string, names: readonly string[]): BrokerError {
@@ -278,6 +278,11 @@ class ConfigChanges {
     const owner = scope === "topic" ? "topics" : "brokers";
     return new BrokerError("INVALID_CONFIG", `${owner} have no setting "${shown}"${hint}`);
   }
+}
+
+function without(items: readonly string[], others: readonly string[]): string[] {
+  const unwanted = new Set(others);
+  return items.filter((item) => !unwanted.has(item));
 }
 
 function itemsOf(list: string): string[] {

@@ -36,6 +36,14 @@ function failure(harness: DecisionHarness, wanted: Topic): string {
 }
 
 describe("CreateTopics", () => {
+  it("accepts more topics than it lists the configs of", () => {
+    const topics = Array.from({ length: limits.describedNewTopicsMax + 1 }, (_, index) => topic(`t${index}`));
+    const [described, other] = create(DecisionHarness.withBrokers(1), topics, true).slice(-2);
+    expect(described!.configs!.length).toBeGreaterThan(0);
+    expect(other).toMatchObject({ errorCode: 0, numPartitions: 3, configs: null });
+    expect(errorName(other!.topicConfigErrorCode)).toBe("POLICY_VIOLATION");
+  });
+
   it("uses the defaults, and returns the configs in effect", () => {
     const harness = DecisionHarness.withBrokers(1, 2, 3, 4);
     const configs = [{ name: "retention.ms", value: "-1" }];

@@ -64,6 +64,22 @@ function quotaOf(
   return request.validateOnly ? unlimitedMutations : (mutations ?? unlimitedMutations);
 }
 
+/**
+ * Bounds the partitions for which one request has replicas chosen. A topic that is refused afterwards does
+ * not count as created, so the limit on created partitions would not bound this work.
+ */
+class Placements {
+  #left = 5 * limits.partitionsPerRequestMax;
+
+  admit(partitions: number): boolean {
+    // Such a number is refused without any work.
+    if (partitions < 1 || partitions > limits.partitionsPerTopicMax) return true;
+    if (partitions > this.#left) return false;
+    this.#left -= partitions;
+    return true;
+  }
+}
+
 // ---- CreateTopics ----
 
 type NewTopic = CreateTopicsRequestCreatableTopic;
@@ -120,7 +136,9 @@ class TopicCreation {
   readonly #context: Required<CreateTopicsContext>;
   readonly #names: TopicNames;
   readonly #replicas: ReplicaCounts;
+  readonly #placements = new Placements();
   #partitions = 0;
+  #created = 0;
 
   constructor(image: MetadataImage, context: Required<CreateTopicsContext>) {
     this.#image = image;
@@ -134,6 +152,9 @@ class TopicCreation {
     const problem = this.#nameProblem(requested.name) ?? configProblem(requested, settings.topics);
     if (problem !== null) return failedTopic(requested.name, problem);
     const topic = { ...requested, configs: plainConfigs(requested, settings.topics) };
+    const count = topic.numPartitions === -1 ? settings.partitionsDefault : topic.numPartitions;
+    if (topic.assignments.length === 0 && !this.#placements.admit(count))
+      return failedTopic(topic.name, tooManyPartitions);
     const assignment = assignNewTopic(this.#image, topic, { settings, seed: (seed + index) >>> 0 });
     if (isApiError(assignment)) return failedTopic(topic.name, assignment);
     const excess =
@@ -146,15 +167,16 @@ class TopicCreation {
     this.#names.add(topic.name);
     this.#partitions += assignment.length;
     this.#addRecords(topic, topicId, assignment);
+    const isDescribed = this.#created++ < limits.describedNewTopicsMax;
     return {
       name: topic.name,
       topicId,
       errorCode: ErrorCode.NONE,
       errorMessage: null,
-      topicConfigErrorCode: ErrorCode.NONE,
+      topicConfigErrorCode: isDescribed ? ErrorCode.NONE : ErrorCode.POLICY_VIOLATION,
       numPartitions: assignment.length,
       replicationFactor: assignment[0]!.length,
-      configs: describedConfigs(this.#image, topic, settings.topics),
+      configs: isDescribed ? describedConfigs(this.#image, topic, settings.topics) : null,
     };
   }
 
@@ -307,11 +329,12 @@ export function decideCreatePartitions(
   const duplicates = duplicatesOf(request.topics.map(({ name }) => name));
   const records: NewRecord[] = [];
   const replicas = new ReplicaCounts(image);
+  const placements = new Placements();
   let partitions = 0;
   const results = request.topics.map((growth, index) => {
     const { name } = growth;
     if (duplicates.has(name)) return failedGrowth(name, duplicateTopic);
-    const assignment = assignGrowth(image, growth, (seed + index) >>> 0);
+    const assignment = assignGrowth(image, growth, (seed + index) >>> 0, placements);
     if (isApiError(assignment)) return failedGrowth(name, assignment);
     if (partitions + assignment.length > limits.partitionsPerRequestMax)
       return failedGrowth(name, tooManyPartitions);
@@ -335,6 +358,7 @@ function assignGrowth(
   image: MetadataImage,
   { name, count, assignments }: CreatePartitionsRequest["topics"][number],
   seed: number,
+  placements: Placements,
 ): ReplicaAssignment | ApiError {
   const fail = (text: string): ApiError => ({ error: "INVALID_PARTITIONS", text });
   const topic = findTopic(image, name);
@@ -346,6 +370,7 @@ function assignGrowth(
   if (count < present) return fail(`it currently has ${present} partitions, and ${count} is less`);
   if (count > limits.partitionsPerTopicMax)
     return fail(`a topic can have ${limits.partitionsPerTopicMax} partitions, not ${count}`);
+  if (!placements.admit(count - present)) return tooManyPartitions;
   return assignAddedPartitions(image, topic, { count: count - present, assignments, seed });
 }
 

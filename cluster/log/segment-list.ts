@@ -4,7 +4,7 @@
 // Invariants: there is always one segment; each begins where the previous one ends.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";
-import { readRecords } from "../../proto/batch/read.ts";
+import { readTimestamps } from "../../proto/batch/read.ts";
 import { OpenTransactions } from "./open-transactions.ts";
 import type { ReadRange, TimestampHit } from "./replica-log.ts";
 import type { Segment } from "./segment.ts";
@@ -171,12 +171,15 @@ function findLatestIn(range: TimeRange, segment: Segment, position: number): Tim
 }
 
 /** The records of one batch that are not below the start. */
-function readHits(range: TimeRange, segment: Segment, position: number, length: number): TimestampHit[] {
+function* readHits(
+  range: TimeRange,
+  segment: Segment,
+  position: number,
+  length: number,
+): Generator<TimestampHit> {
   const bytes = segment.read(position, length);
-  if (bytes.length < batchHeaderBytes) return [];
+  if (bytes.length < batchHeaderBytes) return;
   const leaderEpoch = batch.leaderEpoch(bytes, 0);
-  const hits: TimestampHit[] = [];
-  for (const { offset, timestamp } of readRecords(bytes, 0, range.codecs))
-    if (offset >= range.start) hits.push({ offset, timestamp, leaderEpoch });
-  return hits;
+  for (const { offset, timestamp } of readTimestamps(bytes, 0, range.codecs))
+    if (offset >= range.start) yield { offset, timestamp, leaderEpoch };
 }

@@ -99,6 +99,27 @@ export function readRecords(bytes: Uint8Array, at: number, codecs: Codecs): Read
   return records;
 }
 
+/** Like `readRecords`, without keys, values and headers: one batch can hold millions of those. */
+export function* readTimestamps(
+  bytes: Uint8Array,
+  at: number,
+  codecs: Codecs,
+): Generator<Pick<ReadRecord, "offset" | "timestamp">> {
+  checkMagic(bytes, at);
+  const plain = plainRecords(bytes, at, codecs);
+  const cursor = new RecordCursor(plain, 0, plain.length);
+  const baseOffset = batch.baseOffset(bytes, at);
+  const baseTimestamp = batch.baseTimestamp(bytes, at);
+  const appendTime = batch.isLogAppendTime(bytes, at) ? batch.maxTimestamp(bytes, at) : null;
+  for (let left = batch.recordCount(bytes, at); left > 0; left -= 1) {
+    cursor.next();
+    yield {
+      offset: baseOffset + cursor.offsetDelta,
+      timestamp: appendTime ?? baseTimestamp + cursor.timestampDelta,
+    };
+  }
+}
+
 /**
  * The whole batches in `bytes`. Each is read when the generator reaches it. A batch that is cut off at the
  * end, as in a fetch response, is left out. Throws BrokerError CORRUPT_MESSAGE when a checksum is wrong.

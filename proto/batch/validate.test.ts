@@ -282,3 +282,9 @@ describe("timestamps", () => {
     }
   });
 });
+
+it("refuses a batch with more headers than consumers could hold", { timeout: 60_000 }, () => {
+  const headers = new Array(limits.headersPerRecordMax).fill({ key: "", value: null });
+  const many = records(limits.headersPerBatchMax / headers.length + 1).map((one) => ({ ...one, headers }));
+  expect(refusal(made({ records: many, compression: "zstd" })).message).toContain("10000000 headers");
+});

@@ -174,8 +174,12 @@ function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
   const checksTimestamps = rules.timestampType === "createTime";
   const largest = { timestamp: -1, offsetDelta: 0 };
   let refusals: Refusals | null = null;
+  let headers = 0;
   for (let index = 0; index < count && !refusals?.isFull; index += 1) {
     cursor.next();
+    headers += cursor.headerCount;
+    if (headers > limits.headersPerBatchMax)
+      refuse("INVALID_RECORD", `the batch has more than ${limits.headersPerBatchMax} headers`);
     if (cursor.offsetDelta !== index) {
       const { offsetDelta } = cursor;
       refuse(

@@ -170,7 +170,7 @@ function readTagged(
 ): void {
   const count = reader.uvarint();
   if (count === 0) return;
-  if (count * 2 > reader.left) throw new ProtocolError(`${count} tagged fields cannot be in what is left`);
+  reader.checkCount(count, 2, 0);
   let last = -1;
   for (let index = 0; index < count; index += 1) {
     const tag = reader.uvarint();
@@ -259,9 +259,23 @@ function sizedWrite(type: Primitive, compact: boolean): Write {
     : (writer, value) => writer.bytes(value as Uint8Array);
 }
 
+/** The elements of an array, already encoded. */
+export class EncodedItems {
+  count = 0;
+  readonly chunks: Uint8Array[] = [];
+}
+
+function writeEncoded(writer: Writer, value: unknown, compact: boolean, path: string): void {
+  if (!(value instanceof EncodedItems))
+    throw new TypeError(`${path} is ${JSON.stringify(value)}, not an array`);
+  if (compact) writer.uvarint(value.count + 1);
+  else writer.int32(value.count);
+  for (const chunk of value.chunks) writer.raw(chunk);
+}
+
 function arrayWrite(element: Write, compact: boolean, path: string): Write {
   return (writer, value) => {
-    if (!Array.isArray(value)) throw new TypeError(`${path} is ${JSON.stringify(value)}, not an array`);
+    if (!Array.isArray(value)) return writeEncoded(writer, value, compact, path);
     if (compact) writer.uvarint(value.length + 1);
     else writer.int32(value.length);
     for (let index = 0; index < value.length; index += 1) element(writer, value[index]);

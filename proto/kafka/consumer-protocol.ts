@@ -59,7 +59,7 @@ function encode<T>(schema: MessageSchema<T>, version: number, value: Input<T>): 
 
 function decode<T>(schema: MessageSchema<T>, bytes: Uint8Array): T | null {
   try {
-    const reader = new Reader(bytes, 0);
+    const reader = new Reader(bytes, 0, true);
     const version = reader.int16();
     return version < 0 ? null : readMessage(reader, schema, Math.min(version, newestVersion));
   } catch (error) {

@@ -122,7 +122,7 @@ export function encodeResponse<Req, Res>(response: OutgoingResponse<Req, Res>): 
 
 /** Throws ProtocolError. Unknown APIs and versions pass: the caller checks them. */
 export function decodeRequestHeader(frame: Uint8Array): RequestHead {
-  const reader = new Reader(frame, 0);
+  const reader = new Reader(frame, 0, true);
   const apiKey = reader.int16();
   const apiVersion = reader.int16();
   const api = apiByKey(apiKey);
@@ -145,7 +145,7 @@ export function decodeRequestBody<Req, Res>(
   head: RequestHead,
   frame: Uint8Array,
 ): Req {
-  const reader = new Reader(frame, head.bodyAt);
+  const reader = new Reader(frame, head.bodyAt, true);
   const body = readMessage(reader, api.request, head.apiVersion);
   if (api.key === apis.Metadata.key && head.apiVersion === 0) {
     // Version 0 has no null: its empty list asks for all topics, as null does in later versions.

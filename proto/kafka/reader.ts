@@ -9,13 +9,26 @@ import { stringCache } from "../string-cache.ts";
 
 const two32 = 4_294_967_296;
 
+/** The message may be well-formed, but decoding or serving it would cost too much. */
+export class RequestTooLarge extends ProtocolError {}
+
+/** V8 hashes a longer string by its length alone, so a map of such names takes quadratic time. */
+const hashedLengthMax = 16_383;
+const itemsPerLongText = 1_000;
+const unlimited = 2 ** 31 - 1;
+
 export class Reader {
   readonly #bytes: Buffer;
   readonly #end: number;
   #at: number;
   #valuesLeft: number = limits.messageValuesMax;
+  #itemsLeft: number;
+  #textBytesLeft: number;
 
-  constructor(bytes: Uint8Array, at: number) {
+  /** `fromClient`: the lower limits of requests apply too. */
+  constructor(bytes: Uint8Array, at: number, fromClient = false) {
+    this.#itemsLeft = fromClient ? limits.requestItemsMax : unlimited;
+    this.#textBytesLeft = fromClient ? limits.requestTextBytesMax : unlimited;
     this.#bytes = Buffer.isBuffer(bytes)
       ? bytes
       : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -124,6 +137,10 @@ export class Reader {
   text(bytes: number): string {
     if (bytes > 32_767) throw new ProtocolError(`a string of ${bytes} bytes at ${this.#at} is too long`);
     const at = this.#need(bytes);
+    this.#textBytesLeft -= bytes;
+    if (this.#textBytesLeft < 0)
+      throw new RequestTooLarge(`its strings have more than ${limits.requestTextBytesMax} bytes`);
+    if (bytes > hashedLengthMax) this.#countItems(itemsPerLongText);
     return stringCache.read(this.#bytes, at, at + bytes);
   }
 
@@ -144,10 +161,16 @@ export class Reader {
     if (count * bytesEach > this.left) {
       throw new ProtocolError(`${count} elements cannot be in the ${this.left} bytes left at ${this.#at}`);
     }
+    this.#countItems(count);
     this.#valuesLeft -= count * valuesEach;
     if (this.#valuesLeft < 0) {
       throw new ProtocolError(`the message holds more than ${limits.messageValuesMax} values`);
     }
+  }
+
+  #countItems(count: number): void {
+    this.#itemsLeft -= count;
+    if (this.#itemsLeft < 0) throw new RequestTooLarge(`it has more than ${limits.requestItemsMax} items`);
   }
 
   /**

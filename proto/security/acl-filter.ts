@@ -7,10 +7,15 @@ export function aclKey(acl: Acl): string {
   return JSON.stringify([resourceType, resourceName, patternType, principal, host, operation, permission]);
 }
 
-const exactFields = ["principal", "resourceType", "operation", "permission", "host"] as const;
+function differs(wanted: string | undefined, value: string): boolean {
+  return wanted !== undefined && wanted !== value;
+}
 
 export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
-  for (const name of exactFields) if (filter[name] !== undefined && filter[name] !== acl[name]) return false;
+  // A loop over the names of these fields is much slower, and one request may compare millions.
+  if (differs(filter.principal, acl.principal) || differs(filter.host, acl.host)) return false;
+  if (differs(filter.operation, acl.operation) || differs(filter.permission, acl.permission)) return false;
+  if (differs(filter.resourceType, acl.resourceType)) return false;
   const { patternType, resourceName } = filter;
   if (patternType !== "MATCH") {
     if (patternType !== undefined && patternType !== acl.patternType) return false;
@@ -23,9 +28,12 @@ export function matchesFilter(acl: Acl, filter: AclFilter): boolean {
 
 /**
  * Returns a function that finds the ACLs matching a filter. It indexes them by name and by principal, so that
- * thousands of filters do not each scan thousands of ACLs.
+ * thousands of filters do not each scan thousands of ACLs. `onScan` learns how many each one does scan.
  */
-export function aclFinder(acls: readonly Acl[]): (filter: AclFilter) => Acl[] {
+export function aclFinder(
+  acls: readonly Acl[],
+  onScan?: (count: number) => void,
+): (filter: AclFilter) => Acl[] {
   let byName: Map<string, Acl[]> | undefined;
   let byPrincipal: Map<string, Acl[]> | undefined;
   return (filter) => {
@@ -40,6 +48,7 @@ export function aclFinder(acls: readonly Acl[]): (filter: AclFilter) => Acl[] {
       const ofPrincipal = byPrincipal.get(principal) ?? [];
       if (ofPrincipal.length < candidates.length) candidates = ofPrincipal;
     }
+    onScan?.(candidates.length);
     return candidates.filter((acl) => matchesFilter(acl, filter));
   };
 }

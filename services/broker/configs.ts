@@ -24,11 +24,10 @@ const setOperation = 0;
 const topicResource = 2;
 const brokerResource = 4;
 
-interface Expected {
+interface ChangedResource {
   readonly resourceType: number;
   readonly resourceName: string;
-  readonly name: string;
-  readonly value: string | null;
+  readonly configs: readonly { name: string; value: string | null; configOperation?: number }[];
 }
 
 type AlteredConfigs = ResponseOf<"AlterConfigs">["responses"][number];
@@ -40,12 +39,7 @@ export async function handleIncrementalAlterConfigs(
 ): Promise<ResponseOf<"IncrementalAlterConfigs">> {
   const api = apis.IncrementalAlterConfigs;
   const response = await forwardToController(ports, api, { request, context, timeoutMs });
-  const expected = request.resources.flatMap(({ resourceType, resourceName, configs }) =>
-    configs
-      .filter(({ configOperation }) => configOperation === setOperation)
-      .map(({ name, value }) => ({ resourceType, resourceName, name, value })),
-  );
-  if (!request.validateOnly) await waitForValues(ports, expected, response.responses);
+  if (!request.validateOnly) await waitForValues(ports, request.resources, response.responses);
   return response;
 }
 
@@ -55,26 +49,24 @@ export async function handleAlterConfigs(
   context: RequestContext,
 ): Promise<ResponseOf<"AlterConfigs">> {
   const response = await forwardToController(ports, apis.AlterConfigs, { request, context, timeoutMs });
-  const expected = request.resources.flatMap(({ resourceType, resourceName, configs }) =>
-    configs.map(({ name, value }) => ({ resourceType, resourceName, name, value })),
-  );
-  if (!request.validateOnly) await waitForValues(ports, expected, response.responses);
+  if (!request.validateOnly) await waitForValues(ports, request.resources, response.responses);
   return response;
 }
 
 async function waitForValues(
   ports: BrokerPorts,
-  expected: readonly Expected[],
+  resources: readonly ChangedResource[],
   results: readonly AlteredConfigs[],
 ): Promise<void> {
-  const isDone = (one: Expected): boolean =>
-    results.some(
-      ({ resourceType, resourceName, errorCode }) =>
-        errorCode === ErrorCode.NONE &&
-        resourceType === one.resourceType &&
-        resourceName === one.resourceName,
+  const keyOf = (one: Omit<ChangedResource, "configs">): string => `${one.resourceType} ${one.resourceName}`;
+  const changed = new Set(results.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map(keyOf));
+  const done = resources
+    .filter((resource) => changed.has(keyOf(resource)))
+    .flatMap(({ resourceType, resourceName, configs }) =>
+      configs
+        .filter(({ configOperation = setOperation }) => configOperation === setOperation)
+        .map(({ name, value }) => ({ resourceType, resourceName, name, value })),
     );
-  const done = expected.filter(isDone);
   const isThere = (image: MetadataImage): boolean =>
     done.every(({ resourceType, resourceName, name, value }) => {
       const key = `${resourceType === topicResource ? "topic" : "broker"}:${resourceName}`;
@@ -117,8 +109,8 @@ function describe(ports: BrokerPorts, resource: Resource, request: Request, cont
         ? topicConfigs(ports, resourceName)
         : [...brokerConfigs(ports, resourceType, resourceName), ...registryConfigs(ports, resource, context)];
     // As in Kafka, an empty list asks for all settings, as null does.
-    const names = configurationKeys ?? [];
-    const wanted = names.length === 0 ? all : all.filter(({ definition }) => names.includes(definition.name));
+    const names = new Set(configurationKeys);
+    const wanted = names.size === 0 ? all : all.filter(({ definition }) => names.has(definition.name));
     const configs = wanted.map((row) => rowOf(row, request));
     return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs };
   } catch (error) {

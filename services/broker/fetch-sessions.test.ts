@@ -1,6 +1,7 @@
 // test: fetch sessions: their epochs, which partitions a response names, and which session keeps its slot.
 // With a real replica: a response does not name a partition without changes.
 import { describe, expect, it } from "vitest";
+import { ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import { ask, fetchRequest, produceRequest, stage, values, zero } from "../../test/broker/broker-stage.ts";
 import { type FetchScope, FetchSessions, type TopicResults } from "./fetch-sessions.ts";
@@ -164,5 +165,22 @@ describe("fetch with a session", () => {
     expect(values(await made.run(fetching))).toEqual(["b"]);
     const stale = await made.leader.fetch(waiting, made.context());
     expect(stale).toMatchObject({ errorCode: 71, sessionId: 0, responses: [] });
+  });
+});
+
+describe("partitions that do not exist or may not be read", () => {
+  const indexes = Array.from({ length: 101 }, (_, index) => index);
+  const failed = (errorCode: number) => results(...indexes.map((index) => ({ index, errorCode })));
+
+  it.each([
+    [ErrorCode.TOPIC_AUTHORIZATION_FAILED, 0],
+    [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 0],
+    [ErrorCode.NOT_LEADER_OR_FOLLOWER, 1],
+  ])("with over 100 of error %i, leave %i sessions", (errorCode, left) => {
+    const fresh = sessions();
+    scope(fresh.open(request(0, 0, indexes), false, 0, alice)).respond(failed(errorCode), 0);
+    const grown = sessions();
+    scope(grown.open(request(begin(grown, [0]), 1, indexes), false, 0, alice)).respond(failed(errorCode), 0);
+    expect([fresh.size, grown.size, grown.partitions]).toEqual([left, left, left * indexes.length]);
   });
 });

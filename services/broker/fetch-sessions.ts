@@ -102,12 +102,16 @@ export class FetchSessions {
     this.#sessions.set(id, session);
     return {
       topics: session.topics(),
-      respond: (results) => ({ sessionId: id, responses: session.changed(results) }),
+      respond: (results) => {
+        if (!isWorthKeeping(results)) this.#remove(id);
+        return { sessionId: id, responses: session.changed(results) };
+      },
     };
   }
 
   /** Returns the id of the new session, or 0 when there is no room for it. */
   #create(topics: RequestedTopics, results: TopicResults, client: SessionClient, nowMs: number): number {
+    if (!isWorthKeeping(results)) return 0;
     const session = new FetchSession(client, nowMs);
     session.update(topics, []);
     if (session.size === 0 || !this.#makeRoom(session.size, nowMs)) return 0;
@@ -161,6 +165,25 @@ export class FetchSessions {
     this.#sessions.delete(id);
     this.#partitions -= session.size;
   }
+}
+
+const unreadableMax = 100;
+const topicLengthMax = 249;
+const unreadableCodes: readonly number[] = [
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+];
+
+/** A client must not fill the heap with partitions that do not exist, or that it may not read. */
+function isWorthKeeping(results: TopicResults): boolean {
+  let unreadable = 0;
+  for (const { topic, partitions } of results) {
+    if (topic.length > topicLengthMax) return false;
+    for (const { errorCode } of partitions)
+      if (errorCode !== ErrorCode.NONE && unreadableCodes.includes(errorCode)) unreadable++;
+  }
+  return unreadable <= unreadableMax;
 }
 
 function sessionless(topics: RequestedTopics): FetchScope {

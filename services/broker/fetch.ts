@@ -17,15 +17,13 @@ import { rackAwareSelector } from "../config/broker-settings.ts";
 import { FetchSessions, sessionErrorResponse } from "./fetch-sessions.ts";
 import {
   brokerAddress,
+  type CurrentLeader,
   expectedError,
   isAlive,
   LeaderHints,
-  needPartition,
   needReplica,
-  needStarted,
-  needTopicById,
-  needTopicByName,
   noLeaderHint,
+  topicByName,
 } from "./lookups.ts";
 import type { BrokerPorts, ClientPartition } from "./ports.ts";
 
@@ -231,33 +229,31 @@ class Reader {
   }
 
   topic(requested: RequestedTopic): TopicResult {
-    let found: TopicImage | BrokerError;
-    try {
-      found = this.#readableTopic(requested);
-    } catch (error) {
-      found = expectedError(error);
-    }
+    const found = this.#readableTopic(requested);
     const partitions = requested.partitions.map((partition) => this.#partition(found, partition));
     return { topic: requested.topic, topicId: this.#byId ? requested.topicId : zeroUuid, partitions };
   }
 
   /**
-   * The right to read is checked before a name is looked up, so that hidden and missing topics look alike.
+   * The topic or an error code. The right to read is checked before a name is looked up, so that hidden and
+   * missing topics look alike.
    */
-  #readableTopic(requested: RequestedTopic): TopicImage {
-    needStarted(this.#ports);
-    const { image } = this.#ports.metadata;
-    const byId = this.#byId ? needTopicById(image, requested.topicId) : null;
-    const denial = this.#rights?.denial("READ", "TOPIC", byId?.name ?? requested.topic);
-    if (denial) throw BrokerError.fromCode(denial.code, denial.message);
-    return byId ?? needTopicByName(image, requested.topic);
+  #readableTopic({ topic, topicId }: RequestedTopic): TopicImage | number {
+    const { image, isCurrent } = this.#ports.metadata;
+    // This broker leads nothing yet, and may not know the topic.
+    if (!isCurrent) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
+    const byId = this.#byId ? image.topics.get(topicId) : null;
+    if (byId === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
+    const denial = this.#rights?.denial("READ", "TOPIC", byId?.name ?? topic);
+    return denial?.code ?? byId ?? topicByName(image, topic) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
   }
 
-  #partition(topic: TopicImage | BrokerError, requested: RequestedPartition): PartitionResult {
-    let partition: PartitionImage | undefined;
+  #partition(topic: TopicImage | number, requested: RequestedPartition): PartitionResult {
+    // Throwing would take longer than all the rest, and a request may list 100,000 such partitions.
+    if (typeof topic === "number") return this.#failed(requested, topic);
+    const partition = topic.partitions[requested.partition];
+    if (partition === undefined) return this.#failed(requested, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
     try {
-      if (!("partitions" in topic)) throw topic;
-      partition = needPartition(topic, requested.partition);
       const replica = needReplica(this.#ports, partition);
       const result = this.#read(replica, requested);
       if (result.records?.length || !this.#options.unconfirmed?.has(replica)) return result;
@@ -266,11 +262,13 @@ class Reader {
         "this broker cannot confirm that it is still the leader",
       );
     } catch (error) {
-      this.#mustRespond = true;
-      const { code } = expectedError(error);
-      const currentLeader = this.hints.hint(code, partition);
-      return { ...emptyResult(requested.partition), errorCode: code, currentLeader };
+      return this.#failed(requested, expectedError(error).code, partition);
     }
+  }
+
+  #failed(requested: RequestedPartition, code: number, partition?: PartitionImage): PartitionResult {
+    this.#mustRespond = true;
+    return errorResult(requested.partition, code, this.hints.hint(code, partition));
   }
 
   #read(replica: ClientPartition, requested: RequestedPartition): PartitionResult {
@@ -339,15 +337,19 @@ function holdsRecords(records: Uint8Array): boolean {
 const noEpochEnd = { epoch: -1, endOffset: -1 };
 const noSnapshot = { epoch: -1, endOffset: -1 };
 
-function emptyResult(partitionIndex: number): PartitionResult {
+function errorResult(
+  partitionIndex: number,
+  errorCode: number,
+  currentLeader: CurrentLeader,
+): PartitionResult {
   return {
     partitionIndex,
-    errorCode: ErrorCode.NONE,
+    errorCode,
     highWatermark: -1,
     lastStableOffset: -1,
     logStartOffset: -1,
     divergingEpoch: noEpochEnd,
-    currentLeader: noLeaderHint,
+    currentLeader,
     snapshotId: noSnapshot,
     abortedTransactions: null,
     preferredReadReplica: -1,

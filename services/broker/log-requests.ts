@@ -10,6 +10,7 @@ import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import { expectedError, needPartition, needReplica, needStarted, needTopicByName } from "./lookups.ts";
+import { mapInTurns } from "./map-in-turns.ts";
 import type { BrokerPorts, ClientPartition, LogDirState } from "./ports.ts";
 
 // ---- ListOffsets ----
@@ -45,41 +46,48 @@ const sinceVersion: Readonly<Record<number, number>> = {
 export async function handleListOffsets(
   ports: BrokerPorts,
   request: RequestOf<"ListOffsets">,
-  { apiVersion }: RequestContext,
+  { apiVersion, turns }: RequestContext,
 ): Promise<ResponseOf<"ListOffsets">> {
   const isolation = request.isolationLevel === 1 ? "readCommitted" : "readUncommitted";
-  const counts = countPartitions(request);
-  const lookups = request.topics.map(({ name, partitions }) => ({
-    name,
-    partitions: partitions.flatMap((requested): Lookup[] => {
-      const key = `${name} ${requested.partitionIndex}`;
-      if (counts.get(key) === 1) return [listOffset(ports, { name, isolation, requested, apiVersion })];
-      // As in Kafka, a partition that is named twice gets one error: the client could not tell two results
-      // apart.
-      const isFirst = counts.delete(key);
-      return isFirst ? [refusedOffset(requested.partitionIndex, ErrorCode.INVALID_REQUEST)] : [];
-    }),
-  }));
-  const ends = lookups.flatMap(({ partitions }) => partitions.filter((lookup) => "replica" in lookup));
+  const wanted = distinctPartitions(request);
+  const lookups = await mapInTurns(turns, wanted, ({ name, requested, isRepeated }) =>
+    // As in Kafka, a partition that is named twice gets one error: the client could not tell two results
+    // apart.
+    isRepeated
+      ? refusedOffset(requested.partitionIndex, ErrorCode.INVALID_REQUEST)
+      : listOffset(ports, { name, isolation, requested, apiVersion }),
+  );
+  const ends = lookups.filter((lookup) => "replica" in lookup);
   const confirmed = await ports.leadership.confirm(ends.map(({ replica }) => replica));
-  const finish = (lookup: Lookup): ListedOffset => {
+  const listed = await mapInTurns(turns, lookups, (lookup): ListedOffset => {
     if (!("replica" in lookup)) return lookup;
     if (confirmed.has(lookup.replica)) return confirmedOffset(lookup, isolation);
     return refusedOffset(lookup.requested.partitionIndex, ErrorCode.NOT_LEADER_OR_FOLLOWER);
-  };
-  const topics = lookups.map(({ name, partitions }) => ({ name, partitions: partitions.map(finish) }));
+  });
+  const topics = request.topics.map(({ name }) => ({ name, partitions: [] as ListedOffset[] }));
+  for (const [at, { topicAt }] of wanted.entries()) topics[topicAt]!.partitions.push(listed[at]!);
   return { throttleTimeMs: 0, topics };
 }
 
-function countPartitions({ topics }: RequestOf<"ListOffsets">): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const { name, partitions } of topics) {
-    for (const { partitionIndex } of partitions) {
-      const key = `${name} ${partitionIndex}`;
-      counts.set(key, (counts.get(key) ?? 0) + 1);
+interface WantedOffset {
+  /** The index of its topic in the request. */
+  readonly topicAt: number;
+  readonly name: string;
+  readonly requested: RequestedOffset;
+  isRepeated: boolean;
+}
+
+function distinctPartitions({ topics }: RequestOf<"ListOffsets">): WantedOffset[] {
+  const wanted = new Map<string, WantedOffset>();
+  for (const [topicAt, { name, partitions }] of topics.entries()) {
+    for (const requested of partitions) {
+      const key = `${name} ${requested.partitionIndex}`;
+      const first = wanted.get(key);
+      if (first === undefined) wanted.set(key, { topicAt, name, requested, isRepeated: false });
+      else first.isRepeated = true;
     }
   }
-  return counts;
+  return [...wanted.values()];
 }
 
 function refusedOffset(partitionIndex: number, errorCode: number): ListedOffset {
@@ -186,16 +194,18 @@ type DeletedRecords = ResponseOf<"DeleteRecords">["topics"][number]["partitions"
 export async function handleDeleteRecords(
   ports: BrokerPorts,
   { topics, timeoutMs }: RequestOf<"DeleteRecords">,
+  { turns }: RequestContext,
 ): Promise<ResponseOf<"DeleteRecords">> {
-  const results = topics.map(async ({ name, partitions }) => ({
+  const wanted = topics.flatMap(({ name, partitions }) =>
+    partitions.map((one) => ({ name, timeoutMs, ...one })),
+  );
+  const deleted = await Promise.all(await mapInTurns(turns, wanted, (one) => deleteRecords(ports, one)));
+  let next = 0;
+  const results = topics.map(({ name, partitions }) => ({
     name,
-    partitions: await Promise.all(
-      partitions.map(({ partitionIndex, offset }) =>
-        deleteRecords(ports, { name, partitionIndex, offset, timeoutMs }),
-      ),
-    ),
+    partitions: partitions.map(() => deleted[next++]!),
   }));
-  return { throttleTimeMs: 0, topics: await Promise.all(results) };
+  return { throttleTimeMs: 0, topics: results };
 }
 
 async function deleteRecords(

@@ -1,12 +1,23 @@
 // core: resolves the topics, partitions and brokers named in requests against the metadata image.
-import type { Uuid } from "../../base/uuid.ts";
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
-import { BrokerError, ErrorCode } from "../../proto/errors.ts";
+import { BrokerError, ErrorCode, type ErrorName } from "../../proto/errors.ts";
 import type { BrokerPorts, ClientPartition } from "./ports.ts";
 
 /** Letters, digits, '.', '_' and '-', at most 249 of them; not "." and not "..". */
 export function isValidTopicName(name: string): boolean {
   return /^[a-zA-Z0-9._-]{1,249}$/.test(name) && name !== "." && name !== "..";
+}
+
+/**
+ * An error of one topic or partition. It has no stack: a request may list 100,000 unknown ones, and a stack
+ * takes ten times as long as the rest of the answer.
+ */
+function itemError(name: ErrorName, message: string): BrokerError {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  const error = new BrokerError(name, message);
+  Error.stackTraceLimit = stackTraceLimit;
+  return error;
 }
 
 export function topicByName(image: MetadataImage, name: string): TopicImage | undefined {
@@ -18,14 +29,7 @@ export function topicByName(image: MetadataImage, name: string): TopicImage | un
 export function needTopicByName(image: MetadataImage, name: string): TopicImage {
   const topic = topicByName(image, name);
   if (topic !== undefined) return topic;
-  throw new BrokerError("UNKNOWN_TOPIC_OR_PARTITION", `there is no topic "${name}" here`);
-}
-
-/** Throws UNKNOWN_TOPIC_ID. */
-export function needTopicById(image: MetadataImage, topicId: Uuid): TopicImage {
-  const topic = image.topics.get(topicId);
-  if (topic !== undefined) return topic;
-  throw new BrokerError("UNKNOWN_TOPIC_ID", `there is no topic with the id ${topicId} here`);
+  throw itemError("UNKNOWN_TOPIC_OR_PARTITION", `there is no topic "${name.slice(0, 300)}" here`);
 }
 
 /** Throws UNKNOWN_TOPIC_OR_PARTITION. */
@@ -33,7 +37,7 @@ export function needPartition(topic: TopicImage, index: number): PartitionImage 
   const partition = topic.partitions[index];
   if (partition !== undefined) return partition;
   const text = `topic "${topic.name}" has ${topic.partitions.length} partitions and no partition ${index}`;
-  throw new BrokerError("UNKNOWN_TOPIC_OR_PARTITION", text);
+  throw itemError("UNKNOWN_TOPIC_OR_PARTITION", text);
 }
 
 /**
@@ -43,7 +47,7 @@ export function needPartition(topic: TopicImage, index: number): PartitionImage 
 export function needStarted({ metadata, nodeId }: Pick<BrokerPorts, "metadata" | "nodeId">): void {
   if (metadata.isCurrent) return;
   const why = metadata.isComplete ? "was cut off from the cluster" : "is starting";
-  throw new BrokerError("NOT_LEADER_OR_FOLLOWER", `broker ${nodeId} ${why} and leads nothing yet`);
+  throw itemError("NOT_LEADER_OR_FOLLOWER", `broker ${nodeId} ${why} and leads nothing yet`);
 }
 
 /** Throws NOT_LEADER_OR_FOLLOWER when no replica of it is here. */
@@ -54,7 +58,7 @@ export function needReplica(ports: BrokerPorts, partition: PartitionImage): Clie
   const text =
     `partition ${index} is led by broker ${leader} in epoch ${leaderEpoch}, not by broker ` +
     `${ports.nodeId}`;
-  throw new BrokerError("NOT_LEADER_OR_FOLLOWER", text);
+  throw itemError("NOT_LEADER_OR_FOLLOWER", text);
 }
 
 /** Returns an expected failure and rethrows anything else. */

@@ -13,20 +13,17 @@ import {
   transactionVersionMax,
   transactionVersionOf,
 } from "../../cluster/metadata/metadata-version.ts";
-import type { RequestContext } from "../../proto/broker-api.ts";
+import type { RequestContext, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { offeredVersions, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import {
   aliveBrokers,
   brokerAddress,
   controllerForClients,
-  expectedError,
   fencedBrokers,
   isAlive,
   isValidTopicName,
   type NodeAddress,
-  needTopicById,
-  needTopicByName,
   topicByName,
 } from "./lookups.ts";
 import type { BrokerPorts } from "./ports.ts";
@@ -44,11 +41,14 @@ export function handleMetadata(
   notCreatable: ReadonlySet<string>,
 ): MetadataResponse {
   const { image } = ports.metadata;
-  const brokers = aliveBrokers(image, context.listenerName);
-  const scope = { image, listenerName: context.listenerName, notCreatable, ...request };
+  const { listenerName, rights } = context;
+  const brokers = aliveBrokers(image, listenerName);
+  const scope = { image, listenerName, notCreatable, rights, ...request };
   const topics =
     request.topics === null
-      ? [...image.topics.values()].map((topic) => describeTopic(scope, topic))
+      ? [...image.topics.values()]
+          .filter(({ name }) => rights?.allows("DESCRIBE", "TOPIC", name) !== false)
+          .map((topic) => describeTopic(scope, topic))
       : request.topics.map((topic) => lookUpTopic(scope, topic));
   const wantsOperations = request.includeClusterAuthorizedOperations;
   return {
@@ -65,29 +65,27 @@ interface MetadataScope {
   readonly image: MetadataImage;
   readonly listenerName: string;
   readonly notCreatable: ReadonlySet<string>;
+  readonly rights: Rights | undefined;
   readonly includeTopicAuthorizedOperations: boolean;
 }
 
+/** The right is checked before a name is looked up, so that hidden and missing topics look alike. */
 function lookUpTopic(scope: MetadataScope, { topicId, name }: RequestedTopic): MetadataTopic {
-  try {
-    if (name !== null && scope.notCreatable.has(name)) throw new BrokerError("TOPIC_AUTHORIZATION_FAILED");
-    const topic = name === null ? needTopicById(scope.image, topicId) : needNamed(scope.image, name);
-    return describeTopic(scope, topic);
-  } catch (error) {
-    return {
-      errorCode: expectedError(error).code,
-      name,
-      topicId: name === null ? topicId : zeroUuid,
-      isInternal: false,
-      partitions: [],
-      topicAuthorizedOperations: operationsNotRequested,
-    };
-  }
-}
-
-function needNamed(image: MetadataImage, name: string): TopicImage {
-  if (isValidTopicName(name)) return needTopicByName(image, name);
-  throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${name.slice(0, 300)}" is an invalid topic name`);
+  const { image, rights, notCreatable } = scope;
+  const failed = (errorCode: number): MetadataTopic => ({
+    errorCode,
+    name,
+    topicId: name === null ? topicId : zeroUuid,
+    isInternal: false,
+    partitions: [],
+    topicAuthorizedOperations: operationsNotRequested,
+  });
+  const wanted = name ?? image.topics.get(topicId)?.name;
+  if (wanted === undefined) return failed(ErrorCode.UNKNOWN_TOPIC_ID);
+  if (rights?.denial("DESCRIBE", "TOPIC", wanted) || notCreatable.has(wanted))
+    return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED);
+  const topic = topicByName(image, wanted);
+  return topic === undefined ? failed(missingTopic(wanted).errorCode) : describeTopic(scope, topic);
 }
 
 function describeTopic(scope: MetadataScope, topic: TopicImage): MetadataTopic {

@@ -1,7 +1,8 @@
 // shell: Produce. All batches are appended before the handler returns, so that the requests of a connection
 // keep their order; with acks=all the response then waits until they are committed. The result of one
 // partition does not depend on the others. The first write of a transaction to a partition, and those behind
-// it, wait for the coordinator of the transaction.
+// it, wait for the coordinator of the transaction. A few kilobytes can take a long time to decompress, so
+// when the turn is used up, the remaining batches are copied and appended in later turns, still in order.
 //
 // Source: kafka-protocol Produce; acks 0 and 1 answer once the batch is in the page cache
 
@@ -77,7 +78,9 @@ function validateAndProduce(
 function produce(ports: BrokerPorts, request: Request, context: Context): Response | Promise<Response> {
   if (hasTransactionalId(request)) return produceInTransaction(ports, request, context);
   try {
-    return acknowledge(ports, request, context, appendAll(ports, request, context));
+    const topics = appendAll(ports, request, context);
+    if (Array.isArray(topics)) return acknowledge(ports, request, context, topics);
+    return topics.then((appended) => acknowledge(ports, request, context, appended));
   } catch (error) {
     return Promise.reject(error);
   }
@@ -119,21 +122,47 @@ function hasTransactionalId(request: Request): request is Request & { transactio
   return request.transactionalId !== null;
 }
 
-function appendAll(ports: BrokerPorts, request: Request, context: RequestContext): TopicAttempts[] {
+function appendAll(
+  ports: BrokerPorts,
+  request: Request,
+  context: RequestContext,
+): TopicAttempts[] | Promise<TopicAttempts[]> {
+  let later: LaterAppends | null = null;
   const topics: TopicAttempts[] = new Array(request.topicData.length);
   for (let topic = 0; topic < topics.length; topic++) {
     const { name, partitionData } = request.topicData[topic]!;
     const attempts: Attempt[] = new Array(partitionData.length);
     for (let at = 0; at < attempts.length; at++) {
       const data = partitionData[at]!;
-      attempts[at] = attempt(ports, { request, context, name, index: data.index, records: data.records });
-      // The log has its own copy, or the batch was refused. Without this, waiting requests would hold the
-      // records in memory.
+      const item = { request, context, name, index: data.index, records: data.records };
+      if (later === null && !context.turns?.isOver) attempts[at] = attempt(ports, item);
+      else (later ??= []).push({ item: withOwnRecords(item), attempts, at });
+      // The batch was copied or refused. Without this, waiting requests would hold the records in memory.
       data.records = null;
     }
     topics[topic] = { name, attempts };
   }
-  return topics;
+  if (later === null) return topics;
+  const appended = context.turns!.mapLater(later, ({ item, attempts, at }) => {
+    attempts[at] = attempt(ports, item);
+  });
+  return appended.then(() => topics);
+}
+
+type LaterAppends = { readonly item: Item; readonly attempts: Attempt[]; readonly at: number }[];
+
+/** For an append after the handler has returned, when the caller may have reused its buffer. */
+function withOwnRecords(item: Item): Item {
+  const { records, context } = item;
+  if (records === null) return item;
+  return { ...item, records: Buffer.from(records), invalid: context.refusals?.get(records) };
+}
+
+/** Appends in a later turn if this one is used up. */
+function attemptInTurn(ports: BrokerPorts, item: Item, target?: Target): Attempt | Promise<Attempt> {
+  const { turns } = item.context;
+  if (!turns?.isOver) return attempt(ports, item, target);
+  return turns.mapLater([withOwnRecords(item)], (own) => attempt(ports, own)).then(([one]) => one!);
 }
 
 /**
@@ -159,7 +188,7 @@ async function appendInTransaction(
   const attempts = topics.map(({ writes }) =>
     writes.map(({ item, target, guard }) =>
       guard === null
-        ? attempt(ports, item, target)
+        ? attemptInTurn(ports, item, target)
         : attemptOnceConfirmed(ports, { ...item, guard }, check.confirmationOf(guard)),
     ),
   );
@@ -176,7 +205,7 @@ async function attemptOnceConfirmed(
   const records = Buffer.from(item.records!);
   const refusal = await confirmed;
   // The leader may have changed.
-  return attempt(ports, { ...item, records, refusal });
+  return attemptInTurn(ports, { ...item, records, refusal });
 }
 
 /**
@@ -218,6 +247,8 @@ interface Item {
   readonly guard?: TransactionGuard;
   /** Why the coordinator of the transaction refuses the write. */
   readonly refusal?: BrokerError | null;
+  /** Why schema validation refuses the records, if they are a copy of those that it has seen. */
+  readonly invalid?: BrokerError | undefined;
 }
 
 type Target =
@@ -229,7 +260,8 @@ type Target =
       readonly problem: BrokerError;
     };
 
-function findTarget(ports: BrokerPorts, { request, context, name, index, records }: Item): Target {
+function findTarget(ports: BrokerPorts, item: Item): Target {
+  const { request, context, name, index, records } = item;
   let partition: PartitionImage | undefined;
   try {
     checkRequest(request);
@@ -239,7 +271,7 @@ function findTarget(ports: BrokerPorts, { request, context, name, index, records
     if (isRegistryTopic(ports.metadata.image, name))
       throw new BrokerError("INVALID_TOPIC_EXCEPTION", `cannot write to "${name}": ${registryOwnsTopic}`);
     const replica = needReplica(ports, partition);
-    const refusal = records === null ? undefined : context.refusals?.get(records);
+    const refusal = item.invalid ?? (records === null ? undefined : context.refusals?.get(records));
     // A follower's refusal would hide from the client that it has to look for the leader.
     if (refusal !== undefined && replica.isLeader) throw refusal;
     return { partition, replica };

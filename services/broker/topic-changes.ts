@@ -161,8 +161,9 @@ export function handleListPartitionReassignments(
     topics ?? [...image.topics.values()].map(({ name }) => ({ name, partitionIndexes: null }));
   const listed = requested.map(({ name, partitionIndexes }) => {
     const all = topicByName(image, name)?.partitions ?? [];
-    const partitions = all
-      .filter((one) => isReassigning(one) && (partitionIndexes?.includes(one.partition) ?? true))
+    const named = partitionIndexes && [...new Set(partitionIndexes)].sort((one, other) => one - other);
+    const partitions = (named?.flatMap((index) => all[index] ?? []) ?? all)
+      .filter((one) => isReassigning(one))
       .map(({ partition, replicas, adding, removing }) => ({
         partitionIndex: partition,
         replicas: [...replicas],

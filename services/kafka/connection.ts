@@ -7,7 +7,8 @@
 // in their order.) The responses of one turn are sent in one write. While too many requests or bytes wait, or
 // the client does not read its responses, nothing more is read or started. A request that cannot be served
 // closes this connection and no other. The session sees each frame before it is decoded, and keeps those of
-// a client that has not logged in.
+// a client that has not logged in. Once requests have used up a turn of the event loop, the rest waits for a
+// later one (turns.ts).
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
@@ -17,26 +18,25 @@ import type { Socket } from "../../base/ports/network.ts";
 import { startsLikeTls } from "../../base/tls-error.ts";
 import type { BrokerApi, CancelSignal, QuotaMeter, RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
-import { buildErrorResponse, isVersionServed, replaceNewErrors } from "../../proto/kafka/api.ts";
-import { type ApiDefinition, apiByKey, apis, isLoginApi } from "../../proto/kafka/apis.ts";
+import { buildErrorResponse, replaceNewErrors } from "../../proto/kafka/api.ts";
+import { apis, isLoginApi } from "../../proto/kafka/apis.ts";
 import { type FrameBuffers, FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
-import {
-  apiKeyOf,
-  decodeRequestBody,
-  decodeRequestHeader,
-  encodeApiVersionsFallback,
-  encodeResponseParts,
-  type RequestHead,
-} from "../../proto/kafka/frames.ts";
-import type { ProduceRequest, ProduceResponse } from "../../proto/kafka/generated/messages.ts";
+import { apiKeyOf, encodeApiVersionsFallback, encodeResponseParts } from "../../proto/kafka/frames.ts";
+import type { ProduceResponse } from "../../proto/kafka/generated/messages.ts";
 import { encodePlainProduceResponse } from "../../proto/kafka/produce-codec.ts";
+import { type DecodedRequest, decodeRequest } from "./decode-request.ts";
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
+import { slicesOf } from "./request-items.ts";
 import type { LoginAnswer, Session } from "./session.ts";
+import { serveInSlices } from "./sliced-request.ts";
 import { Throttle } from "./throttle.ts";
+import { ConnectionTurns, type Turns } from "./turns.ts";
 
 /** How long a client may take to close its end after this end was closed. */
 const endGraceMs = 5000;
+
+const largeRequestBytes = 65_536;
 
 const noLoginDue = "this listener does not use SASL, or the connection has logged in already";
 
@@ -50,6 +50,7 @@ export interface ConnectionContext {
   readonly metrics: ListenerMetrics;
   readonly broker: BrokerApi;
   readonly requestBytesMax: number;
+  readonly turns: Turns;
   /** For requests that arrive in pieces. */
   readonly frameBuffers: FrameBuffers;
   /** For the records in responses. */
@@ -126,6 +127,7 @@ export class KafkaConnection {
   readonly #splitter: FrameSplitter;
   readonly #signal = new Cancellation();
   readonly #throttle: Throttle;
+  readonly #turns: ConnectionTurns;
   /** Whole frames that have not started. */
   readonly #waiting: Uint8Array[] = [];
   /** In the order of their requests. */
@@ -157,6 +159,7 @@ export class KafkaConnection {
     const { requestBytesMax: frameBytesMax, frameBuffers: pool } = options.context;
     this.#splitter = new FrameSplitter({ frameBytesMax, lend: true, pool });
     this.#lastActiveMs = options.context.clock.monotonicMs();
+    this.#turns = new ConnectionTurns(options.context.turns, () => this.resume());
     this.#throttle = new Throttle(options.context.clock, () => {
       this.#lastActiveMs = options.context.clock.monotonicMs();
       this.resume();
@@ -188,7 +191,7 @@ export class KafkaConnection {
     this.socket.destroy();
   }
 
-  /** The record intake has opened. */
+  /** The record intake has opened, or another reason to wait is over. */
   resume(): void {
     this.#startWaiting();
     this.#applyBackPressure();
@@ -255,8 +258,13 @@ export class KafkaConnection {
       return false;
     }
     if (this.#started.length >= limits.requestsInFlightPerConnectionMax) return false;
-    if (this.#started.length === 0) return true;
-    const apiKey = apiKeyOf(frame);
+    if (this.#started.length > 0 && !this.#joinsStarted(apiKeyOf(frame))) return false;
+    if (!this.#turns.isOver) return true;
+    this.#turns.wait();
+    return false;
+  }
+
+  #joinsStarted(apiKey: number): boolean {
     return appendingApis.includes(apiKey) && this.#started.every((one) => one.appendingApi === apiKey);
   }
 
@@ -283,9 +291,17 @@ export class KafkaConnection {
       this.#respond(started, "close");
     } else if (decoded.kind === "unknownApiVersions") {
       this.#respond(started, [encodeApiVersionsFallback(decoded.correlationId)]);
+    } else if (apiKey !== apis.Produce.key && this.#isOverAfter(started)) {
+      // The frame of a Produce is only lent, so its handler has to see it now.
+      void this.#turns.later(() => this.#handle(started, decoded));
     } else {
       this.#handle(started, decoded);
     }
+  }
+
+  /** Decoding a large request, handling it and encoding its response can each take a turn. */
+  #isOverAfter({ bytes }: StartedRequest): boolean {
+    return bytes >= largeRequestBytes && this.#turns.isOver;
   }
 
   async #awaitLogin(login: Promise<LoginAnswer>, bytes: number): Promise<void> {
@@ -297,7 +313,6 @@ export class KafkaConnection {
   }
 
   #handle(started: StartedRequest, request: DecodedRequest): void {
-    const handlers = this.#context.broker as unknown as Readonly<Record<string, Handler>>;
     const startedMs = this.#context.clock.monotonicMs();
     const { api, head } = request;
     const { principal, loginFrameBytesMax } = this.#session;
@@ -314,11 +329,13 @@ export class KafkaConnection {
       signal: this.#signal,
       responseBuffers: started.lent ?? undefined,
       quota: quota ?? undefined,
+      turns: this.#turns,
     };
     let response: unknown;
     try {
       if (isLoginApi(api)) throw new BrokerError("ILLEGAL_SASL_STATE", noLoginDue);
-      response = handlers[api.operation]!(request.body, context);
+      if (request.excess !== null) throw request.excess;
+      response = this.#serve(request, context);
       const producedBytes = api.key === apis.Produce.key ? started.bytes : 0;
       if (quota !== null) this.#throttle.started(quota, { startedMs, producedBytes });
     } catch (error) {
@@ -327,6 +344,29 @@ export class KafkaConnection {
     const call: HandlerCall = { started, request, quota, startedMs };
     if (response instanceof Promise) this.#answerLater(call, response);
     else this.#answer(call, response);
+  }
+
+  /** Returns the response, or a promise of it. */
+  #serve({ api, body }: DecodedRequest, context: RequestContext): unknown {
+    const { broker, clock } = this.#context;
+    const handlers = broker as unknown as Readonly<Record<string, Handler>>;
+    const slices = slicesOf(api.name, body);
+    if (slices === null) return handlers[api.operation]!(body, context);
+    const serve = (slice: unknown): unknown => {
+      const startedMs = clock.monotonicMs();
+      const response = handlers[api.operation]!(slice, context);
+      context.quota?.worked(clock.monotonicMs() - startedMs);
+      return response;
+    };
+    const isAbandoned = (): boolean => this.#isClosed;
+    return serveInSlices({
+      api,
+      version: context.apiVersion,
+      slices,
+      turns: this.#turns,
+      serve,
+      isAbandoned,
+    });
   }
 
   #answerLater(call: HandlerCall, pending: Promise<unknown>): void {
@@ -343,6 +383,8 @@ export class KafkaConnection {
     metrics.requestMs.observe(clock.monotonicMs() - startedMs, labels);
     if (!this.#isClosed) this.#throttle.answered(quota, response);
     if (this.#isClosed) started.lent?.giveAllBack();
+    else if (this.#isOverAfter(started))
+      void this.#turns.later(() => this.#respond(started, this.#encode(request, response)));
     else this.#respond(started, this.#encode(request, response));
   }
 
@@ -448,6 +490,7 @@ export class KafkaConnection {
       this.#isDraining ||
       this.#isBlocked ||
       this.#throttle.isActive ||
+      this.#turns.isWaiting ||
       (this.#waiting.length > 0 && this.#session.loginFrameBytesMax !== null) ||
       this.#started.length + this.#waiting.length >= limits.requestsInFlightPerConnectionMax ||
       this.#bytes >= limits.requestBytesInFlightPerConnectionMax;
@@ -508,53 +551,6 @@ export class KafkaConnection {
 
 /** Returns the response, or a promise of it. */
 type Handler = (request: unknown, context: RequestContext) => unknown;
-
-interface DecodedRequest {
-  readonly kind: "request";
-  readonly api: ApiDefinition;
-  readonly head: RequestHead;
-  readonly body: unknown;
-  /** False for a Produce with acks=0. */
-  readonly expectsResponse: boolean;
-}
-
-/** ApiVersions in an unknown version: the client gets version 0 and tries again (KIP-511). */
-interface UnknownApiVersions {
-  readonly kind: "unknownApiVersions";
-  readonly correlationId: number;
-}
-
-interface RefusedRequest {
-  readonly kind: "refused";
-  readonly api: string;
-  readonly reason: "malformed" | "unknown api" | "unsupported version";
-  readonly text: string;
-}
-
-function decodeRequest(frame: Uint8Array): DecodedRequest | UnknownApiVersions | RefusedRequest {
-  let api: ApiDefinition | null = null;
-  try {
-    const head = decodeRequestHeader(frame);
-    api = apiByKey(head.apiKey);
-    if (api === null || api.offered === null) {
-      const name = api?.name ?? `key ${head.apiKey}`;
-      return { kind: "refused", api: name, reason: "unknown api", text: `${name} is not served here` };
-    }
-    const { name } = api;
-    if (!isVersionServed(api, head.apiVersion)) {
-      if (name === "ApiVersions") return { kind: "unknownApiVersions", correlationId: head.correlationId };
-      const { serveFrom, max } = api.offered;
-      const text = `${name} is served in versions ${serveFrom} to ${max}, not in ${head.apiVersion}`;
-      return { kind: "refused", api: name, reason: "unsupported version", text };
-    }
-    const body = decodeRequestBody(api, head, frame);
-    const expectsResponse = name !== "Produce" || (body as ProduceRequest).acks !== 0;
-    return { kind: "request", api, head, body, expectsResponse };
-  } catch (error) {
-    if (!(error instanceof ProtocolError)) throw error;
-    return { kind: "refused", api: api?.name ?? "unknown", reason: "malformed", text: error.message };
-  }
-}
 
 function hasError(response: ProduceResponse | null): boolean {
   if (response === null) return true;

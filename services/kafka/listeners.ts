@@ -14,6 +14,7 @@ import { type ConnectionContext, KafkaConnection } from "./connection.ts";
 import { responseBufferPool } from "./lent-buffers.ts";
 import { type ListenerMetrics, listenerMetrics } from "./listener-metrics.ts";
 import type { ListenerSecurity, Session } from "./session.ts";
+import { Turns } from "./turns.ts";
 
 export interface KafkaListenerOptions {
   readonly env: Pick<Env, "clock" | "network" | "log" | "metrics" | "host">;
@@ -89,6 +90,7 @@ export class KafkaListeners {
       metrics: this.#metrics,
       broker,
       requestBytesMax: options.requestBytesMax,
+      turns: new Turns(this.#clock),
       frameBuffers: new FrameBuffers({ bytes: limits.pooledFrameBytes, keptMax: limits.pooledFramesMax }),
       responseBuffers: responseBufferPool(),
       waitForIntake: (connection) => void this.#waitingForIntake.add(connection),

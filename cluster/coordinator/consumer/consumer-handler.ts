@@ -114,6 +114,11 @@ export class ConsumerHandler {
     );
   }
 
+  /** The regular expressions that members of the group subscribe to. */
+  regexesOf(groupId: string): string[] {
+    return [...(this.#store.group(groupId)?.consumer?.regexes.keys() ?? [])];
+  }
+
   /** Whether this handler answers the requests of classic members of the group. */
   hasGroup(groupId: string): boolean {
     return this.#store.group(groupId)?.consumer != null;

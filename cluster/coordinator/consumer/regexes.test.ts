@@ -2,7 +2,8 @@
 import { describe, expect, it } from "vitest";
 import { limits } from "../../../base/limits.ts";
 import { refusal, TestGroup } from "../../../test/support/coordinator/consumer-group.ts";
-import { checkRegex, matchTopicNames } from "./regexes.ts";
+import { expandedSize } from "./regex-size.ts";
+import { checkRegex, matchTopicNames, pendingMatches } from "./regexes.ts";
 
 const namesOf = (...names: string[]): Map<string, string> =>
   new Map(names.map((name) => [name, `id-${name}`]));
@@ -125,5 +126,32 @@ describe("a group", () => {
     group.nowMs -= 500_000;
     group.setTopics({ "logs-a": 1, "logs-b": 1 });
     expect(group.heartbeat({ memberEpoch: 1 }).memberEpoch).toBe(2);
+  });
+});
+
+describe("expensive expressions", () => {
+  it.each([
+    "(.{1000})".repeat(455),
+    `(${"a".repeat(4_000)}){1,1000}`,
+    `((${"a".repeat(100)}){30}){30}`,
+    `\\Q[\\E(${"a".repeat(100)}){1000}]`,
+    `(${"a".repeat(100)}[)]\\))(?i){1000}`,
+  ])("are refused before they are compiled: %#", (regex) => {
+    expect(() => checkRegex(regex)).toThrow("its repetitions make it more than 10000 instructions");
+  });
+
+  it("are not confused with long ordinary ones", () => {
+    const names = Array.from({ length: 300 }, (_, index) => `topic-${index}`);
+    expect(expandedSize(`(${names.join("|")})[a-z.{}]{1,200}\\x{1000}`)).toBeLessThan(3_200);
+  });
+
+  it("can be matched one topic at a time, with the same result", () => {
+    const topics = new Map(["step-1", "other", "step-2"].map((name) => [name, name]));
+    const steps = pendingMatches("step-.", topics);
+    expect(steps).toHaveLength(4);
+    for (const step of steps) step();
+    expect(pendingMatches("step-.", topics)).toEqual([]);
+    expect(matchTopicNames("step-.", topics)).toEqual(["step-1", "step-2"]);
+    expect(pendingMatches("(", topics)).toEqual([]);
   });
 });

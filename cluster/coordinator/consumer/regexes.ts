@@ -12,6 +12,7 @@ import type { MetadataImage } from "../../metadata/image.ts";
 import { isInternalTopic } from "../../metadata/internal-topics.ts";
 import type { ConsumerGroupImage, ConsumerMember, ResolvedRegex } from "../state/group-image.ts";
 import type { ConsumerContext, ConsumerDraft } from "./consumer-draft.ts";
+import { expandedSize } from "./regex-size.ts";
 import { equalNames } from "./subscriptions.ts";
 
 type TopicIdsByName = MetadataImage["topicIdsByName"];
@@ -22,6 +23,8 @@ interface CachedRegex {
   topics: TopicIdsByName;
   /** Sorted. */
   matched: readonly string[];
+  /** Whether topics that are not in `topics` match, as far as `pendingMatches` has found out. */
+  readonly early: Map<string, boolean>;
 }
 
 const noTopics: TopicIdsByName = new Map();
@@ -41,16 +44,41 @@ export function matchTopicNames(regex: string, topics: TopicIdsByName): readonly
   const added: string[] = [];
   for (const name of topics.keys()) {
     if (cached.topics.has(name) || (isInternalTopic(name) && !regex.includes(name))) continue;
-    if (cached.expression.testExact(name)) added.push(name);
+    if (cached.early.get(name) ?? cached.expression.testExact(name)) added.push(name);
   }
+  cached.early.clear();
   cached.topics = topics;
   if (added.length > 0) cached.matched = [...existing, ...added].sort();
   else if (existing.length < cached.matched.length) cached.matched = existing;
   return cached.matched;
 }
 
+/**
+ * The work that `matchTopicNames` has yet to do, one step per topic. An expression can take milliseconds for
+ * each name, so a caller that may wait runs these first. None if the expression is invalid.
+ */
+export function pendingMatches(regex: string, topics: TopicIdsByName): (() => void)[] {
+  let cached: CachedRegex;
+  try {
+    cached = cachedRegex(regex);
+  } catch (error) {
+    if (error instanceof BrokerError) return [];
+    throw error;
+  }
+  if (cached.topics === topics) return [];
+  const steps = [...topics.keys()]
+    .filter((name) => !cached.topics.has(name) && !cached.early.has(name))
+    .map((name) => () => void cached.early.set(name, cached.expression.testExact(name)));
+  return [...steps, () => void matchTopicNames(regex, topics)];
+}
+
 function cachedRegex(regex: string): CachedRegex {
-  const cached = cache.get(regex) ?? { expression: compileRegex(regex), topics: noTopics, matched: [] };
+  const cached = cache.get(regex) ?? {
+    expression: compileRegex(regex),
+    topics: noTopics,
+    matched: [],
+    early: new Map(),
+  };
   // Delete the entry first, so that it moves to the end.
   cache.delete(regex);
   cache.set(regex, cached);
@@ -66,6 +94,9 @@ function compileRegex(regex: string): RE2JS {
     const text = `it has ${regex.length} characters, and at most ${limits.regexCharactersMax} are allowed`;
     throw invalidRegex(regex, text);
   }
+  // The compiler merges common prefixes, so the estimate can be too high.
+  if (expandedSize(regex) > 5 * limits.regexProgramSizeMax)
+    throw invalidRegex(regex, `its repetitions make it more than ${limits.regexProgramSizeMax} instructions`);
   let expression: RE2JS;
   try {
     expression = RE2JS.compile(regex);

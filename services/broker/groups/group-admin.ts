@@ -69,13 +69,13 @@ export async function handleListGroups(
     const text = "this broker is loading groups, and the list would not be complete; try again in a moment";
     throw new BrokerError("COORDINATOR_LOAD_IN_PROGRESS", text);
   }
-  const states = request.statesFilter.map((name) => name.toLowerCase());
-  const types = request.typesFilter.map((name) => name.toLowerCase());
+  const states = new Set(request.statesFilter.map((name) => name.toLowerCase()));
+  const types = new Set(request.typesFilter.map((name) => name.toLowerCase()));
   const all = [...ports.groups.loadedShards()].flatMap((shard) => shard.listGroups());
   const groups = all.filter(
     ({ groupState, groupType }) =>
-      (states.length === 0 || states.includes(groupState.toLowerCase())) &&
-      (types.length === 0 || types.includes(groupType.toLowerCase())),
+      (states.size === 0 || states.has(groupState.toLowerCase())) &&
+      (types.size === 0 || types.has(groupType.toLowerCase())),
   );
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, groups };
 }

@@ -4,10 +4,12 @@
 import { randomUuid } from "../../../base/uuid.ts";
 import type { RequestSender } from "../../../cluster/coordinator/consumer/consumer-draft.ts";
 import { consumerProtocolDisabled } from "../../../cluster/coordinator/consumer/heartbeat.ts";
+import { pendingMatches } from "../../../cluster/coordinator/consumer/regexes.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import { validateGroupId } from "../find-coordinator.ts";
+import { mapInTurns } from "../map-in-turns.ts";
 import type { BrokerPorts } from "../ports.ts";
 
 /** `newMemberId` only matters for requests that join. */
@@ -137,6 +139,12 @@ export async function handleConsumerGroupHeartbeat(
   const { groupId } = request;
   validateGroupId(groupId);
   if (!ports.groupSettings().consumerProtocolEnabled) throw consumerProtocolDisabled();
+  const regexes = ports.groups.shardFor(groupId).consumer.regexesOf(groupId);
+  if (request.subscribedTopicRegex) regexes.push(request.subscribedTopicRegex);
+  for (const regex of regexes) {
+    const steps = pendingMatches(regex, ports.metadata.image.topicIdsByName);
+    if (steps.length > 0) await mapInTurns(context.turns, steps, (step) => step());
+  }
   const shard = ports.groups.shardFor(groupId);
   const sender = senderOf(context, randomUuid(ports.random));
   const { rights } = context;

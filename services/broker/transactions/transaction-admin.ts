@@ -7,10 +7,12 @@ import {
   transactionStates,
 } from "../../../cluster/coordinator/transactions/transaction.ts";
 import { transactionsTopic } from "../../../cluster/metadata/internal-topics.ts";
+import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import { validateTransactionalId } from "../find-coordinator.ts";
 import { expectedError, needPartition, needReplica, needStarted, needTopicByName } from "../lookups.ts";
+import { mapInTurns } from "../map-in-turns.ts";
 import type { BrokerPorts } from "../ports.ts";
 
 /** The ids that this broker coordinates. Clients ask every broker. */
@@ -20,9 +22,11 @@ export async function handleListTransactions(
 ): Promise<ResponseOf<"ListTransactions">> {
   if (transactions.isLoading) throw new BrokerError("COORDINATOR_LOAD_IN_PROGRESS");
   const nowMs = clock.wallMs();
+  const states = new Set(stateFilters);
+  const producerIds = new Set(producerIdFilters);
   const isWanted = ({ state, producerId, startedAtMs }: Transaction): boolean => {
-    if (stateFilters.length > 0 && !stateFilters.includes(state)) return false;
-    if (producerIdFilters.length > 0 && !producerIdFilters.includes(producerId)) return false;
+    if (states.size > 0 && !states.has(state)) return false;
+    if (producerIds.size > 0 && !producerIds.has(producerId)) return false;
     return durationFilter < 0 || (startedAtMs >= 0 && nowMs - startedAtMs > durationFilter);
   };
   const listed = [...transactions.all()].filter(isWanted);
@@ -112,36 +116,33 @@ export async function handleDescribeProducers(
 export async function handleWriteTxnMarkers(
   { markerWriter }: BrokerPorts,
   { markers }: RequestOf<"WriteTxnMarkers">,
+  { turns }: RequestContext,
 ): Promise<ResponseOf<"WriteTxnMarkers">> {
-  const written = markers.map(async ({ producerId, producerEpoch, coordinatorEpoch, ...marker }) => {
-    const end = { producerId, producerEpoch, coordinatorEpoch, isCommit: marker.transactionResult };
-    const topics = marker.topics.map(async ({ name, partitionIndexes }): Promise<MarkedTopic> => {
-      // Its records decide transactions, and are never part of one.
-      if (name === transactionsTopic) {
-        const errorCode = ErrorCode.INVALID_TOPIC_EXCEPTION;
-        return {
-          name,
-          partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, errorCode })),
-        };
-      }
-      const partitions = partitionIndexes.map((partition) => ({ topic: name, partition }));
-      const { results } = await markerWriter.write({
-        markers: [{ ...end, raisesEpoch: false, endNumber: 0, partitions }],
-      });
-      return {
-        name,
-        partitions: results.map(({ partition: partitionIndex, errorCode }) => ({
-          partitionIndex,
-          errorCode: ErrorCode[markerErrors[errorName(errorCode)] ?? errorName(errorCode)],
-        })),
-      };
-    });
-    return { producerId, topics: await Promise.all(topics) };
-  });
-  return { markers: await Promise.all(written) };
+  const wanted = markers.flatMap((marker) =>
+    marker.topics.flatMap(({ name: topic, partitionIndexes }) =>
+      partitionIndexes.map((partition) => ({ marker, at: { topic, partition } })),
+    ),
+  );
+  const write = async ({ marker, at }: (typeof wanted)[number]): Promise<number> => {
+    // Its records decide transactions, and are never part of one.
+    if (at.topic === transactionsTopic) return ErrorCode.INVALID_TOPIC_EXCEPTION;
+    const { producerId, producerEpoch, coordinatorEpoch, transactionResult: isCommit } = marker;
+    const end = { producerId, producerEpoch, coordinatorEpoch, isCommit, raisesEpoch: false, endNumber: 0 };
+    const { results } = await markerWriter.write({ markers: [{ ...end, partitions: [at] }] });
+    const name = errorName(results[0]!.errorCode);
+    return ErrorCode[markerErrors[name] ?? name];
+  };
+  const codes = await Promise.all(await mapInTurns(turns, wanted, write));
+  let next = 0;
+  const written = markers.map(({ producerId, topics }) => ({
+    producerId,
+    topics: topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, errorCode: codes[next++]! })),
+    })),
+  }));
+  return { markers: written };
 }
-
-type MarkedTopic = ResponseOf<"WriteTxnMarkers">["markers"][number]["topics"][number];
 
 /** __consumer_offsets has its markers from a coordinator. Administrators ask the leader of a partition. */
 const markerErrors: Partial<Record<ErrorName, ErrorName>> = {

@@ -26,6 +26,9 @@ const errorCodes: Readonly<Record<ResourceType, number>> = {
 /** A message has to fit into a string of the protocol, however long the name is. */
 const shownLengthMax = 300;
 
+/** Denials of one request. The audit log keeps no more in ten seconds, and recording one takes a while. */
+const recordedMax = 2_000;
+
 type Sender = Pick<RequestContext, "principal" | "clientHost" | "listenerName" | "clientId">;
 
 /** The client's IP address. */
@@ -40,6 +43,7 @@ export class RequestRights implements Rights {
   readonly #record: (denial: Denial) => void;
   readonly #api: string;
   readonly #context: Sender;
+  #recorded = 0;
 
   constructor(decisions: Decisions, record: (denial: Denial) => void, api: string, context: Sender) {
     this.principal = context.principal;
@@ -66,8 +70,9 @@ export class RequestRights implements Rights {
     const { principal, host } = this;
     const { listenerName: listener, clientId } = this.#context;
     const kind = decisions.isEnforcing ? "denied" : "wouldDeny";
-    const access = { principal, host, operation, resourceType, resourceName };
-    this.#record({ kind, ...access, api: this.#api, clientId, listener });
+    const api = this.#api;
+    if (this.#recorded++ < recordedMax)
+      this.#record({ kind, principal, host, operation, resourceType, resourceName, api, clientId, listener });
     if (kind === "wouldDeny") return null;
     const name = JSON.stringify(resourceName.slice(0, shownLengthMax));
     const resource =

@@ -14,21 +14,11 @@ type MetadataTopic = ResponseOf<"Metadata">["topics"][number];
 type CreatedTopic = ResponseOf<"CreateTopics">["topics"][number];
 
 export const topicRules = {
-  // The response is checked instead of the request: the handler may wait, and an id that was unknown before
-  // may name a topic by then. The handler checks CREATE before it creates a topic.
+  // The handler checks DESCRIBE as it looks up each topic: it may wait first, and an id that was unknown
+  // before may name a topic by then. It also checks CREATE before it creates a topic.
   Metadata: async ({ request, rights, serve }) => {
     const response = await serve(request);
-    const requested = request.topics;
-    const topics = response.topics.flatMap((topic, at): MetadataTopic[] => {
-      const { name, topicId } = topic;
-      if (name === null) return [topic];
-      if (requested === null)
-        return rights.allows("DESCRIBE", "TOPIC", name) ? [withOperations(rights, topic)] : [];
-      if (rights.denial("DESCRIBE", "TOPIC", name) === null) return [withOperations(rights, topic)];
-      return [
-        hiddenTopic(requested[at]?.name === name ? { name, topicId: zeroUuid } : { name: null, topicId }),
-      ];
-    });
+    const topics = response.topics.map((topic) => withOperations(rights, topic));
     const clusterAuthorizedOperations = clusterOperations(rights, response.clusterAuthorizedOperations);
     return { ...response, topics, clusterAuthorizedOperations };
   },
@@ -78,16 +68,6 @@ function withOperations<Topic extends Pick<MetadataTopic, "name" | "topicAuthori
 ): Topic {
   if (topic.name === null || topic.topicAuthorizedOperations === operationsNotRequested) return topic;
   return { ...topic, topicAuthorizedOperations: rights.operations("TOPIC", topic.name) };
-}
-
-function hiddenTopic(key: Pick<MetadataTopic, "name" | "topicId">): MetadataTopic {
-  return {
-    ...key,
-    errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    isInternal: false,
-    partitions: [],
-    topicAuthorizedOperations: operationsNotRequested,
-  };
 }
 
 function visibleCreation(rights: Rights, topic: CreatedTopic): CreatedTopic {
