@@ -84,7 +84,8 @@ describe("a full disk", () => {
     for (let n = 0; n < missed; n++) expect(await cluster.write("large", recordBytes, 1)).toBe(true);
     const inSync = async (topic: string): Promise<number> =>
       (await admin.describeTopics([topic]))[0]!.partitions[0]!.isr.length;
-    expect(await cluster.write("other", recordBytes, 1)).toBe(!full.includes(1));
+    // A full leader hands over if another replica has room.
+    expect(await cluster.write("other", recordBytes, 1)).toBe(full.length < 3);
     // Longer than a follower may lag.
     await cluster.world.runFor(3_000);
 
