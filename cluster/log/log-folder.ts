@@ -4,7 +4,7 @@
 // file that was removed or replaced, so leader epochs and producer snapshots above the recovery point may
 // describe batches that were truncated, and are rebuilt from the batches. For the same reason an epoch need
 // not be in its file when the append is acknowledged, only before a recovery point above it is written.
-import type { DiskError } from "../../base/disk-error.ts";
+import { type DiskError, isDiskFull } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
@@ -264,6 +264,21 @@ export class LogFolder {
     const segment = new Segment({ ...this.#segmentOptions(indexIntervalBytes), baseOffset });
     segment.file.truncate(0);
     return segment;
+  }
+
+  /**
+   * Throws DiskFullError if no file can be created, as on a disk without inodes. It precedes a change that
+   * cannot be undone once it needs a new segment.
+   */
+  checkRoomForSegment(): void {
+    this.create();
+    const path = `${this.path}/segment.tmp`;
+    try {
+      this.env.disk.open(path, { create: true }).close();
+    } catch (error) {
+      throw isDiskFull(error) ? this.directory.full(error.message) : error;
+    }
+    this.env.disk.remove(path);
   }
 
   /** The segment that the cleaner has written, in the file of the first segment that it replaces. */

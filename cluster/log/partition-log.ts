@@ -395,6 +395,7 @@ export class PartitionLog implements ReplicaLog {
   }
 
   truncateFullyAndStartAt(offset: number): void {
+    if (this.#config.usesReserve !== "metadata") this.#guard(() => this.folder.checkRoomForSegment());
     this.#countTruncation();
     this.#guard(() => {
       this.#unsynced.deleteDelayedFiles();
@@ -429,9 +430,8 @@ export class PartitionLog implements ReplicaLog {
     this.#unsynced.hasNewStart = true;
     const first = this.#segments.findLastIndex(({ baseOffset }) => baseOffset <= offset);
     const delayMs = this.#config.fileDeleteDelayMs ?? 0;
-    this.#guard(() => {
-      this.#unsynced.deleteSegments(this.#segments.splice(0, Math.max(0, first)), offset, delayMs);
-    });
+    const deleted = this.#segments.splice(0, Math.max(0, first));
+    this.#guard(() => this.#unsynced.deleteSegments(deleted, offset, delayMs));
     this.#directory.rounds.requestInBackground(this);
   }
 

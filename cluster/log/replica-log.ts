@@ -188,7 +188,7 @@ export interface ReplicaLog {
    * its records on stable storage, so that a crash in the middle is not mistaken for damage.
    */
   prepareToDiscard(): boolean;
-  /** Deletes all records, and restarts at `offset`. */
+  /** Deletes all records, and restarts at `offset`. After a DiskFullError, nothing has changed. */
   truncateFullyAndStartAt(offset: number): void;
   /**
    * The log start offset after retention, which deletes only segments below `upTo`. Rolls the active segment
