@@ -1,5 +1,5 @@
-// shell: watches the free space of a node's log directories, and reports what a full disk refuses: in the
-// log, in metrics, and as warnings for HTTP.
+// shell: watches whether a node's log directories have room and take writes, and reports what they refuse: in
+// the log, in metrics, and as problems of the node.
 //
 // The reserve only keeps the node's own writers from filling a disk. Another program can still take the last
 // byte, and a node that cannot write a vote or metadata cannot delete anything either. So each directory
@@ -9,11 +9,15 @@ import { DiskError } from "../base/disk-error.ts";
 import type { Timer } from "../base/ports/clock.ts";
 import type { Env } from "../base/ports/env.ts";
 import type { Observation } from "../base/ports/metrics.ts";
-import { freeBytes } from "../cluster/log/directory-health.ts";
+import { freeBytes, type Refusal } from "../cluster/log/directory-health.ts";
 import { bytesLeftFree } from "../cluster/log/disk-reserve.ts";
+import type { NodeProblem } from "./problems/node-problem.ts";
+import { noRoomProblem, WriteProbe } from "./problems/write-probe.ts";
 
 const MiB = 1024 * 1024;
 const checkEveryMs = 1_000;
+/** How long a refused write counts. Writers retry much more often. */
+const refusingMs = 3_000;
 /** With less free space, a ballast file is deleted. */
 const exhaustedBytes = MiB;
 /** A ballast file is written if it leaves the reserve free with a margin, or this much. */
@@ -39,6 +43,18 @@ const consequences = [
 
 type Level = 0 | 1 | 2;
 
+interface DirectoryState {
+  readonly freeBytes: number;
+  readonly level: Level;
+  /** When `level` last changed. */
+  readonly sinceMs: number;
+  readonly probe: WriteProbe;
+  readonly problem: NodeProblem | null;
+}
+
+/** Undefined for a directory that has failed. */
+type WorkingDirectory = (path: string) => { readonly lastRefusal: Refusal | null } | undefined;
+
 interface DiskSpaceOptions {
   readonly env: Pick<Env, "clock" | "disk" | "log" | "metrics" | "random">;
   readonly paths: readonly string[];
@@ -48,7 +64,7 @@ interface DiskSpaceOptions {
 
 export class DiskSpace {
   readonly #options: DiskSpaceOptions;
-  readonly #states = new Map<string, { readonly freeBytes: number; readonly level: Level }>();
+  readonly #states = new Map<string, DirectoryState>();
   /** Ballast files that this process has seen at their full size. A crash can leave one short. */
   readonly #complete = new Set<string>();
   #timer: Timer | null = null;
@@ -66,8 +82,8 @@ export class DiskSpace {
     }
   }
 
-  /** To be called once the directories belong to this node. `isWorking`: false for one that has failed. */
-  start(isWorking: (path: string) => boolean): void {
+  /** To be called once the directories belong to this node. */
+  start(working: WorkingDirectory): void {
     const { metrics, clock } = this.#options.env;
     const each = (key: "freeBytes" | "level") => (): Observation[] =>
       [...this.#states].map(([directory, state]) => ({ labels: { directory }, value: state[key] }));
@@ -77,8 +93,9 @@ export class DiskSpace {
     metrics.observed("ottla_log_dir_full", help, labels, each("level"));
     const check = (): void => {
       for (const path of this.#options.paths) {
-        if (isWorking(path)) this.#check(path);
-        else this.#states.delete(path);
+        const directory = working(path);
+        if (directory === undefined) this.#states.delete(path);
+        else this.#check(path, directory.lastRefusal);
       }
       this.#writing ??= this.#writeBallast().finally(() => {
         this.#writing = null;
@@ -93,35 +110,47 @@ export class DiskSpace {
     await this.#writing;
   }
 
-  /** One line for each full disk. */
-  warnings(): string[] {
-    return [...this.#states]
-      .filter(([, { level }]) => level > 0)
-      .map(([path, state]) => this.#describe(path, state));
+  /** At most one for each directory. */
+  problems(): NodeProblem[] {
+    return [...this.#states.values()].flatMap(({ problem }) => problem ?? []);
   }
 
-  #describe(path: string, { freeBytes, level }: { freeBytes: number; level: Level }): string {
-    return (
-      `the disk of log directory ${path} is full (${freeBytes} bytes free, ottla.log.dir.reserve.bytes=` +
-      `${this.#options.reserveBytes}): ${consequences[level]}. Delete topics, lower their retention, or ` +
-      "enlarge the disk"
-    );
-  }
-
-  #check(path: string): void {
-    const { env, reserveBytes } = this.#options;
+  #check(path: string, refusal: Refusal | null): void {
+    const { env } = this.#options;
     this.#deleteIfExhausted(path, runningBallast);
     const free = freeBytes(env.disk, path);
-    let level: Level = 0;
-    if (free <= bytesLeftFree(reserveBytes, "groups")) level = 2;
-    // Producers stop short of the reserve, by up to one batch.
-    else if (free < reserveBytes + Math.min(MiB, reserveBytes)) level = 1;
-    const before = this.#states.get(path)?.level ?? 0;
-    const state = { freeBytes: free, level };
-    this.#states.set(path, state);
-    if (level === before) return;
-    if (level > 0) env.log.error({ directory: path }, this.#describe(path, state));
+    const level = this.#levelOf(free);
+    const nowMs = env.clock.monotonicMs();
+    const before = this.#states.get(path);
+    const sinceMs = before?.level === level ? before.sinceMs : nowMs;
+    const probe = before?.probe ?? new WriteProbe(env, path);
+    probe.tick();
+    // An earlier refusal is explained by the disk having been full.
+    const isRefusing = refusal !== null && refusal.atMs > Math.max(sinceMs, nowMs - refusingMs);
+    const problem =
+      level > 0
+        ? this.#fullProblem(path, free, level)
+        : (probe.problem ?? (isRefusing ? noRoomProblem(path, refusal.what) : null));
+    this.#states.set(path, { freeBytes: free, level, sinceMs, probe, problem });
+    if (level === (before?.level ?? 0) && problem?.kind === before?.problem?.kind) return;
+    if (problem !== null) env.log.error({ directory: path, error: problem.detail }, problem.text);
+    else if (before?.level === 0) env.log.info({ directory: path }, "the disk takes writes again");
     else env.log.info({ directory: path, freeBytes: free }, "the disk has room again");
+  }
+
+  #levelOf(free: number): Level {
+    const { reserveBytes } = this.#options;
+    if (free <= bytesLeftFree(reserveBytes, "groups")) return 2;
+    // Producers stop short of the reserve, by up to one batch.
+    return free < reserveBytes + Math.min(MiB, reserveBytes) ? 1 : 0;
+  }
+
+  #fullProblem(directory: string, free: number, level: Level): NodeProblem {
+    const text =
+      `the disk of log directory ${directory} is full (${free} bytes free, ottla.log.dir.reserve.bytes=` +
+      `${this.#options.reserveBytes}): ${consequences[level]}. Enlarge the disk, delete topics or records, ` +
+      "move replicas away, or lower the retention: ottla config set --topic NAME retention.ms=MS";
+    return { kind: "disk-full", directory, text };
   }
 
   #deleteIfExhausted(path: string, { name }: Ballast): void {

@@ -23,11 +23,17 @@ export interface ExtraBrokerOrder {
   readonly sources: Omit<ConfigSources, "readFile">;
 }
 
+/** What an extra broker reports about itself. */
+interface BrokerHealth {
+  readonly notReady: readonly string[];
+  readonly warnings: readonly string[];
+}
+
 interface Child {
   readonly id: number;
   readonly process: ChildProcess;
   readonly ended: Promise<void>;
-  notReady: readonly string[];
+  health: BrokerHealth;
   reportedMs: number;
 }
 
@@ -87,10 +93,14 @@ export class ExtraBrokers {
 
   notReady(): string[] {
     if (this.#children.length < this.#planned.length) return ["the extra brokers are not started"];
-    return this.#children.flatMap(({ id, notReady, reportedMs }) => {
-      const reasons = performance.now() - reportedMs > silentMs ? ["it does not respond"] : notReady;
+    return this.#children.flatMap(({ id, health, reportedMs }) => {
+      const reasons = performance.now() - reportedMs > silentMs ? ["it does not respond"] : health.notReady;
       return reasons.map((reason) => `broker ${id}: ${reason}`);
     });
+  }
+
+  warnings(): string[] {
+    return this.#children.flatMap(({ id, health }) => health.warnings.map((text) => `broker ${id}: ${text}`));
   }
 
   /** Resolves when all have handed over their leaderships and ended. */
@@ -117,20 +127,20 @@ export class ExtraBrokers {
       id,
       process: forked,
       ended,
-      notReady: ["it is starting"],
+      health: { notReady: ["it is starting"], warnings: [] },
       reportedMs: performance.now(),
     };
-    const report = (notReady: readonly string[]): void => {
-      child.notReady = notReady;
+    const report = (health: BrokerHealth): void => {
+      child.health = health;
       child.reportedMs = performance.now();
       onReadinessChange();
     };
     const end = (how: string, code: number | null): void => {
-      report(["it has ended"]);
+      report({ notReady: ["it has ended"], warnings: [] });
       resolve();
       if (this.#stopping === null) this.#fail(`broker ${id} of this node ${how}`, code);
     };
-    forked.on("message", (message: "started" | string[]) => {
+    forked.on("message", (message: "started" | BrokerHealth) => {
       // A failed send means that the process has ended, which "exit" reports.
       if (message === "started") forked.send(order, () => {});
       else report(message);
@@ -172,8 +182,8 @@ function foldersIn(path: string): string[] {
 
 export interface ParentLink extends ExtraBrokerOrder {
   readonly stopAsked: Promise<string>;
-  /** Keeps the first broker informed about why this one is not ready. */
-  report(notReady: () => readonly string[]): void;
+  /** Keeps the first broker informed about this one. */
+  report(health: () => BrokerHealth): void;
 }
 
 export async function linkToParent(): Promise<ParentLink> {
@@ -181,7 +191,7 @@ export async function linkToParent(): Promise<ParentLink> {
   const die = (): void => void process.kill(process.pid, "SIGKILL");
   process.once("disconnect", die);
   if (!process.connected) die();
-  const send = (message: "started" | readonly string[]): void => void process.send!(message, () => {});
+  const send = (message: "started" | BrokerHealth): void => void process.send!(message, () => {});
   const stopAsked = new Promise<string>((resolve) => {
     // A signal to the process group arrives twice, because the first broker passes it on.
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => resolve(signal));
@@ -190,14 +200,14 @@ export async function linkToParent(): Promise<ParentLink> {
     process.once("message", resolve);
     send("started");
   });
-  const report = (notReady: () => readonly string[]): void => {
+  const report = (health: () => BrokerHealth): void => {
     let last = { text: "", ms: Number.NEGATIVE_INFINITY };
     const check = (): void => {
-      const reasons = notReady();
-      const now = { text: reasons.join(), ms: performance.now() };
+      const message = health();
+      const now = { text: JSON.stringify(message), ms: performance.now() };
       if (now.text === last.text && now.ms - last.ms < repeatEveryMs) return;
       last = now;
-      send(reasons);
+      send(message);
     };
     setInterval(check, reportEveryMs).unref();
   };

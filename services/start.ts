@@ -96,9 +96,10 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
       throw startError(error);
     },
   );
-  diskSpace.start((path) => node.workingDirectory(path) !== undefined);
+  diskSpace.start((path) => node.workingDirectory(path));
+  node.problems.add(() => diskSpace.problems());
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
-  parent?.report(() => node.notReady());
+  parent?.report(() => ({ notReady: node.notReady(), warnings: node.problems.warnings() }));
   let listeners: NodeListeners;
   try {
     listeners = await openListeners(config, env, {
@@ -106,7 +107,6 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
       opened,
       stopAsked,
       openFiles,
-      diskSpace,
       peerTls,
       extras,
       sources,
@@ -185,13 +185,12 @@ async function openListeners(
     opened: { close(options: { drainMs: number }): Promise<void> }[];
     stopAsked: Promise<string>;
     openFiles: OpenFiles;
-    diskSpace: DiskSpace;
     peerTls: PeerTls | null;
     extras: ExtraBrokers | null;
     sources: ConfigSources;
   },
 ): Promise<NodeListeners> {
-  const { node, opened, stopAsked, openFiles, diskSpace, extras } = parts;
+  const { node, opened, stopAsked, openFiles, extras } = parts;
   // First, so that a wrong store or key set stops the start before the logs are recovered.
   const security = await node.listenerSecurity();
   const notReady = (): readonly string[] => [...node.notReady(), ...(extras?.notReady() ?? [])];
@@ -204,7 +203,7 @@ async function openListeners(
         allowedHosts: config.values.get("ottla.http.allowed.hosts") ?? [],
         ownHosts: config.listeners.map(({ advertisedHost }) => advertisedHost),
         notReady,
-        warnings: () => diskSpace.warnings(),
+        warnings: () => [...node.problems.warnings(), ...(extras?.warnings() ?? [])],
         connectionsMax: openFiles.httpConnectionsMax,
         metrics: () => env.metrics.expose(),
         timeline: node.timeline.source(node.incarnationId),

@@ -145,7 +145,8 @@ async function routeRequest(
 
 /**
  * A warning does not fail /readyz: Kubernetes would take the node out of its services, where consumers and
- * the administrator who has to free space still need it.
+ * the administrator who has to free space still need it. Nor does it fail /livez, since a restart repairs no
+ * disk and no other broker, and a node may be unable to start on a disk on which it still serves reads.
  */
 function readiness(
   options: HttpServerOptions,

@@ -58,6 +58,9 @@ function directoryProblems(path: string, opened: readonly LogDirectory[]): NodeP
     const text = `it has started without its log directory ${path}, and its log says why. ${remedy}`;
     return [{ kind: "directory-missing", directory: path, text }];
   }
-  const text = `log directory ${path} has failed, and its replicas are offline. ${remedy}`;
+  // The rest of the error may name a topic.
+  const code = /: (E[A-Z]+)$/.exec(failure)?.[1];
+  const cause = code === undefined ? "" : ` with ${code}`;
+  const text = `log directory ${path} has failed${cause}, and its replicas are offline. ${remedy}`;
   return [{ kind: "directory-failed", directory: path, text, detail: failure }];
 }
