@@ -4,8 +4,8 @@ import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import type { ClusterDescription } from "../../client/index.ts";
 import { type ClusterReport, isUp } from "../../client/operations/status/cluster-report.ts";
-import { troubledPartitions } from "../../client/operations/status/findings.ts";
 import { clusterStatus } from "../../client/operations/status/inspect-cluster.ts";
+import { laggingReplicas, partitionsByCondition } from "../../client/operations/status/partition-health.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
@@ -57,15 +57,16 @@ function heldBy({ topics }: ClusterReport, id: number): { leads: number; replica
 }
 
 function countsOf({ topics }: ClusterReport) {
-  const { underReplicated, underMinIsr, offline } = troubledPartitions(topics);
+  // These counts are those of the metadata, whoever answers.
+  const { outOfSync, underMinIsr, leaderless } = partitionsByCondition(topics, []);
   const internalTopics = topics.filter(({ isInternal }) => isInternal).length;
   return {
     topics: topics.length - internalTopics,
     internalTopics,
     partitions: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
-    underReplicated: underReplicated.length,
+    underReplicated: outOfSync.length + leaderless.filter((one) => laggingReplicas(one).length > 0).length,
     underMinIsr: underMinIsr.length,
-    offline: offline.length,
+    offline: leaderless.length,
   };
 }
 

@@ -1,17 +1,23 @@
-// adapter: collects what `ottla watch` shows: timelines and metrics over HTTP, topics and the quorum by the
-// Kafka protocol. Each source is polled independently, so that a hanging one does not delay the others. Its
-// last data is kept until it answers again.
+// adapter: collects what `ottla watch` shows: timelines and metrics over HTTP, and the cluster's state and
+// health by the Kafka protocol. Each source is polled independently, so that a hanging one does not delay the
+// others. Its last data is kept until it answers again.
 
+import { realClientEnv } from "../../base/real/client-env.ts";
 import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { Admin } from "../../client/index.ts";
+import { ClusterProbe } from "../../client/operations/status/cluster-probe.ts";
+import { HealthWatch, type Probed } from "../../client/operations/status/health-watch.ts";
 import {
   httpBeside,
   loadOf,
+  longTransactionNotes,
   type MetricsReading,
   readMetrics,
 } from "../../client/operations/status/node-metrics.ts";
+import { activeVoterIds } from "../../client/operations/status/quorum-findings.ts";
 import type { NodeEvent } from "../../client/operations/timeline/events.ts";
 import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
+import { addressText } from "../../client/options/connection-options.ts";
 import type { CommandConnection } from "../commands/connection.ts";
 import { accessProblem } from "../commands/http-access.ts";
 import { Canary, canaryTopic } from "./canary.ts";
@@ -20,7 +26,6 @@ import {
   type ControllerNow,
   controllerNow,
   type HttpReading,
-  longTransactionNote,
   noController,
   RecentEvents,
 } from "./observations.ts";
@@ -36,7 +41,7 @@ export interface GatherOptions {
   readonly httpAccess?: HttpAccess;
   readonly topic: string | null;
   readonly writes: boolean;
-  /** Time after which a broker that does not answer counts as silent. */
+  /** The timeout of requests over HTTP, and of those that create the canary's topic. */
   readonly patienceMs: number;
 }
 
@@ -46,7 +51,8 @@ const lookMs = 1_000;
 export class Gatherer {
   readonly events: RecentEvents;
   readonly #options: GatherOptions;
-  readonly #admin: Admin;
+  readonly #probe: ClusterProbe;
+  readonly #health: HealthWatch;
   readonly #timelines: TimelineWatch;
   /** The last metrics of each HTTP listener; `load` is undefined until it was asked. */
   readonly #listeners = new Map<
@@ -58,14 +64,9 @@ export class Gatherer {
   readonly #timer: NodeJS.Timeout;
   readonly #busy = new Map<string, Promise<void>>();
   readonly #ends = new AbortController();
-  #canary: Canary | null = null;
-  /**
-   * A separate client: a broker answers requests in order, and those that need a controller could block
-   * the others.
-   */
-  #quorumAdmin: Admin | null = null;
-  #clusterId: string | null = null;
-  #upIds: readonly number[] = [];
+  #canary: { readonly writer: Canary; readonly admin: Admin } | null = null;
+  /** Null until the brokers were asked. */
+  #probed: Probed | null = null;
   #voterIds: readonly number[] = [];
   #controller: ControllerNow = { id: -1, term: null };
   #partitions: readonly PartitionRow[] = [];
@@ -74,7 +75,9 @@ export class Gatherer {
   constructor(options: GatherOptions) {
     this.#options = options;
     this.events = new RecentEvents(options.topic);
-    this.#admin = this.#adminOf(options.connection.bootstrap);
+    const env = realClientEnv();
+    this.#probe = new ClusterProbe(env, options.connection);
+    this.#health = new HealthWatch(env.clock, this.#probe);
     this.#timelines = new TimelineWatch({
       nodes: [],
       everyMs: timelineMs,
@@ -87,11 +90,7 @@ export class Gatherer {
 
   /** Polls all sources once. */
   async look(): Promise<void> {
-    await Promise.all([
-      this.readHttp(),
-      this.#alone("topics", () => this.#askTopics()),
-      this.#alone("quorum", () => this.#askQuorum()),
-    ]);
+    await Promise.all([this.readHttp(), this.#askCluster()]);
   }
 
   /** Polls only HTTP: metrics and timelines. */
@@ -107,17 +106,28 @@ export class Gatherer {
       // A broker that was not asked yet has no state.
       load === undefined ? [] : [{ id: this.#timelines.nodeIdOf(http), load }],
     );
+    const probed = this.#probed;
+    const findings = probed === null ? [] : this.#health.health(probed).findings;
+    const textsOf = (areNotes: boolean): string[] =>
+      findings.flatMap(({ kind, text }) => ((kind === "note") === areNotes ? [text] : []));
     return {
       atMs,
-      clusterId: this.#clusterId,
+      clusterId: probed?.cluster.clusterId ?? null,
       controller,
       term,
-      brokers: brokerRows({ upIds: this.#upIds, voterIds: this.#voterIds, controller, looks }),
+      brokers: brokerRows({
+        brokers: probed?.cluster.brokers ?? [],
+        otherIds: new Set([...this.#voterIds, ...this.#partitions.flatMap(({ replicas }) => replicas)]),
+        activeVoterIds: probed?.quorum ? activeVoterIds(probed.quorum) : [],
+        controller,
+        looks,
+      }),
       partitions: this.#partitions,
       events: this.events.list,
       eventsDropped: this.#timelines.dropped,
-      canary: this.#canary?.state(atMs) ?? null,
-      notes: [...[...this.#refusals.values()].slice(0, 1), ...this.#notes(looks)],
+      canary: this.#canary?.writer.state(atMs) ?? null,
+      problems: textsOf(false),
+      notes: [...[...this.#refusals.values()].slice(0, 1), ...this.#notes(looks), ...textsOf(true)],
     };
   }
 
@@ -125,20 +135,20 @@ export class Gatherer {
     clearInterval(this.#timer);
     this.#ends.abort();
     this.#timelines.stop();
+    this.#probe.close();
     // Closing the admin client ends pending requests of the canary.
-    await Promise.all([this.#canary?.stop(), this.#admin.close(), this.#quorumAdmin?.close()]);
+    await Promise.all([this.#canary?.writer.stop(), this.#canary?.admin.close()]);
   }
 
-  #adminOf(bootstrap: string): Admin {
-    const { patienceMs: requestTimeoutMs } = this.#options;
+  /** `bootstrap` has all brokers, because the bootstrap server can die. */
+  #startCanary(bootstrap: string): void {
+    const { patienceMs: requestTimeoutMs, writes } = this.#options;
+    if (!writes || this.#canary !== null || this.#ends.signal.aborted) return;
+    const connection = { ...this.#options.connection, bootstrap };
     // A request without an answer must not block the next ones or keep the process alive.
     const timeouts = { connectTimeoutMs: requestTimeoutMs, requestTimeoutMs };
-    return new Admin({
-      ...this.#options.connection,
-      bootstrap,
-      ...timeouts,
-      apiTimeoutMs: 3 * requestTimeoutMs,
-    });
+    const admin = new Admin({ ...connection, ...timeouts, apiTimeoutMs: 3 * requestTimeoutMs });
+    this.#canary = { admin, writer: new Canary(admin, connection) };
   }
 
   #heard(event: NodeEvent): void {
@@ -180,55 +190,62 @@ export class Gatherer {
     }
   }
 
-  async #askTopics(): Promise<void> {
+  async #askCluster(): Promise<void> {
+    await this.#alone("brokers", () => this.#askBrokers());
+    if (this.#probed?.cluster.unreachable !== null) return;
+    await Promise.all([
+      this.#alone("topics", () => this.#askTopics()),
+      this.#alone("quorum", () => this.#askQuorum()),
+    ]);
+    await this.#health.refresh(this.#probed);
+  }
+
+  async #askBrokers(): Promise<void> {
     try {
-      const { clusterId, brokers } = await this.#admin.describeCluster();
-      this.#clusterId = clusterId;
-      this.#upIds = brokers.map(({ id }) => id);
-      if (this.#options.http === null) for (const broker of brokers) this.#watch(httpBeside(broker));
-      // All brokers, because the bootstrap server can die.
-      const addresses = brokers.map(({ host, port }) => `${host}:${port}`).join(",");
-      this.#quorumAdmin ??= this.#adminOf(addresses);
-      this.#partitions = await this.#partitionsNow();
-      if (this.#options.writes)
-        this.#canary ??= new Canary(this.#admin, { ...this.#options.connection, bootstrap: addresses });
+      const cluster = await this.#probe.brokers();
+      this.#probed = { topics: [], quorum: undefined, ...this.#probed, cluster };
+      if (cluster.unreachable !== null) {
+        this.#controller = noController(this.#controller);
+        this.#problem = null;
+        return;
+      }
+      if (this.#options.http === null) for (const broker of cluster.brokers) this.#watch(httpBeside(broker));
+      this.#startCanary(cluster.brokers.map(addressText).join(","));
+    } catch (error) {
+      this.#problem = error instanceof Error ? error.message : String(error);
+    }
+  }
+
+  async #askTopics(): Promise<void> {
+    const { topic } = this.#options;
+    try {
+      const topics = await this.#probe.topics();
+      this.#probed &&= { ...this.#probed, topics };
+      this.#partitions = topics
+        .filter(({ name }) => (topic === null ? name !== canaryTopic : name === topic))
+        .flatMap(({ name, partitions }) =>
+          partitions.map(({ partition, leader, replicas, isr }) => {
+            return { topic: name, partition, leader, replicas, isr };
+          }),
+        );
       this.#problem = null;
     } catch (error) {
       this.#problem = error instanceof Error ? error.message : String(error);
     }
   }
 
-  async #partitionsNow(): Promise<PartitionRow[]> {
-    const { topic } = this.#options;
-    const names = (await this.#admin.listTopics({ internal: true })).map(({ name }) => name);
-    const wanted = names.filter((name) => (topic === null ? name !== canaryTopic : name === topic));
-    if (wanted.length === 0) return [];
-    const topics = await this.#admin.describeTopics(wanted.sort());
-    return topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partition, leader, replicas, isr }) => ({
-        topic: name,
-        partition,
-        leader,
-        replicas: [...replicas],
-        isr: [...isr],
-      })),
-    );
-  }
-
   async #askQuorum(): Promise<void> {
-    if (this.#quorumAdmin === null) await this.#alone("topics", () => this.#askTopics());
-    // No broker has answered yet.
-    if (this.#quorumAdmin === null) return;
     const { term } = this.#controller;
-    try {
-      const { leaderId, leaderEpoch, voters } = await this.#quorumAdmin.describeQuorum();
-      this.#voterIds = voters.map(({ id }) => id);
-      if (leaderEpoch >= (this.#controller.term ?? -1))
-        this.#controller = { id: leaderId, term: leaderEpoch };
-    } catch {
-      // There is no controller, unless a timeline has named one meanwhile.
-      if (this.#controller.term === term) this.#controller = noController(this.#controller);
+    // It rejects if the login may not describe the quorum.
+    const quorum = await this.#probe.quorum().catch(() => undefined);
+    this.#probed &&= { ...this.#probed, quorum };
+    if (quorum) {
+      this.#voterIds = quorum.voters.map(({ id }) => id);
+      if (quorum.leaderEpoch >= (this.#controller.term ?? -1))
+        this.#controller = { id: quorum.leaderId, term: quorum.leaderEpoch };
     }
+    // There is no controller, unless a timeline has named one meanwhile.
+    else if (this.#controller.term === term) this.#controller = noController(this.#controller);
   }
 
   #notes(looks: readonly HttpReading[]): string[] {
@@ -241,6 +258,6 @@ export class Gatherer {
       const effect = "events and load are unavailable; specify the listeners with --http HOST:PORT,...";
       notes.push(`no HTTP listener answers at ${addresses}${guess}: ${effect}`);
     }
-    return [...notes, ...longTransactionNote(looks)];
+    return [...notes, ...longTransactionNotes(looks.map(({ load }) => load))];
   }
 }

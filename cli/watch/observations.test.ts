@@ -1,56 +1,43 @@
 // test: what `ottla watch` derives from metrics, timelines and the canary.
 import { describe, expect, it } from "vitest";
-import { loadOf, readMetrics } from "../../client/operations/status/node-metrics.ts";
-import {
-  brokerRows,
-  CanaryStrip,
-  controllerNow,
-  longTransactionNote,
-  RecentEvents,
-  slotMs,
-} from "./observations.ts";
+import { loadOf, longTransactionNotes, readMetrics } from "../../client/operations/status/node-metrics.ts";
+import { brokerRows, CanaryStrip, controllerNow, newProblems, RecentEvents, slotMs } from "./observations.ts";
 
 it("a transaction that is open for longer than usual is a note", () => {
-  const looks = [5, 200].map((seconds, id) => {
-    const text = `ottla_transactions_oldest_open_seconds ${seconds}`;
-    return { id, load: loadOf(null, readMetrics(text, 0)) };
-  });
-  expect(longTransactionNote(looks.slice(0, 1))).toEqual([]);
-  expect(longTransactionNote([{ id: 3, load: null }, ...looks])).toEqual([
-    expect.stringMatching(/^a transaction has been open for 3 min 20 s: it blocks read_committed/),
+  const loads = [5, 200].map((seconds) =>
+    loadOf(null, readMetrics(`ottla_transactions_oldest_open_seconds ${seconds}`, 0)),
+  );
+  expect(longTransactionNotes(loads.slice(0, 1))).toEqual([]);
+  expect(longTransactionNotes([null, ...loads])).toEqual([
+    expect.stringMatching(/^a transaction has been open for 3 min. It blocks read_committed/),
   ]);
+});
+
+it("a problem that only grows older is not new", () => {
+  const now = ["broker 1: hung for 11 s. Wait", "broker 2: hung for 10 s. Wait"];
+  expect(newProblems(["broker 1: hung for 10 s. Wait"], now)).toEqual([now[1]]);
 });
 
 describe("the rows of brokers", () => {
   const load = loadOf(null, readMetrics("", 0));
   const states = (known: Partial<Parameters<typeof brokerRows>[0]>) =>
-    brokerRows({ upIds: [], voterIds: [], controller: 2, looks: [], ...known }).map(
+    brokerRows({ brokers: [], otherIds: [], activeVoterIds: [], controller: 2, looks: [], ...known }).map(
       ({ id, state, isController }) => `${id} ${state}${isController ? " controller" : ""}`,
     );
 
-  it("tell up, fenced and silent apart", () => {
+  it("have the state that clients find, whatever the HTTP listeners do", () => {
+    const brokers = (["fenced", "up", "silent", "down"] as const).map((state, at) => ({ id: at + 1, state }));
     const looks = [
-      { id: 1, load },
-      { id: 2, load },
-      { id: 3, load: null },
+      { id: 2, load: null },
+      { id: 3, load },
       { id: null, load: null },
     ];
-    expect(states({ upIds: [2, 3], voterIds: [1, 2, 3, 4], looks })).toEqual([
-      ...["1 fenced", "2 up controller", "3 silent", "4 silent"],
-    ]);
+    expect(states({ brokers, looks })).toEqual(["1 fenced", "2 up controller", "3 silent", "4 silent"]);
   });
 
-  it("follow the metadata of clients if there are no HTTP listeners", () => {
-    expect(states({ upIds: [1], voterIds: [1, 2] })).toEqual(["1 up", "2 silent controller"]);
-  });
-
-  it("distrust the metadata of clients if there is no controller and a listener is silent", () => {
-    const looks = [
-      { id: 1, load },
-      { id: null, load: null },
-    ];
-    expect(states({ upIds: [1, 2], looks, controller: -1 })).toEqual(["1 up", "2 silent"]);
-    expect(states({ upIds: [1, 2], looks, controller: 1 })).toEqual(["1 up controller", "2 up"]);
+  it("include nodes that are not listed, which are up if they fetch metadata or serve metrics", () => {
+    const known = { otherIds: [1, 2, 3], activeVoterIds: [2], looks: [{ id: 3, load }] };
+    expect(states(known)).toEqual(["1 silent", "2 up controller", "3 up"]);
   });
 
   it("follow elections as soon as a timeline has them", () => {

@@ -1,9 +1,9 @@
 // core: derives what `ottla watch` shows from its sources: rows of brokers from metrics and metadata, the
 // controller, a list of events, and the waits of the canary.
 
-import { longTransactionSeconds, type NodeLoad } from "../../client/operations/status/node-metrics.ts";
+import type { NodeLoad } from "../../client/operations/status/node-metrics.ts";
+import type { ProbedBroker } from "../../client/operations/status/probed-cluster.ts";
 import { eventText, type NodeEvent } from "../../client/operations/timeline/events.ts";
-import { spanText } from "../output/amounts.ts";
 import type { BrokerRow, CanarySlot, CanaryState, ShownEvent } from "./state.ts";
 
 export interface HttpReading {
@@ -13,12 +13,11 @@ export interface HttpReading {
   readonly load: NodeLoad | null;
 }
 
-/** One note, or none. */
-export function longTransactionNote(looks: readonly HttpReading[]): string[] {
-  const seconds = Math.max(0, ...looks.map(({ load }) => load?.transactionSeconds ?? 0));
-  if (seconds < longTransactionSeconds) return [];
-  const effect = "it blocks read_committed consumers (ottla transactions list --open-for 1m)";
-  return [`a transaction has been open for ${spanText(seconds * 1_000)}: ${effect}`];
+/** A problem is not new if only a duration or an amount in it has changed. */
+export function newProblems(before: readonly string[], now: readonly string[]): string[] {
+  const keyOf = (text: string): string => text.replace(/[\d.]+ (s|records|bytes|[KMGT]?i?B)\b/g, "");
+  const known = new Set(before.map(keyOf));
+  return now.filter((text) => !known.has(keyOf(text)));
 }
 
 export interface ControllerNow {
@@ -39,25 +38,23 @@ const unknown = {
 };
 
 export function brokerRows(known: {
-  /** Brokers in the metadata that clients get. */
-  readonly upIds: readonly number[];
-  readonly voterIds: readonly number[];
+  readonly brokers: readonly Pick<ProbedBroker, "id" | "state">[];
+  /** Voters and replicas, which the cluster may not list as brokers. */
+  readonly otherIds: Iterable<number>;
+  readonly activeVoterIds: readonly number[];
   readonly controller: number;
   readonly looks: readonly HttpReading[];
 }): BrokerRow[] {
-  const { upIds, voterIds, controller, looks } = known;
-  const byId = new Map(looks.flatMap(({ id, load }) => (id === null ? [] : [[id, load] as const])));
-  // Without a controller the metadata still lists dead brokers. A listener that never answered can belong to
-  // one of them.
-  const isOutdated = controller < 0 && looks.some(({ id, load }) => id === null && load === null);
-  const ids = [...new Set([...upIds, ...voterIds, ...byId.keys()])].sort((a, b) => a - b);
+  const { brokers, otherIds, activeVoterIds, controller, looks } = known;
+  const loads = new Map(looks.flatMap(({ id, load }) => (id === null ? [] : [[id, load] as const])));
+  const states = new Map(brokers.map(({ id, state }) => [id, state]));
+  const ids = [...new Set([...states.keys(), ...otherIds, ...loads.keys()])].sort((a, b) => a - b);
   return ids.map((id) => {
-    const load = byId.get(id) ?? null;
-    const isUp = upIds.includes(id);
-    // Without any HTTP listener only the metadata shows the state.
-    const isSilent = byId.has(id) ? load === null : !isUp || (isOutdated && byId.size > 0);
-    const state = isSilent ? "silent" : isUp ? "up" : "fenced";
-    return { id, state, isController: id === controller, ...(load ?? unknown) };
+    const load = loads.get(id) ?? null;
+    // A dedicated controller has no listener for clients.
+    const state = states.get(id) ?? (load !== null || activeVoterIds.includes(id) ? "up" : "silent");
+    const isController = id === controller;
+    return { id, state: state === "down" ? "silent" : state, isController, ...(load ?? unknown) };
   });
 }
 

@@ -3,6 +3,7 @@
 //   detailed   orders     0▸1,2,3   1▸2,3 ✗1      leader, in-sync followers, replicas that are not in sync
 //   compact    orders     123123!23123            one leader per partition; ! no leader, red: not all in sync
 //   summary    the counts, then the topics with problems first, compact
+import { conditionOf, type PartitionCondition } from "../../client/operations/status/partition-health.ts";
 import { brokerStyle, columns, cut, type Span, type StyledLine, span } from "./spans.ts";
 import type { PartitionRow, WatchState } from "./state.ts";
 
@@ -10,21 +11,15 @@ const nameWidthMax = 24;
 const minCellGap = 3;
 
 export interface ShownPartition extends PartitionRow {
-  /**
-   * The leader in the metadata does not answer: the partition has no leader, or the new one is not known
-   * yet.
-   */
-  readonly isLeaderSilent: boolean;
+  readonly condition: PartitionCondition;
 }
 
 export function shownPartitions({ partitions, brokers }: Pick<WatchState, "partitions" | "brokers">) {
-  const silent = new Set(brokers.filter(({ state }) => state === "silent").map(({ id }) => id));
-  return partitions.map((row): ShownPartition => ({ ...row, isLeaderSilent: silent.has(row.leader) }));
+  const silentIds = brokers.filter(({ state }) => state === "silent").map(({ id }) => id);
+  return partitions.map((row): ShownPartition => ({ ...row, condition: conditionOf(row, silentIds) }));
 }
 
-export function isWhole({ leader, replicas, isr, isLeaderSilent }: ShownPartition): boolean {
-  return leader >= 0 && !isLeaderSilent && isr.length === replicas.length;
-}
+const isWhole = ({ condition }: ShownPartition): boolean => condition === "whole";
 
 /** At most `height` lines of at most `width`. */
 export function partitionPanel(
@@ -92,14 +87,14 @@ function wrapped(
   return lines;
 }
 
-function cellOf({ partition, leader, replicas, isr, isLeaderSilent }: ShownPartition): Span[] {
+function cellOf({ partition, leader, replicas, isr, condition }: ShownPartition): Span[] {
   const followers = isr.filter((id) => id !== leader);
   const out = replicas.filter((id) => !isr.includes(id));
   return [
     span(`${partition}▸`, "dim"),
     leader < 0
       ? span("nobody", "bad")
-      : isLeaderSilent
+      : condition === "leaderSilent"
         ? span(`${leader}?`, "bad")
         : span(String(leader), brokerStyle(leader)),
     ...followers.flatMap((id) => [span(",", "dim"), span(String(id), brokerStyle(id))]),

@@ -5,10 +5,11 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReadStream, WriteStream } from "node:tty";
 import { timeText, waitText } from "../output/amounts.ts";
-import { printed, printStyled } from "../output/print.ts";
+import { printed, printStyled, progress } from "../output/print.ts";
 import { jsonText } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { Gatherer, type GatherOptions } from "./gather.ts";
+import { newProblems } from "./observations.ts";
 import { screenOf } from "./screen.ts";
 import { painted } from "./spans.ts";
 import type { ShownEvent, WatchState } from "./state.ts";
@@ -55,9 +56,10 @@ function isDone(work: Promise<void>, asked: Promise<unknown>): Promise<boolean> 
 async function lookForOnce(gatherer: Gatherer, { connection }: WatchOptions): Promise<void> {
   const { bootstrap } = connection;
   await gatherer.look();
-  const { clusterId, notes } = gatherer.state();
+  const { clusterId, problems, notes } = gatherer.state();
+  const why = [...problems, ...notes].join("; ");
   if (clusterId === null)
-    throw new ClusterFailure(`no cluster to show at ${bootstrap}: ${notes.join("; ")}; check --bootstrap`);
+    throw new ClusterFailure(`no cluster to show at ${bootstrap}: ${why}; check --bootstrap`);
   // The first poll may have found only the addresses, and rates need two polls.
   await gatherer.readHttp();
   await pause(snapshotMs);
@@ -118,8 +120,11 @@ async function printLines(gatherer: Gatherer, asked: Promise<unknown>): Promise<
   let isCanaryShown = false;
   // Printed once: without them the output would just stay empty.
   let { notes } = gatherer.state();
+  let problems: readonly string[] = [];
   await everySecond(asked, async () => {
     const state = gatherer.state();
+    for (const text of newProblems(problems, state.problems)) progress(`ottla: ${text}`);
+    problems = state.problems;
     const lines = [...notes, ...gatherer.events.takeNew().map(eventLine)];
     notes = [];
     if (state.canary !== null && !isCanaryShown) {

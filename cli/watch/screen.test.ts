@@ -54,6 +54,7 @@ const state: WatchState = {
   clusterId: "iwxMzGegQbOinOjagJ4xZA",
   controller: 3,
   term: 7,
+  problems: [],
   notes: [],
   eventsDropped: 0,
   brokers: [
@@ -132,7 +133,11 @@ describe("the screen of ottla watch", () => {
       [1, 1],
     ] as const) {
       const lines = screenOf(
-        { ...state, notes: ["a note that is a little longer than it should be"] },
+        {
+          ...state,
+          notes: ["a note that is a little longer than it should be"],
+          problems: Array(5).fill("a problem that is a little longer than it should be"),
+        },
         { width, height },
         0,
       );

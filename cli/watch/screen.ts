@@ -3,7 +3,7 @@
 
 import { binaryBytesText } from "../../base/binary-bytes.ts";
 import { countText, timeText, waitText } from "../output/amounts.ts";
-import { isWhole, partitionPanel, type ShownPartition, shownPartitions } from "./partition-panel.ts";
+import { partitionPanel, type ShownPartition, shownPartitions } from "./partition-panel.ts";
 import {
   apart,
   brokerStyle,
@@ -24,6 +24,7 @@ interface ScreenSize {
   readonly height: number | null;
 }
 
+const problemLinesMax = 3;
 const eventsUnlimited = 40;
 const partitionLinesUnlimited = 200;
 /** Minimum for the timeline, and maximum shares for brokers and partitions. */
@@ -34,6 +35,7 @@ const partitionsShare = 0.5;
 export function screenOf(state: WatchState, size: ScreenSize, offsetMinutes: number): StyledLine[] {
   const { width, height } = size;
   const lines: StyledLine[] = [filled(titleLine(state, width, offsetMinutes), width)];
+  lines.push(...problemLines(state.problems, width, height));
   for (const note of state.notes) lines.push(cut([span(`  ${note}`, "warn")], width));
   const brokersMax =
     height === null ? Number.MAX_SAFE_INTEGER : Math.max(3, Math.floor(height * brokersShare));
@@ -49,6 +51,14 @@ export function screenOf(state: WatchState, size: ScreenSize, offsetMinutes: num
   if (height === null) return lines;
   while (lines.length < height) lines.push([]);
   return lines.slice(0, height);
+}
+
+function problemLines(problems: readonly string[], width: number, height: number | null): StyledLine[] {
+  if (height === null) return problems.map((text) => [span(`  ${text}`, "bad")]);
+  const shown = problems.length > problemLinesMax ? problems.slice(0, problemLinesMax - 1) : problems;
+  const rest = problems.length - shown.length;
+  const texts = rest === 0 ? shown : [...shown, `and ${rest} more problems; see ottla cluster status`];
+  return texts.map((text) => cut([span(`  ${text}`, "bad")], width));
 }
 
 /** Leaves room for two rules and the minimum of the timeline. */
@@ -91,13 +101,13 @@ function rule(name: string, note: string, width: number): StyledLine {
 /** Without a controller the metadata does not change, whatever happens to the brokers. */
 function partitionsNote(partitions: readonly ShownPartition[], controller: number): string {
   if (partitions.length === 0) return "";
-  const leaderless = partitions.filter(({ leader }) => leader < 0).length;
-  const silent = partitions.filter(({ isLeaderSilent }) => isLeaderSilent).length;
-  const broken = partitions.filter((one) => !isWhole(one)).length - leaderless - silent;
+  const counts = Object.groupBy(partitions, ({ condition }) => condition);
+  const note = (some: readonly unknown[] | undefined, text: string): string[] =>
+    some === undefined ? [] : [`${some.length} ${text}`];
   const notes = [
-    ...(leaderless > 0 ? [`${leaderless} without a leader`] : []),
-    ...(silent > 0 ? [`${silent} led by a silent broker`] : []),
-    ...(broken > 0 ? [`${broken} not all in sync`] : []),
+    ...note(counts.leaderless, "without a leader"),
+    ...note(counts.leaderSilent, "led by a silent broker"),
+    ...note(counts.outOfSync, "not all in sync"),
     ...(controller < 0 ? ["as last known"] : []),
   ];
   return notes.length === 0 ? "all in sync" : notes.join(", ");

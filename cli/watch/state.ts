@@ -3,10 +3,7 @@ import type { NodeLoad } from "../../client/operations/status/node-metrics.ts";
 
 export interface BrokerRow extends NodeLoad {
   readonly id: number;
-  /**
-   * up: in the metadata that clients get. fenced: answers, but is not in the metadata. silent: does not
-   * answer.
-   */
+  /** fenced: answers, but may not lead. silent: does not answer. */
   readonly state: "up" | "fenced" | "silent";
   readonly isController: boolean;
 }
@@ -67,6 +64,8 @@ export interface WatchState {
   readonly eventsDropped: number;
   /** Null if the canary is off. */
   readonly canary: CanaryState | null;
-  /** What could not be determined, and what to do about it. */
+  /** What is wrong and what to do about it, in the words of `cluster status`. Causes come first. */
+  readonly problems: readonly string[];
+  /** What could not be determined, and what is worth knowing. */
   readonly notes: readonly string[];
 }

@@ -46,8 +46,12 @@ describe("the cluster's API", { timeout: 120_000 }, () => {
         expect(brokers.filter(({ isController }) => isController)).toMatchObject([{ state: "up" }]);
         expect(brokers.find(({ id }) => id === victim.id)).toMatchObject({ leaders: 0, replicas: 6 });
         expect(troubles.map(({ title }) => title)).toEqual([
-          `Broker ${victim.id} is ${fault === "kill" ? "down" : "not answering"}.`,
-          "6 partitions are under-replicated.",
+          `Broker ${victim.id} (${victim.address}) does not answer: ${
+            fault === "kill"
+              ? "nothing listens there (ECONNREFUSED)"
+              : "it may be paused, overloaded or cut off from here"
+          }.`,
+          "6 partitions are under-replicated (orders-0, orders-1, orders-2 and 3 more).",
         ]);
       });
 
@@ -71,9 +75,9 @@ describe("the cluster's API", { timeout: 120_000 }, () => {
         expect((await overviewOf(served)).troubles.map((one) => one.title).join(" ")).toMatch(title),
       );
     await cluster.broker(1).kill();
-    await shows("3 partitions are below min.insync.replicas.");
+    await shows("3 partitions are below min.insync.replicas (orders-0, orders-1, orders-2).");
     await cluster.broker(2).kill();
-    await shows("Brokers 1, 2 are down. No controller answers.");
+    await shows(/^No controller is active.* Broker 1 .* does not answer.* Broker 2 .* does not answer/);
     await cluster.broker(3).kill();
     await shows(/^The cluster does not answer\.$/);
     const down = { state: "down", leaders: null };

@@ -56,7 +56,7 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     dev.signal(1, "SIGKILL");
     await text("Broker 1 is down.");
     await text(/\d+ out of sync/);
-    await text("1 partition is offline.");
+    await text(/^1 partition is without a leader/);
     await tab.screenshot("cluster-failing");
     await tab.screenshot("cluster-failing-dark", { isDark: true });
     await tab.check();

@@ -120,13 +120,13 @@ describe("cluster status", () => {
       },
     });
     const { cluster } = running;
-    const full = `the disk of broker 1 (${cluster.folder.dataPath(1)}) is full`;
+    const full = `broker 1: the disk of log directory ${cluster.folder.dataPath(1)} is full`;
     expect(await status(cluster.bootstrap)).toMatchObject({ code: 1, err: expect.stringContaining(full) });
     await cluster.stopBroker(1);
     rmSync(broken, { recursive: true });
     writeFileSync(broken, "");
     cluster.startBroker(1);
-    await statusUntil(cluster.bootstrap, `broker 1 has started without its log directory ${broken}`);
+    await statusUntil(cluster.bootstrap, `broker 1: it has started without its log directory ${broken}`);
   });
 
   it(

@@ -8,7 +8,7 @@ import { listOffsetsAt } from "../../cluster/list-offsets.ts";
 import { type Connection, softwareName, softwareVersion } from "../../connection/connection.ts";
 import { brokerError } from "../../errors.ts";
 import { groupByTopic, type TopicPartition } from "../../topic-partition.ts";
-import type { BrokerReport, LogDirState } from "./cluster-report.ts";
+import type { BrokerReport, LogDirState, ReportedProblem } from "./cluster-report.ts";
 
 const resourceTypes = { topic: 2, broker: 4 } as const;
 const itemsPerRequest = 500;
@@ -54,12 +54,19 @@ export async function minIsrOf(
   return found;
 }
 
-export async function logDirsOf(connection: Connection): Promise<LogDirState[]> {
-  const { errorCode, results } = await connection.request(apis.DescribeLogDirs, { topics: [] });
+export interface BrokerDisks {
+  readonly logDirs: readonly LogDirState[];
+  readonly problems: readonly ReportedProblem[];
+}
+
+export async function disksOf(connection: Connection): Promise<BrokerDisks> {
+  const body = { topics: [], asksForProblems: true };
+  const { errorCode, results, problems } = await connection.request(apis.DescribeLogDirs, body);
   check("DescribeLogDirs", errorCode);
-  return results.map(({ logDir: path, errorCode: code, usableBytes, totalBytes }) => {
+  const logDirs = results.map(({ logDir: path, errorCode: code, usableBytes, totalBytes }) => {
     return { path, hasFailed: code !== ErrorCode.NONE, usableBytes, totalBytes };
   });
+  return { logDirs, problems };
 }
 
 /** A coordinator refuses to list while it loads. The filter keeps the list empty. */

@@ -50,6 +50,8 @@ export class ClusterProbe {
   readonly #settings: ConnectionOptions;
   readonly #seeds: readonly string[];
   readonly #peers = new Map<string, Peer>();
+  /** Connections that wait for the broker's first answer or for the login. */
+  readonly #greeting = new Set<Connection>();
   #listing: Answer | null = null;
   /** Addresses that answered in the last round, the newest metadata first. */
   #ranking: readonly string[] = [];
@@ -106,6 +108,7 @@ export class ClusterProbe {
 
   close(): void {
     this.#isClosed = true;
+    for (const connection of this.#greeting) connection.close();
     for (const address of this.#peers.keys()) this.#forget(address);
   }
 
@@ -252,7 +255,7 @@ export class ClusterProbe {
     const { lanes } = this.#peer(address);
     const known = lanes.get(lane);
     if (known !== undefined) return await known;
-    const opening = Connection.open(this.#env, parseBootstrap(address)[0]!, this.#settings);
+    const opening = this.#open(address);
     lanes.set(lane, opening);
     try {
       const connection = await opening;
@@ -262,6 +265,19 @@ export class ClusterProbe {
     } catch (error) {
       lanes.delete(lane);
       throw error;
+    }
+  }
+
+  async #open(address: string): Promise<Connection> {
+    const connected: Connection[] = [];
+    try {
+      return await Connection.open(this.#env, parseBootstrap(address)[0]!, this.#settings, (connection) => {
+        if (this.#isClosed) connection.close();
+        connected.push(connection);
+        this.#greeting.add(connection);
+      });
+    } finally {
+      for (const connection of connected) this.#greeting.delete(connection);
     }
   }
 

@@ -53,8 +53,11 @@ export function silentText(
 }
 
 /** What is wrong with the controller and with the brokers' answers. Empty if nothing is. */
-export function problemsOf({ clusterId, brokers, controller, strangers }: ClusterAnswers): string[] {
-  const waiting = brokers.filter(({ isFenced, noAnswer }) => isFenced && noAnswer === null);
+export function problemsOf(answers: ClusterAnswers): string[] {
+  return [...silenceText(answers), ...fencedText(answers.brokers)];
+}
+
+export function silenceText({ clusterId, brokers, controller, strangers }: ClusterAnswers): string[] {
   const noList =
     "no bootstrap server lists the brokers, because none has current metadata. Wait until it has caught " +
     "up, or name another broker in --bootstrap";
@@ -62,12 +65,17 @@ export function problemsOf({ clusterId, brokers, controller, strangers }: Cluste
     ...(controller === "none" ? [noControllerText] : brokers.length === 0 ? [noList] : []),
     ...strangers.map((server) => `${server} does not belong to cluster ${clusterId}. Correct --bootstrap`),
     ...silentText(brokers, controller),
-    ...waiting.map(
+  ];
+}
+
+export function fencedText(brokers: readonly BrokerAnswer[]): string[] {
+  return brokers
+    .filter(({ isFenced, noAnswer }) => isFenced && noAnswer === null)
+    .map(
       ({ id, address }) =>
         `broker ${id} (${address}) answers, but is fenced: it leads no partitions. Wait until it has ` +
         "caught up; if this lasts, check that it can reach the controllers",
-    ),
-  ];
+    );
 }
 
 export interface NoAnswer {

@@ -1,4 +1,5 @@
 // core: what `cluster status` has learned about a cluster, and what it concludes.
+import type { ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { QuorumDescription } from "../../admin/quorum.ts";
 import type { TopicPartition } from "../../topic-partition.ts";
 import type { BrokerAnswer, ClusterAnswers } from "./cluster-problems.ts";
@@ -6,6 +7,8 @@ import type { BrokerAnswer, ClusterAnswers } from "./cluster-problems.ts";
 export interface ClusterReport extends ClusterAnswers {
   /** One for each broker that answers and is not fenced. */
   readonly reports: readonly BrokerReport[];
+  /** By broker id, including fenced brokers. Apache Kafka and older releases report none. */
+  readonly reportedProblems: ReadonlyMap<number, readonly ReportedProblem[]>;
   /** Null without an active controller, or if the cluster does not describe its quorum. */
   readonly quorum: QuorumReport | null;
   readonly topics: readonly TopicState[];
@@ -29,6 +32,9 @@ export interface BrokerReport {
   /** Partitions that it leads according to the metadata, but refuses. */
   readonly refused: readonly (TopicPartition & { readonly error: string })[];
 }
+
+/** What a broker knows to be wrong with itself. services/problems/node-problem.ts describes the fields. */
+export type ReportedProblem = ResponseOf<"DescribeLogDirs">["problems"][number];
 
 export interface LogDirState {
   readonly path: string;
@@ -72,7 +78,13 @@ export interface FailedCheck {
 export interface Finding {
   /** A problem makes the exit code 1. So does a transient one, if it lasts. */
   readonly kind: "problem" | "transient" | "note";
+  /** What is wrong, and then, after ". ", what to do. */
   readonly text: string;
+  /**
+   * For displays. silence: nodes do not answer. redundancy: everything works, with less to spare. broker: one
+   * broker's own state.
+   */
+  readonly about?: "silence" | "redundancy" | "broker";
 }
 
 /** Returns the command line for these arguments of `ottla`, addressed to the same cluster. */
@@ -81,6 +93,10 @@ export type CommandLine = (args: string) => string;
 export const problem = (text: string): Finding => ({ kind: "problem", text });
 export const transient = (text: string): Finding => ({ kind: "transient", text });
 export const note = (text: string): Finding => ({ kind: "note", text });
+
+export const about =
+  (subject: NonNullable<Finding["about"]>) =>
+  (finding: Finding): Finding => ({ ...finding, about: subject });
 
 export const isUp = ({ isFenced, noAnswer }: BrokerAnswer): boolean => !isFenced && noAnswer === null;
 
@@ -92,6 +108,8 @@ export function someOf(names: readonly string[]): string {
   return names.length > namesMax ? `${shown} and ${names.length - namesMax} more` : shown;
 }
 
+/** A reader looks for their own topics first. */
 export function partitionsText(partitions: readonly TopicPartition[]): string {
-  return someOf(partitions.map(({ topic, partition }) => `${topic}-${partition}`));
+  const names = partitions.map(({ topic, partition }) => `${topic}-${partition}`);
+  return someOf(names.sort((one, other) => Number(one.startsWith("__")) - Number(other.startsWith("__"))));
 }

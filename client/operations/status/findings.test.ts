@@ -73,7 +73,12 @@ function oneNode(extra: Partial<BrokerAnswer>, holder: number): Partial<ClusterR
 function findings(changes: Partial<ClusterReport>): string[] {
   const brokers = ids.map((id) => answer(id));
   const healthy = { clusterId: "c", controller: 1, brokers, strangers: [], hanging: [], failedChecks: [] };
-  const parts = { ...broker2({}), ...topic({}), ...quorum(ids.map((id) => member(id))) };
+  const parts = {
+    reportedProblems: new Map(),
+    ...broker2({}),
+    ...topic({}),
+    ...quorum(ids.map((id) => member(id))),
+  };
   const report = { ...healthy, ...parts, ...changes } as ClusterReport;
   return findingsOf(report, (args) => `ottla ${args}`).map(({ kind, text }) => `${kind}: ${text}`);
 }

@@ -1,12 +1,14 @@
 // core: decides what in a cluster is a problem and what deserves a note, and says what to do about it. A
 // problem is something that is broken now, or that makes it unsafe to stop a node. A note is a state that the
-// operator may have chosen. docs/operate/status.md lists both.
+// operator may have chosen. docs/operate/status.md lists both. `cluster status`, `watch` and the console all
+// show these findings.
 
 import { binaryBytesText } from "../../../base/binary-bytes.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
 import { nodeCount } from "../../cluster/metadata-cache.ts";
-import { problemsOf } from "./cluster-problems.ts";
+import { fencedText, silenceText } from "./cluster-problems.ts";
 import {
+  about,
   type BrokerReport,
   type ClusterReport,
   type CommandLine,
@@ -21,15 +23,18 @@ import {
   type TopicState,
   transient,
 } from "./cluster-report.ts";
+import { laggingReplicas, partitionsByCondition, settledReplicas } from "./partition-health.ts";
 import { quorumFindings } from "./quorum-findings.ts";
 
 /** Causes come before their effects. */
 export function findingsOf(report: ClusterReport, command: CommandLine): Finding[] {
   return [
-    ...problemsOf(report).map(problem),
+    ...silenceText(report).map(problem).map(about("silence")),
+    ...reportedFindings(report),
+    ...fencedText(report.brokers).map(problem).map(about("redundancy")),
     ...leftOutBrokers(report, command),
     ...quorumFindings(report, command),
-    ...report.reports.flatMap((broker) => brokerFindings(broker, command)),
+    ...report.reports.flatMap((broker) => brokerFindings(report, broker, command)),
     ...partitionFindings(report, command),
     ...durabilityNotes(report),
     ...levelNotes(report.reports, command),
@@ -63,7 +68,24 @@ function leftOutBrokers({ brokers, topics }: ClusterReport, command: CommandLine
   });
 }
 
-function brokerFindings(broker: BrokerReport, command: CommandLine): Finding[] {
+/** A leader sees only its own partitions; `partitionFindings` covers all of them. */
+const kindsFromMetadata = ["below-min-isr"];
+/** Its cause is usually a problem of another broker. */
+const effectKind = "commits-stalled";
+
+function reportedFindings({ reportedProblems }: ClusterReport): Finding[] {
+  return [...reportedProblems]
+    .flatMap(([id, problems]) => problems.map((one) => ({ id, ...one })))
+    .filter(({ kind }) => !kindsFromMetadata.includes(kind))
+    .sort((a, b) => Number(a.kind === effectKind) - Number(b.kind === effectKind) || a.id - b.id)
+    .map(({ id, text, detail, isNote }) => {
+      const detailed = detail === "" ? text : text.replace(/\. |$/, (end) => ` (${detail})${end}`);
+      return (isNote ? note : problem)(`broker ${id}: ${detailed}`);
+    })
+    .map(about("broker"));
+}
+
+function brokerFindings(report: ClusterReport, broker: BrokerReport, command: CommandLine): Finding[] {
   const { id, isCutOff, loading, refused } = broker;
   const cutOff =
     `broker ${id} cannot reach the active controller, so its metadata may be stale. Check the network ` +
@@ -73,7 +95,7 @@ function brokerFindings(broker: BrokerReport, command: CommandLine): Finding[] {
     "lasts, read its log and restart it";
   return [
     ...(isCutOff ? [problem(cutOff)] : []),
-    ...diskFindings(broker, command),
+    ...diskFindings(report, broker, command).map(about("broker")),
     ...loading.map((kind) =>
       transient(
         `the ${kind} coordinator of broker ${id} has not loaded its state, and its ${kind}s are waiting. ` +
@@ -84,13 +106,15 @@ function brokerFindings(broker: BrokerReport, command: CommandLine): Finding[] {
   ];
 }
 
-export type BrokerDisks = Pick<BrokerReport, "id" | "settings" | "logDirs">;
-
-export function diskFindings(broker: BrokerDisks, command: CommandLine): Finding[] {
+/** What standard requests show about the directories for which the broker reports no problem itself. */
+function diskFindings(report: ClusterReport, broker: BrokerReport, command: CommandLine): Finding[] {
   const { id, logDirs } = broker;
+  const reported = report.reportedProblems.get(id) ?? [];
+  const working = logDirs.filter(({ path }) => !reported.some(({ directory }) => directory === path));
+  const missing = reported.some(({ kind }) => kind === "directory-missing") ? [] : missingLogDirs(broker);
   return [
-    ...logDirs.flatMap((directory) => logDirFindings(broker, directory, command)),
-    ...missingLogDirs(broker).map((path) =>
+    ...working.flatMap((directory) => logDirFindings(broker, directory, command)),
+    ...missing.map((path) =>
       problem(`broker ${id} has started without its log directory ${path}. Repair the disk and restart it`),
     ),
   ];
@@ -100,7 +124,7 @@ export function diskFindings(broker: BrokerDisks, command: CommandLine): Finding
 const batchBytesDefault = 1_048_588;
 const nearlyFullShare = 0.05;
 
-function logDirFindings(broker: BrokerDisks, directory: LogDirState, command: CommandLine): Finding[] {
+function logDirFindings(broker: BrokerReport, directory: LogDirState, command: CommandLine): Finding[] {
   const { id, settings } = broker;
   const { path, usableBytes, totalBytes } = directory;
   if (directory.hasFailed) {
@@ -130,7 +154,7 @@ function logDirFindings(broker: BrokerDisks, directory: LogDirState, command: Co
 }
 
 /** A broker does not describe a directory that it could not open. Settings may have relative paths. */
-function missingLogDirs({ settings, logDirs }: BrokerDisks): string[] {
+function missingLogDirs({ settings, logDirs }: BrokerReport): string[] {
   const configured = (settings.get("log.dirs") ?? "").split(",").map((path) => path.trim());
   const isOpen = (path: string): boolean => {
     const ending = path.replace(/^(\.\.?\/)+|\/+$/g, "");
@@ -154,38 +178,19 @@ function levelNotes(reports: readonly BrokerReport[], command: CommandLine): Fin
 
 // ---- Partitions ----
 
-/** The replicas that must be in sync, which excludes those that a reassignment is adding. */
-function settledReplicas({ replicas, adding }: PartitionState): number[] {
-  return replicas.filter((id) => !adding?.includes(id));
-}
-
-export function troubledPartitions(
-  topics: readonly TopicState[],
-): Record<"underReplicated" | "underMinIsr" | "offline", PartitionState[]> {
-  const where = (holds: (partition: PartitionState, topic: TopicState) => boolean): PartitionState[] =>
-    topics.flatMap((topic) => topic.partitions.filter((partition) => holds(partition, topic)));
-  return {
-    underReplicated: where((one) => settledReplicas(one).some((id) => !one.isr.includes(id))),
-    underMinIsr: where(
-      (one, { minIsr }) => one.leader >= 0 && one.isr.length < Math.min(minIsr, settledReplicas(one).length),
-    ),
-    offline: where(({ leader }) => leader < 0),
-  };
-}
-
 /**
  * Leaders that no follower is in sync with, although the followers are healthy. One that is in sync with any
  * partition of a leader proves that the leader can be reached.
  */
-function unfollowedLeaders({ topics, reports }: ClusterReport): number[] {
-  const isHealthy = (id: number): boolean =>
-    reports.some(
-      (one) =>
-        one.id === id &&
-        !one.isCutOff &&
-        missingLogDirs(one).length === 0 &&
-        one.logDirs.every(({ hasFailed }) => !hasFailed),
-    );
+function unfollowedLeaders(report: ClusterReport, command: CommandLine): number[] {
+  const { topics, reports, reportedProblems } = report;
+  const healthy = reports.filter(
+    (one) =>
+      !one.isCutOff &&
+      !reportedProblems.get(one.id)?.some(({ directory }) => directory !== "") &&
+      diskFindings(report, one, command).every(({ kind }) => kind === "note"),
+  );
+  const isHealthy = (id: number): boolean => healthy.some((one) => one.id === id);
   const partitions = topics.flatMap((topic) => topic.partitions);
   return [...Map.groupBy(partitions, ({ leader }) => leader)].flatMap(([leader, led]) => {
     const followers = led.flatMap(settledReplicas).filter((id) => id !== leader);
@@ -196,30 +201,24 @@ function unfollowedLeaders({ topics, reports }: ClusterReport): number[] {
 
 function partitionFindings(report: ClusterReport, command: CommandLine): Finding[] {
   const { topics, brokers, hanging } = report;
-  const { underReplicated, underMinIsr, offline } = troubledPartitions(topics);
+  const silentIds = brokers.flatMap(({ id, noAnswer }) => (noAnswer === null ? [] : [id]));
+  const { outOfSync, underMinIsr, leaderSilent, leaderless } = partitionsByCondition(topics, silentIds);
   const partitions = topics.flatMap((topic) => topic.partitions);
   const moving = partitions.filter(({ adding }) => adding !== null);
   const idsIn = (ids: readonly number[]): string => [...new Set(ids)].sort((a, b) => a - b).join(", ");
-  const laggingIn = (some: readonly PartitionState[]): string =>
-    idsIn(some.flatMap((one) => settledReplicas(one).filter((id) => !one.isr.includes(id))));
-  const unfollowed = unfollowedLeaders(report);
-  // Without a leader there is nothing to catch up with.
-  const behind = underReplicated.filter(({ leader }) => leader >= 0 && !unfollowed.includes(leader));
+  const laggingIn = (some: readonly PartitionState[]): string => idsIn(some.flatMap(laggingReplicas));
+  const unfollowed = unfollowedLeaders(report, command);
+  const behind = outOfSync.filter(({ leader }) => !unfollowed.includes(leader));
   const unlisted = new Set(partitions.flatMap(({ replicas }) => replicas));
   for (const { id } of brokers) unlisted.delete(id);
-  const about = (some: readonly PartitionState[], state: string, remedy: string): string[] => {
+  const state = (some: readonly PartitionState[], what: string, remedy: string): Finding[] => {
     const count = some.length === 1 ? "1 partition is" : `${some.length} partitions are`;
-    return some.length === 0 ? [] : [`${count} ${state} (${partitionsText(some)}). ${remedy}`];
+    return some.length === 0 ? [] : [problem(`${count} ${what} (${partitionsText(some)}). ${remedy}`)];
   };
-  const problems = [
-    ...[...unlisted].map(
-      (id) =>
-        `broker ${id} has replicas, but is not listed. Start it, or add the listener that this command ` +
-        "uses to its advertised.listeners",
-    ),
+  const underReplicated = [
     ...unfollowed.flatMap((id) => {
-      const led = underReplicated.filter(({ leader }) => leader === id);
-      return about(
+      const led = outOfSync.filter(({ leader }) => leader === id);
+      return state(
         led,
         "under-replicated",
         `No follower is in sync with broker ${id}, the leader, although broker ${laggingIn(led)} is up. ` +
@@ -227,13 +226,28 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
           `address that they try. Check the network, and ottla.peer.advertised.listener of broker ${id}`,
       );
     }),
-    ...about(behind, "under-replicated", `Wait until broker ${laggingIn(behind)} is up and has caught up`),
-    ...about(underMinIsr, "below min.insync.replicas", "Writes with acks=all are refused until then"),
-    ...about(
-      offline,
+    ...state(behind, "under-replicated", `Wait until broker ${laggingIn(behind)} is up and has caught up`),
+  ];
+  const problems = [
+    ...[...unlisted].map((id) =>
+      problem(
+        `broker ${id} has replicas, but is not listed. Start it, or add the listener that this command ` +
+          "uses to its advertised.listeners",
+      ),
+    ),
+    ...underReplicated.map(about("redundancy")),
+    ...state(underMinIsr, "below min.insync.replicas", "Writes with acks=all are refused until then"),
+    ...state(
+      leaderSilent,
+      "led by a broker that does not answer",
+      `Clients have to wait until broker ${idsIn(leaderSilent.map(({ leader }) => leader))} answers, or ` +
+        "the controller elects another leader",
+    ),
+    ...state(
+      leaderless,
       "without a leader",
-      `Start or repair broker ${idsIn(offline.flatMap(({ replicas }) => replicas))}. If its data is gone ` +
-        "or damaged for good, you can continue with what another replica has, or with an empty log if " +
+      `Start or repair broker ${idsIn(leaderless.flatMap(({ replicas }) => replicas))}. If its data is ` +
+        "gone or damaged for good, you can continue with what another replica has, or with an empty log if " +
         `there is none. The broker keeps a damaged log in a folder named *-aside. ` +
         `Accept the loss with: ${command("cluster elect-leaders --unclean --topic NAME")}`,
     ),
@@ -242,13 +256,12 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
     const where = typedCommand(
       hanging.flatMap(({ topic, partition }) => ["--topic", `${topic}:${partition}`]),
     );
-    problems.push(
-      `a hanging transaction blocks read_committed consumers of ${partitionsText(hanging)}. Abort it with: ` +
-        command(`transactions abort --hanging --idle-for 0s ${where} --execute`),
-    );
+    const abort = command(`transactions abort --hanging --idle-for 0s ${where} --execute`);
+    const blocked = `a hanging transaction blocks read_committed consumers of ${partitionsText(hanging)}`;
+    problems.push(problem(`${blocked}. Abort it with: ${abort}`));
   }
   const cancel = `To cancel: ${command("cluster rebalance --cancel")}`;
-  return [...problems.map(problem), ...about(moving, "being reassigned", cancel).map(note)];
+  return [...problems, ...state(moving, "being reassigned", cancel).map(({ text }) => note(text))];
 }
 
 /** Topics that become unavailable when one broker is stopped, although all their replicas are in sync. */
@@ -256,13 +269,13 @@ function durabilityNotes({ topics, brokers }: ClusterReport): Finding[] {
   if (nodeCount(brokers) < 2) return [];
   const replicasOf = ({ partitions }: TopicState): number =>
     partitions.reduce((least, one) => Math.min(least, settledReplicas(one).length), Number.POSITIVE_INFINITY);
-  const about = (holds: (topic: TopicState) => boolean, text: string): Finding[] => {
+  const where = (holds: (topic: TopicState) => boolean, text: string): Finding[] => {
     const names = topics.filter(holds).map(({ name }) => name);
     return names.length === 0 ? [] : [note(`${text}: ${someOf(names)}`)];
   };
   return [
-    ...about((topic) => replicasOf(topic) === 1, "topics with one replica go offline when its broker stops"),
-    ...about(
+    ...where((topic) => replicasOf(topic) === 1, "topics with one replica go offline when its broker stops"),
+    ...where(
       (topic) => replicasOf(topic) > 1 && replicasOf(topic) <= topic.minIsr,
       "topics with no more replicas than min.insync.replicas refuse acks=all when a broker stops",
     ),

@@ -23,6 +23,7 @@ import {
   type Finding,
   isUp,
   type QuorumReport,
+  type ReportedProblem,
   type TopicState,
 } from "./cluster-report.ts";
 import { findingsOf } from "./findings.ts";
@@ -73,6 +74,7 @@ class Inspection {
   readonly #config: ConnectionConfig;
   readonly #asked: ClusterAnswers;
   readonly #failedChecks: FailedCheck[] = [];
+  readonly #reportedProblems = new Map<number, readonly ReportedProblem[]>();
   readonly #opened: Promise<Connection>[] = [];
 
   constructor(env: ClientEnv, config: ConnectionConfig, asked: ClusterAnswers) {
@@ -83,7 +85,10 @@ class Inspection {
 
   async run(): Promise<ClusterReport> {
     try {
-      const found = await Promise.all(this.#asked.brokers.filter(isUp).map((broker) => this.#visit(broker)));
+      const answering = this.#asked.brokers.filter(({ noAnswer }) => noAnswer === null);
+      const found = await Promise.all(
+        answering.map((broker) => (broker.isFenced ? this.#visitFenced(broker) : this.#visit(broker))),
+      );
       const visits = found.filter((visit) => visit !== null);
       const termOf = ({ quorum }: Visit): number => quorum?.leaderEpoch ?? -1;
       const [best] = visits
@@ -100,6 +105,7 @@ class Inspection {
         reports: visits.map(({ report }, at) => {
           return { ...report, isCutOff: report.isCutOff && !isLost, refused: led[at]!.refused };
         }),
+        reportedProblems: this.#reportedProblems,
         quorum,
         topics,
         hanging: await this.#hanging(led.flatMap(({ idle }) => idle)),
@@ -138,13 +144,23 @@ class Inspection {
     if (connection === null) return null;
     const check = <T>(what: string, work: Promise<T>) => this.#check(`the ${what} of broker ${id}`, work);
     const own = (await check("settings", ask.settingsOf(connection, id))) ?? new Map<string, string>();
-    const logDirs = (await check("log directories", ask.logDirsOf(connection))) ?? [];
+    const { logDirs = [], problems = [] } = (await check("log directories", ask.disksOf(connection))) ?? {};
+    this.#reportedProblems.set(id, problems);
     const loading = (await check("coordinators", ask.loadingCoordinators(connection))) ?? [];
     const { levels = null, applied = -1 } = (await check("features", ask.levelsOf(connection))) ?? {};
     const hasQuorum = typeof this.#asked.controller === "number" && connection.isOpen;
     const quorum = hasQuorum ? await ask.quorumAt(connection, controllerMs).catch(() => null) : null;
     const isCutOff = hasQuorum && quorum === null;
     return { connection, quorum, applied, report: { id, settings: own, logDirs, loading, levels, isCutOff } };
+  }
+
+  /** It may know why it is fenced. That it is fenced is reported anyway, so a failure adds nothing. */
+  async #visitFenced({ id, address }: BrokerAnswer): Promise<null> {
+    const disks = await this.#open(address)
+      .then(ask.disksOf)
+      .catch(() => null);
+    this.#reportedProblems.set(id, disks?.problems ?? []);
+    return null;
   }
 
   /** Describes the quorum until every member has shown that it works, or for `settleMs`. */

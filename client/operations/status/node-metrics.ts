@@ -11,7 +11,15 @@ export function httpBeside({ host, port }: { host: string; port: number }): stri
 }
 
 /** The default timeout of transactions. A producer that needs longer has asked for it, or is stuck. */
-export const longTransactionSeconds = 60;
+const longTransactionSeconds = 60;
+
+/** One note, or none. */
+export function longTransactionNotes(loads: readonly (NodeLoad | null)[]): string[] {
+  const seconds = Math.max(0, ...loads.map((load) => load?.transactionSeconds ?? 0));
+  if (seconds < longTransactionSeconds) return [];
+  const effect = "It blocks read_committed consumers: ottla transactions list --open-for 1m";
+  return [`a transaction has been open for ${Math.floor(seconds / 60)} min. ${effect}`];
+}
 
 export interface NodeLoad {
   /** Term of the metadata quorum on this broker. In this and the following fields null means unknown. */

@@ -6,6 +6,7 @@ import { nodeCount } from "../../cluster/metadata-cache.ts";
 import { addressText } from "../../options/connection-options.ts";
 import type { BrokerAnswer } from "./cluster-problems.ts";
 import {
+  about,
   type ClusterReport,
   type CommandLine,
   type Finding,
@@ -15,8 +16,8 @@ import {
   type QuorumReport,
 } from "./cluster-report.ts";
 
-/** Kafka lists an observer for minutes after it has gone. */
-const observerGoneMs = 5_000;
+/** A member that is silent for this long has gone. Kafka lists an observer for minutes afterwards. */
+const goneMs = 5_000;
 
 export function quorumFindings(report: ClusterReport, command: CommandLine): Finding[] {
   const { quorum, brokers } = report;
@@ -32,7 +33,9 @@ export function quorumFindings(report: ClusterReport, command: CommandLine): Fin
           `quorum is one voter short. Before you stop another node, run: ${repair}`,
       );
     }),
-    ...awaitedMembers(quorum, brokers).map((member) => problem(behindText(quorum, member))),
+    ...awaitedMembers(quorum, brokers)
+      .map((member) => problem(behindText(quorum, member)))
+      .map(about("redundancy")),
     ...unknown
       .filter(({ id }) => id !== latest.leaderId)
       .map(({ id }) =>
@@ -63,6 +66,14 @@ export function awaitedMembers(
     ({ id }) => isRunning(id) && members.every((one) => one.id !== id || isBehind(one)),
   );
   return [...voters, ...observers.filter(({ id }) => !latest.voters.some((voter) => voter.id === id))];
+}
+
+/** The voters that have fetched from the leader lately, and the leader. */
+export function activeVoterIds(quorum: QuorumDescription): number[] {
+  const nowMs = timeOf(quorum);
+  return quorum.voters
+    .filter(({ id, lastFetchMs }) => id === quorum.leaderId || (nowMs >= 0 && nowMs - lastFetchMs < goneMs))
+    .map(({ id }) => id);
 }
 
 /** The leader's clock, which it reports as its own last fetch; -1 if it reports no times. */
@@ -115,7 +126,7 @@ function addVoterCommand({ brokers, quorum }: ClusterReport, id: number, command
 function sizeFindings(report: ClusterReport, quorum: QuorumDescription, command: CommandLine): Finding[] {
   const { voters, observers } = quorum;
   const isController = ({ id, lastFetchMs }: QuorumMember): boolean => {
-    if (!isBroker(report.brokers, id)) return timeOf(quorum) - lastFetchMs < observerGoneMs;
+    if (!isBroker(report.brokers, id)) return timeOf(quorum) - lastFetchMs < goneMs;
     const roles = report.reports.find((one) => one.id === id)?.settings.get("process.roles");
     return roles?.includes("controller") === true;
   };

@@ -1,5 +1,6 @@
 // core: the state of the cluster in one line, for the banner above the pages.
 import { someOf } from "../../../client/operations/status/cluster-report.ts";
+import { isLost } from "../../../client/operations/status/partition-health.ts";
 import type { BrokerRow } from "./overview.ts";
 
 export interface Health {
@@ -18,7 +19,7 @@ interface Observed {
 }
 
 export function healthOf({ unreachable, brokers, lacksController }: Observed): Health {
-  const lost = brokers.filter(({ state }) => state === "down" || state === "silent");
+  const lost = brokers.filter(isLost);
   const lostIds = lost.map(({ id }) => id);
   if (unreachable !== null) {
     const banner = { title: "The cluster is unreachable.", text: "Any figures below are from before." };

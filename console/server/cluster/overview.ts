@@ -1,8 +1,12 @@
 // core: combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
 import type { QuorumDescription } from "../../../client/core.ts";
-import type { LogDirState, PartitionState } from "../../../client/operations/status/cluster-report.ts";
-import { troubledPartitions } from "../../../client/operations/status/findings.ts";
+import type {
+  LogDirState,
+  PartitionState,
+  TopicState,
+} from "../../../client/operations/status/cluster-report.ts";
 import type { NodeActivity } from "../../../client/operations/status/node-metrics.ts";
+import { partitionsByCondition } from "../../../client/operations/status/partition-health.ts";
 import type {
   ProbedBroker,
   ProbedCluster,
@@ -32,9 +36,6 @@ export interface BrokerRow extends BrokerFacts {
   readonly loadAgeMs: number | null;
   readonly logDirs: readonly LogDirState[] | null;
 }
-
-export const isLost = ({ state }: Pick<BrokerFacts, "state">): boolean =>
-  state === "down" || state === "silent";
 
 /** Adds the brokers that the cluster does not list, but that have replicas or belong to the dev cluster. */
 export function allBrokers(
@@ -73,44 +74,18 @@ export function replicaCounts(
   return counts;
 }
 
-export interface PartitionHealth {
-  /** Without a leader, or with one that does not answer. The other lists leave these out. */
-  readonly offline: readonly PartitionState[];
-  readonly underReplicated: readonly PartitionState[];
-  readonly underMinIsr: readonly PartitionState[];
-  /** Their preferred leader is in sync, but another replica leads. */
-  readonly notPreferred: number;
-}
-
-export function partitionHealth(known: {
-  readonly topics: readonly ProbedTopic[];
-  readonly lostIds: readonly number[];
-  readonly minIsr: ReadonlyMap<string, number> | undefined;
-  /** By "topic partition": the replicas that a reassignment adds. */
-  readonly adding: ReadonlyMap<string, readonly number[]> | undefined;
-}): PartitionHealth {
-  const { lostIds, minIsr, adding } = known;
-  const topics = known.topics.map(({ name: topic, isInternal, partitions }) => ({
-    name: topic,
-    isInternal,
-    minIsr: minIsr?.get(topic) ?? 1,
-    partitions: partitions.map(({ partition, leader, replicas, isr }) => ({
-      topic,
-      partition,
-      leader: lostIds.includes(leader) ? -1 : leader,
-      replicas,
-      isr,
-      adding: adding?.get(`${topic} ${partition}`) ?? null,
-    })),
-  }));
-  const { offline, underReplicated, underMinIsr } = troubledPartitions(topics);
+export function partitionCounts(topics: readonly TopicState[], lostIds: readonly number[]) {
+  const { whole, outOfSync, leaderSilent, leaderless } = partitionsByCondition(topics, lostIds);
   const isDisplaced = ({ leader, replicas: [first = -1], isr }: PartitionState): boolean =>
-    leader >= 0 && leader !== first && isr.includes(first) && !lostIds.includes(first);
+    leader !== first && isr.includes(first) && !lostIds.includes(first);
+  const internalTopics = topics.filter(({ isInternal }) => isInternal).length;
   return {
-    offline,
-    underReplicated: underReplicated.filter(({ leader }) => leader >= 0),
-    underMinIsr,
-    notPreferred: topics.flatMap(({ partitions }) => partitions.filter(isDisplaced)).length,
+    topics: topics.length - internalTopics,
+    internalTopics,
+    partitions: topics.reduce((sum, { partitions }) => sum + partitions.length, 0),
+    offline: leaderless.length + leaderSilent.length,
+    underReplicated: outOfSync.length,
+    notPreferred: [...whole, ...outOfSync].filter(isDisplaced).length,
   };
 }
 

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { TopicDescription } from "../../../client/index.ts";
-import { allBrokers, partitionHealth } from "./overview.ts";
+import { allBrokers, partitionCounts } from "./overview.ts";
 import { cellsMax, highlightMs, LeaderMoves, partitionMap, topicsMax } from "./partition-map.ts";
 
 function topic(name: string, leaders: readonly number[], isrs: readonly number[][] = []): TopicDescription {
@@ -34,9 +34,13 @@ describe("the partition map", () => {
           ),
         );
         const map = partitionMap(topics, lostIds, new LeaderMoves());
-        const health = partitionHealth({ topics, lostIds, minIsr: undefined, adding: undefined });
+        const states = topics.map((one) => {
+          const partitions = one.partitions.map((row) => ({ ...row, topic: one.name, adding: null }));
+          return { ...one, minIsr: 1, partitions };
+        });
+        const counts = partitionCounts(states, lostIds);
         expect(map.leaders.reduce((sum, [, led]) => sum + led, map.offline)).toBe(all.flat().length);
-        expect([map.offline, map.outOfSync]).toEqual([health.offline.length, health.underReplicated.length]);
+        expect([map.offline, map.outOfSync]).toEqual([counts.offline, counts.underReplicated]);
       }),
     );
   });

@@ -1,4 +1,5 @@
 // core: the data of the partition map: a cell per partition, or counts per topic if those would be too many.
+import { conditionOf } from "../../../client/operations/status/partition-health.ts";
 import type { ProbedTopic } from "../../../client/operations/status/probed-cluster.ts";
 
 /** Pairs of a broker id and how many partitions it leads, sorted by id. */
@@ -91,9 +92,10 @@ export function partitionMap(
 ): PartitionMap {
   const rows = topics.map((topic) => {
     const moved = moves.recent(topic);
-    const marks = topic.partitions.map(({ leader, replicas, isr }, at) => {
-      if (leader < 0 || lostIds.includes(leader)) return 2;
-      return (replicas.every((id) => isr.includes(id)) ? 0 : 1) + (moved[at] ? 4 : 0);
+    const marks = topic.partitions.map((partition, at) => {
+      const condition = conditionOf(partition, lostIds);
+      if (condition === "leaderless" || condition === "leaderSilent") return 2;
+      return (condition === "outOfSync" ? 1 : 0) + (moved[at] ? 4 : 0);
     });
     return { name: topic.name, leaders: topic.partitions.map(({ leader }) => leader), marks };
   });

@@ -1,10 +1,10 @@
 // adapter: the API of the overview, the brokers' pages and the partition map.
 import { Hono } from "hono";
 import type { Admin } from "../../../client/index.ts";
+import { isLost } from "../../../client/operations/status/partition-health.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, oneOf, optional, query } from "../input.ts";
 import { ClusterState } from "./cluster-state.ts";
-import { isLost } from "./overview.ts";
 import { OverviewWatch } from "./overview-watch.ts";
 import { LeaderMoves, partitionMap } from "./partition-map.ts";
 import { TrafficWatch } from "./traffic.ts";
