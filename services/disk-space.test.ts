@@ -9,7 +9,10 @@ it("completes a ballast file that a crash has left short", async () => {
   const env = world.addNode("n1").start();
   env.disk.makeDirectory("/data");
   const file = env.disk.open("/data/.ballast", { create: true });
-  new DiskSpace({ env, paths: ["/data"], reserveBytes: 16_384 }).start(() => ({ lastRefusal: null }));
+  new DiskSpace({ env, paths: ["/data"], reserveBytes: 16_384 }).start(() => ({
+    lastRefusal: null,
+    syncStalledMs: 0,
+  }));
   await world.runFor(1_000);
   expect(file.size()).toBe(8_192);
 });
@@ -19,7 +22,7 @@ function watched() {
   const machine = world.addNode("n1");
   const env = machine.start();
   env.disk.makeDirectory("/data");
-  const directory: { lastRefusal: Refusal | null } = { lastRefusal: null };
+  const directory = { lastRefusal: null as Refusal | null, syncStalledMs: 0 };
   const space = new DiskSpace({ env, paths: ["/data"], reserveBytes: 16_384 });
   space.start(() => directory);
   const kindsAfter = async (ms: number): Promise<string[]> => {
@@ -29,7 +32,7 @@ function watched() {
   const refuse = (): void => {
     directory.lastRefusal = { what: "write: EDQUOT", atMs: env.clock.monotonicMs() };
   };
-  return { faults: machine.disk.faults, kindsAfter, refuse };
+  return { faults: machine.disk.faults, directory, kindsAfter, refuse };
 }
 
 it("reports a disk that hangs or fails while nobody writes to it, until it works again", async () => {
@@ -44,6 +47,12 @@ it("reports a disk that hangs or fails while nobody writes to it, until it works
   expect(await kindsAfter(6_000)).toEqual(["disk-unwritable"]);
   faults.writeErrorRate = 0;
   expect(await kindsAfter(2_000)).toEqual([]);
+});
+
+it("reports a hung sync of a log although other files can be synced", async () => {
+  const { directory, kindsAfter } = watched();
+  directory.syncStalledMs = 10_000;
+  expect(await kindsAfter(1_500)).toEqual(["disk-hung"]);
 });
 
 it("reports refused writes although a small one succeeds, unless a full disk explains them", async () => {

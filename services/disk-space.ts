@@ -9,8 +9,9 @@ import { DiskError } from "../base/disk-error.ts";
 import type { Timer } from "../base/ports/clock.ts";
 import type { Env } from "../base/ports/env.ts";
 import type { Observation } from "../base/ports/metrics.ts";
-import { freeBytes, type Refusal } from "../cluster/log/directory-health.ts";
+import { freeBytes } from "../cluster/log/directory-health.ts";
 import { bytesLeftFree } from "../cluster/log/disk-reserve.ts";
+import type { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { NodeProblem } from "./problems/node-problem.ts";
 import { noRoomProblem, WriteProbe } from "./problems/write-probe.ts";
 
@@ -52,8 +53,7 @@ interface DirectoryState {
   readonly problem: NodeProblem | null;
 }
 
-/** Undefined for a directory that has failed. */
-type WorkingDirectory = (path: string) => { readonly lastRefusal: Refusal | null } | undefined;
+type DirectoryWrites = Pick<LogDirectory, "lastRefusal" | "syncStalledMs">;
 
 interface DiskSpaceOptions {
   readonly env: Pick<Env, "clock" | "disk" | "log" | "metrics" | "random">;
@@ -82,8 +82,8 @@ export class DiskSpace {
     }
   }
 
-  /** To be called once the directories belong to this node. */
-  start(working: WorkingDirectory): void {
+  /** To be called once the directories belong to this node. `working`: undefined for a failed one. */
+  start(working: (path: string) => DirectoryWrites | undefined): void {
     const { metrics, clock } = this.#options.env;
     const each = (key: "freeBytes" | "level") => (): Observation[] =>
       [...this.#states].map(([directory, state]) => ({ labels: { directory }, value: state[key] }));
@@ -95,7 +95,7 @@ export class DiskSpace {
       for (const path of this.#options.paths) {
         const directory = working(path);
         if (directory === undefined) this.#states.delete(path);
-        else this.#check(path, directory.lastRefusal);
+        else this.#check(path, directory);
       }
       this.#writing ??= this.#writeBallast().finally(() => {
         this.#writing = null;
@@ -115,7 +115,7 @@ export class DiskSpace {
     return [...this.#states.values()].flatMap(({ problem }) => problem ?? []);
   }
 
-  #check(path: string, refusal: Refusal | null): void {
+  #check(path: string, { lastRefusal: refusal, syncStalledMs }: DirectoryWrites): void {
     const { env } = this.#options;
     this.#deleteIfExhausted(path, runningBallast);
     const free = freeBytes(env.disk, path);
@@ -130,7 +130,7 @@ export class DiskSpace {
     const problem =
       level > 0
         ? this.#fullProblem(path, free, level)
-        : (probe.problem ?? (isRefusing ? noRoomProblem(path, refusal.what) : null));
+        : (probe.problem(syncStalledMs) ?? (isRefusing ? noRoomProblem(path, refusal.what) : null));
     this.#states.set(path, { freeBytes: free, level, sinceMs, probe, problem });
     if (level === (before?.level ?? 0) && problem?.kind === before?.problem?.kind) return;
     if (problem !== null) env.log.error({ directory: path, error: problem.detail }, problem.text);

@@ -37,9 +37,11 @@ export class WriteProbe {
     void this.#run();
   }
 
-  get problem(): NodeProblem | null {
+  /** `syncStalledMs`: how long the directory's own syncs have been waiting. They may hang alone. */
+  problem(syncStalledMs: number): NodeProblem | null {
     const directory = this.#directory;
-    const waitedMs = this.#isRunning ? this.#env.clock.monotonicMs() - this.#beganMs : 0;
+    const probedMs = this.#isRunning ? this.#env.clock.monotonicMs() - this.#beganMs : 0;
+    const waitedMs = Math.max(probedMs, syncStalledMs);
     if (waitedMs >= hungMs) return hungProblem(directory, waitedMs);
     if (this.#error === null) return null;
     const { code, message } = this.#error;
