@@ -139,6 +139,25 @@ describe("a leader that its followers cannot connect to", () => {
   });
 });
 
+describe("brokers that do not vote", () => {
+  it.each(["hands over", "dies"])(
+    "find the new controller within their session if the old one %s",
+    async (how) => {
+      const cluster = await VirtualBrokers.start(5, (id) => ({
+        "broker.session.timeout.ms": 800,
+        ...(id <= 3 && { "process.roles": "controller", listeners: null }),
+      }));
+      await cluster.world.runFor(1_000);
+      const old = cluster.node(controllerOf(cluster));
+      if (how === "dies") old.crash({ kind: "process" });
+      else await cluster.run(old.running!.raft.transferLeadership(2_000));
+      await cluster.world.runFor(4_000);
+      expect(logOf(cluster)).not.toContain("has expired");
+      expect(cluster.node(4).running!.raft.leaderId()).not.toBe(old.id);
+    },
+  );
+});
+
 describe("a disk whose fsync hangs", () => {
   it.each(["controller", "broker"] as const)(
     "costs the %s its leaderships until it works again",

@@ -78,15 +78,19 @@ export function onVoterConnected(state: RaftState, message: RaftMessage): void {
  * A non-voter sends hello until it hears from a leader. A voter finds the leader through its pre-votes, and
  * sends hello only to nodes that its own log lists as non-voters: it may have been removed while it was away,
  * and not know the leader.
+ *
+ * A new leader does not know the non-voters, and fences their brokers unless they find it soon. So they ask
+ * the others as soon as heartbeats are missing. A leader that is just slow would resend entries.
  */
 export function tickHello(state: RaftState): void {
-  if (state.leaderId >= 0) return;
+  const isOverdue = !state.isVoter && state.electionElapsed > state.ticks.heartbeat;
+  if (state.leaderId >= 0 && !isOverdue) return;
   state.heartbeatElapsed += 1;
   if (state.heartbeatElapsed < state.ticks.heartbeat) return;
   state.heartbeatElapsed = 0;
   const { isVoter, voterSet } = state;
   for (const id of idsToAsk(state)) {
-    if (id === state.nodeId || (isVoter && voterSet.get(id) !== null)) continue;
+    if (id === state.nodeId || id === state.leaderId || (isVoter && voterSet.get(id) !== null)) continue;
     state.send({ kind: "hello", toId: id, term: state.term, granted: state.mayVote });
   }
 }

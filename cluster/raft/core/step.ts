@@ -190,6 +190,9 @@ export class RaftCore {
       noteSeeker(state, message.fromId);
       onVoterConnected(state, message);
     } else if (message.kind === "voters") {
+      // The leader that this observer knows is out of date, even if it was elected again.
+      const isOutdated = !state.isVoter && state.leaderId >= 0 && message.term > state.term;
+      if (isOutdated) becomeFollower(state, message.term, -1);
       onVoters(state, message);
     } else {
       this.receiveInTerm(message);
