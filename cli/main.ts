@@ -30,6 +30,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   connect: async () => (await import("./commands/connect.ts")).addConnectCommands,
   cluster: async () => (await import("./commands/cluster.ts")).addClusterCommands,
   broker: async () => (await import("./commands/broker.ts")).addBrokerCommands,
+  log: async () => (await import("./commands/log.ts")).addLogCommands,
   user: async () => (await import("./commands/user.ts")).addUserCommands,
   acl: async () => (await import("./commands/acl.ts")).addAclCommands,
   quota: async () => (await import("./commands/quota.ts")).addQuotaCommands,

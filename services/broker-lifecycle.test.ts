@@ -25,6 +25,8 @@ const registration: RegisterBrokerRequest = {
   uncleanDirectoryIds: [],
   partlyDamagedDirectoryIds: [],
   damagedLogs: [],
+  salvagedLogs: [],
+  directoryUses: [],
   parentId: null,
   versionMin: 1,
   versionMax: 2,
@@ -43,6 +45,7 @@ function stage(options: Partial<LifecycleOptions> = {}) {
     register: async (): Promise<RegisterBrokerResponse> => ({
       errorCode: ErrorCode.NONE,
       errorMessage: "",
+      outdatedDirectoryIds: [],
       brokerEpoch: 10 + seen.registrations,
     }),
     answer: (_beat: SessionBeat): SessionAnswer | null => ({
@@ -90,6 +93,7 @@ function stage(options: Partial<LifecycleOptions> = {}) {
     metadataEnd: () => now.metadataEnd,
     offlineDirectoryIds: () => [],
     trouble: () => ({ stalledDirectoryIds: [], strainedDirectoryIds: [], unreachableBrokerIds: [] }),
+    leaderlessLogs: () => [],
     onRegistered: () => {},
     onChange: () => {
       seen.changes += 1;
@@ -164,7 +168,12 @@ describe("a broker's registration and session", () => {
   it("retries after temporary errors, and stops after final ones", async () => {
     const { lifecycle, seen, controller, until } = stage();
     let name: ErrorName = "DUPLICATE_BROKER_REGISTRATION";
-    controller.register = async () => ({ ...answer(name), errorMessage: "why", brokerEpoch: -1 });
+    controller.register = async () => ({
+      ...answer(name),
+      errorMessage: "why",
+      brokerEpoch: -1,
+      outdatedDirectoryIds: [],
+    });
     lifecycle.start(registration);
     await until(() => seen.registrations >= 5);
     expect(seen.refusals).toEqual([]);

@@ -14,6 +14,7 @@ import { withTimeout } from "../base/with-timeout.ts";
 import type { Trouble } from "../cluster/controller/handovers.ts";
 import { ErrorCode, type ErrorName, errorName } from "../proto/errors.ts";
 import type {
+  LogEnd,
   PeerApi,
   PeerCaller,
   PeerStream,
@@ -51,11 +52,12 @@ export interface LifecycleOptions {
   readonly metadataEnd: () => number;
   /** Directories that failed while the broker runs. */
   readonly offlineDirectoryIds: () => Uuid[];
+  readonly leaderlessLogs: () => LogEnd[];
   /** The broker was registered, fenced or unfenced, or its session began or ended. */
   readonly onChange: () => void;
   readonly onEvent?: (event: SessionEvent) => void;
   /** The registration is committed, with its unclean directories. */
-  readonly onRegistered: () => void;
+  readonly onRegistered: (outdatedDirectoryIds: readonly Uuid[]) => void;
   /** The controller will never accept this broker: another cluster, or another use of its id. */
   readonly onRefused: (error: ErrorName, message: string) => void;
 }
@@ -199,12 +201,14 @@ export class BrokerLifecycle {
     let errorCode: number = ErrorCode.NOT_CONTROLLER;
     let message = "this node is not a controller";
     let brokerEpoch = -1;
+    let outdatedDirectoryIds: Uuid[] = [];
     try {
       const response =
         leader === broker.nodeId
           ? await local?.registerBroker(registration)
           : await connect(leader).registerBroker(registration, { timeoutMs: registerTimeoutMs });
-      if (response !== undefined) ({ errorCode, errorMessage: message, brokerEpoch } = response);
+      if (response !== undefined)
+        ({ errorCode, errorMessage: message, brokerEpoch, outdatedDirectoryIds } = response);
     } catch (error) {
       message = String(error);
     }
@@ -220,7 +224,7 @@ export class BrokerLifecycle {
     this.#registeringWith = -1;
     this.#backoff.reset();
     log.info({ brokerEpoch, controller: leader }, "registered with the controller");
-    this.#options.onRegistered();
+    this.#options.onRegistered(outdatedDirectoryIds);
     this.#options.onChange();
     this.#advance();
   }
@@ -293,6 +297,7 @@ export class BrokerLifecycle {
     session.isAccepted = true;
     this.#isFenced = response.fenced;
     if (isChange) this.#options.onChange();
+    if (isFencingChanged && this.#options.leaderlessLogs().length > 0) this.sendHeartbeatSoon();
     if (response.shouldShutdown && this.#wantsShutdown) this.#mayShutDown?.();
   }
 
@@ -350,6 +355,8 @@ export class BrokerLifecycle {
       wantShutdown: this.#wantsShutdown,
       offlineDirectoryIds: offlineDirectoryIds(),
       ...this.#options.trouble(),
+      // A fenced broker cannot be elected.
+      leaderlessLogs: this.#isFenced ? [] : this.#options.leaderlessLogs(),
     });
   }
 }

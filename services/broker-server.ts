@@ -38,7 +38,8 @@ import { connectionError } from "./peer/probe.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { PeerReachability } from "./peer-reachability.ts";
 import type { ProblemSource } from "./problems/node-problem.ts";
-import { BrokerLogs, RetentionRounds } from "./replica-logs.ts";
+import { BrokerLogs } from "./replica-logs.ts";
+import { RetentionRounds } from "./retention-rounds.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
 import { ProduceValidation } from "./schemas/produce-validation.ts";
 import type { Audit } from "./security/audit-event.ts";
@@ -84,6 +85,10 @@ const probeTimeoutMsMin = 1_000;
 const levelTooLow =
   `ottla.brokers.per.node needs metadata.version ${requiredVersion.extraBrokers}; once every node ` +
   "runs this release, run `ottla cluster upgrade` and restart this node";
+
+const outdatedDirectory =
+  "a log directory is a copy from before this broker's last run, or has lost files since. Its replicas catch " +
+  "up before they lead; a partition without another replica continues from what is here";
 
 export class BrokerServer implements MetadataFollower {
   readonly logs: BrokerLogs;
@@ -252,9 +257,13 @@ export class BrokerServer implements MetadataFollower {
       local: this.#options.localController,
       metadataEnd: () => metadata.image.end,
       offlineDirectoryIds: () => [...directories.failed.ids].filter((id) => this.#assignments.isReported(id)),
-      onRegistered: () => {
+      leaderlessLogs: () => this.replicas.leaderlessLogs(),
+      onRegistered: (outdatedIds) => {
         this.#assignments.registered();
-        for (const directory of directories.all) directory.noteReported();
+        directories.noteRegistered(broker);
+        for (const { path, identity } of directories.data)
+          if (outdatedIds.includes(identity.directoryId))
+            env.log.error({ directory: path }, outdatedDirectory);
       },
       onEvent: ({ kind, ...detail }) => timeline.add(kind, { broker: broker.nodeId, ...detail }),
       onChange: () => {
@@ -311,6 +320,7 @@ export class BrokerServer implements MetadataFollower {
       directoryIds: directories.workingIds,
       uncleanDirectoryIds,
       ...directories.damage(config.flushPolicy),
+      directoryUses: directories.uses(),
       listeners: [...listeners, ...(schemas ?? [])],
       peerHost: peer.host,
       peerPort: peer.port,

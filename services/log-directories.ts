@@ -6,9 +6,19 @@ import type { Uuid } from "../base/uuid.ts";
 import { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { Partition } from "../cluster/replication/partition.ts";
 import type { RecordIntake } from "../proto/broker-api.ts";
+import type { DirectoryUse, RegisterBrokerRequest } from "../proto/peer/peer-api.ts";
 import type { LogDirState } from "./broker/ports.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { layoutOf, lockAndSurvey } from "./directory-layout.ts";
+import { metadataTopic } from "./replica-logs.ts";
+
+interface DirectoryClaim {
+  readonly path: string;
+  readonly lock: DiskLock;
+  readonly clusterId: Uuid | null;
+  readonly incarnationId: Uuid | null;
+  readonly isMetadata: boolean;
+}
 
 /** Directories that failed while the node runs. */
 class FailedDirectories {
@@ -41,7 +51,11 @@ export class LogDirectories {
    * Changes nothing until all directories are locked and fit together, and then calls `onLocked`. Throws
    * ForeignDirectoryError if they do not fit, and DirectoryInUseError.
    */
-  static async open(config: NodeConfig, env: Env, onLocked: () => void = () => {}): Promise<LogDirectories> {
+  static async open(
+    config: NodeConfig,
+    env: Env,
+    process: { incarnationId: Uuid; onLocked?: (() => void) | undefined },
+  ): Promise<LogDirectories> {
     const failed = new FailedDirectories();
     const all: LogDirectory[] = [];
     const locks = new Map<string, DiskLock>();
@@ -51,7 +65,7 @@ export class LogDirectories {
         config,
         paths.map((path) => lockAndSurvey(env.disk, path, locks)),
       );
-      onLocked();
+      process.onLocked?.();
       for (const { path, error } of layout.unusable) logUnusable(env, path, error);
       if (layout.warning !== null) env.log.warn({}, layout.warning);
       for (const path of layout.paths) {
@@ -59,7 +73,9 @@ export class LogDirectories {
         locks.delete(path);
         const clusterId = layout.clusterId ?? all[0]?.identity.clusterId ?? null;
         const isMetadata = all.length === 0;
-        const directory = await openDirectory({ path, lock, clusterId, isMetadata }, { config, env, failed });
+        const incarnationId = config.isBroker && config.logDirs.includes(path) ? process.incarnationId : null;
+        const claim = { path, lock, clusterId, incarnationId, isMetadata };
+        const directory = await openDirectory(claim, { config, env, failed });
         if (directory !== null) all.push(directory);
       }
     } catch (error) {
@@ -83,7 +99,11 @@ export class LogDirectories {
 
   /** Ids of the data directories that have not failed. */
   get workingIds(): Uuid[] {
-    return this.data.filter(({ failure }) => failure === null).map(({ identity }) => identity.directoryId);
+    return this.#working.map(({ identity }) => identity.directoryId);
+  }
+
+  get #working(): LogDirectory[] {
+    return this.data.filter(({ failure }) => failure === null);
   }
 
   /** Ids of the directories that may have lost writes, whatever their logs look like. */
@@ -95,21 +115,40 @@ export class LogDirectories {
       .map(({ identity }) => identity.directoryId);
   }
 
-  /** The directories that have lost records only in logs that were set aside, and those logs. */
-  damage(flushPolicy: NodeConfig["flushPolicy"]): {
-    partlyDamagedDirectoryIds: Uuid[];
-    damagedLogs: string[];
-  } {
-    const partlyDamaged = this.data.filter(
-      (directory) =>
-        directory.failure === null &&
-        !mayHaveLostWrites(directory, flushPolicy) &&
-        (directory.integrity.unreportedNames ?? []).length > 0,
+  /** For the registration: the directories in which only some logs have lost records, and those logs. */
+  damage(
+    flushPolicy: NodeConfig["flushPolicy"],
+  ): Pick<RegisterBrokerRequest, "partlyDamagedDirectoryIds" | "damagedLogs" | "salvagedLogs"> {
+    const namesIn = ({ integrity, damaged }: LogDirectory): string[] =>
+      integrity.unreportedNames === null ? [] : [...integrity.unreportedNames, ...damaged.marks.keys()];
+    const partlyDamaged = this.#working.filter(
+      (directory) => !mayHaveLostWrites(directory, flushPolicy) && namesIn(directory).length > 0,
     );
+    const marks = partlyDamaged.flatMap(({ damaged }) => [...damaged.marks]);
     return {
       partlyDamagedDirectoryIds: partlyDamaged.map(({ identity }) => identity.directoryId),
-      damagedLogs: partlyDamaged.flatMap(({ integrity }) => integrity.unreportedNames ?? []),
+      damagedLogs: partlyDamaged.flatMap(namesIn),
+      salvagedLogs: marks.filter(([, { state }]) => state === "accepted").map(([name]) => name),
     };
+  }
+
+  /** For the registration. */
+  uses(): DirectoryUse[] {
+    return this.#working.map(({ identity, integrity: { history }, offsets }) => {
+      const hasRecords = offsets.withRecords().some(({ topicName }) => topicName !== metadataTopic);
+      return {
+        directoryId: identity.directoryId,
+        brokerEpoch: hasRecords ? (history?.brokerEpoch ?? 0) : -1,
+        hasHistory: history !== null,
+        incarnationIds: [...(history?.incarnationIds ?? [])],
+      };
+    });
+  }
+
+  noteRegistered({ epoch, incarnationId }: { readonly epoch: number; readonly incarnationId: Uuid }): void {
+    const registration = { brokerEpoch: epoch, incarnationIds: [incarnationId] };
+    for (const directory of this.all)
+      directory.noteReported(this.data.includes(directory) ? registration : null);
   }
 
   async close(): Promise<void> {
@@ -151,7 +190,7 @@ function logUnusable({ log }: Env, directory: string, error: DiskError): void {
  * the others. The metadata directory is required: it holds the vote.
  */
 async function openDirectory(
-  { isMetadata, ...claim }: { path: string; lock: DiskLock; clusterId: Uuid | null; isMetadata: boolean },
+  { isMetadata, ...claim }: DirectoryClaim,
   { config, env, failed }: { config: NodeConfig; env: Env; failed: FailedDirectories },
 ): Promise<LogDirectory | null> {
   try {

@@ -52,6 +52,7 @@ interface NodeParts {
   readonly config: NodeConfig;
   readonly env: Env;
   readonly peers: Peers;
+  readonly incarnationId: Uuid;
   readonly directories: LogDirectories;
   readonly executor: CleaningExecutor;
   readonly tls: NodeTls;
@@ -72,12 +73,14 @@ export async function startNode(
   onLocked?: () => void,
 ): Promise<RunningNode> {
   const bootstrapUser = await loadBootstrapUser(config, env);
-  const directories = await LogDirectories.open(config, env, onLocked);
+  const incarnationId = randomUuid(env.random);
+  const directories = await LogDirectories.open(config, env, { incarnationId, onLocked });
   try {
     return new RunningNode({
       config,
       env,
       peers,
+      incarnationId,
       directories,
       executor,
       tls,
@@ -121,7 +124,7 @@ export class RunningNode {
     this.tls = parts.tls;
     this.audit = parts.audit;
     this.clusterId = directories.clusterId;
-    this.incarnationId = randomUuid(env.random);
+    this.incarnationId = parts.incarnationId;
     this.timeline = new NodeTimeline(env, nodeId);
     const broker: BrokerIdentity = { nodeId, incarnationId: this.incarnationId, epoch: -1 };
 

@@ -2,12 +2,16 @@
 import { expect, it } from "vitest";
 import { createVirtualWorld } from "../base/virtual/world.ts";
 import type { PartitionLog } from "../cluster/log/partition-log.ts";
-import type { TopicIdPartition } from "../cluster/replication/replication-ports.ts";
+import type { ReplicaPlace, TopicIdPartition } from "../cluster/replication/replication-ports.ts";
 import { buildBatch } from "../proto/batch/build.ts";
 import { key, logConfig, openDirectory, topicId } from "../test/support/log/log-model.ts";
 import { BrokerLogs } from "./replica-logs.ts";
 
 const count = 20;
+
+function placeIn(directoryId: string): ReplicaPlace {
+  return { directoryId, isDirectoryLost: false, leaderEpoch: 1, leader: "this" };
+}
 
 it("lets other work run after each log", async () => {
   const world = createVirtualWorld({ seed: 1 });
@@ -45,7 +49,7 @@ it("deletes the logs of a topic a few a turn, and one at once when a new log nee
   const { directoryId } = directory.identity;
   const idOf = (partition: number, topic = topicId) => ({ topicName: "flights", topicId: topic, partition });
   const open = (id: ReturnType<typeof idOf>): PartitionLog => {
-    logs.openOrCreate(id, directoryId);
+    logs.openOrCreate(id, placeIn(directoryId));
     return directory.opened(id)!;
   };
   const old = Array.from({ length: 50 }, (_, partition) => open(idOf(partition)));
@@ -66,7 +70,7 @@ it("deletes what is left when the broker stops", async () => {
   const logs = new BrokerLogs({ clock, host, directories: [directory], configOf: () => logConfig });
   const [first, second] = [0, 1].map((partition) => {
     const id = { topicName: "flights", topicId, partition };
-    logs.openOrCreate(id, directory.identity.directoryId);
+    logs.openOrCreate(id, placeIn(directory.identity.directoryId));
     return { id, log: directory.opened(id)! };
   }) as [{ id: TopicIdPartition; log: PartitionLog }, { id: TopicIdPartition; log: PartitionLog }];
   logs.delete(first.id, { mayReturn: false });
@@ -106,7 +110,7 @@ it.each([
     const logs = new BrokerLogs({ clock, host, directories: [directory], configOf: () => logConfig });
     await world.run(logs.recoverAll(clock), { withinMs: 1_000 });
     expect(directory.integrity.hasUnreportedDamage).toBe(false);
-    logs.checkForLostLogs(() => (isSameTopic ? directory.identity.directoryId : null));
+    logs.checkAgainstMetadata(() => (isSameTopic ? placeIn(directory.identity.directoryId) : null));
     if (isSameTopic) expect(directory.failure).toContain("flights-0 are missing");
     else expect(directory.openLog(key, "AAAAAAAAAAAAAAAAAAAAAg", logConfig).end).toBe(0);
   },

@@ -1,29 +1,31 @@
 // shell: the partition logs in all log directories of a broker: finds or creates the log of a replica,
-// deletes logs, removes old segments, and keeps high watermarks. A new log goes to the directory with the
+// deletes logs or sets them aside, and keeps high watermarks. A new log goes to the directory with the
 // fewest logs.
 //
 // Invariants: a replica has one log here, in the directory that the metadata names. After a start there may
 // be a second one: its directory was missing for a while, and the replica was copied to another. The old log
-// is deleted as soon as the metadata says which one is current. The logs in a failed directory stay there,
+// is set aside as soon as the metadata says which one is current. The logs in a failed directory stay there,
 // and their replicas start again, empty, in another directory.
 import type { Clock, Timer } from "../base/ports/clock.ts";
 import type { Host } from "../base/ports/env.ts";
 import { type Uuid, zeroUuid } from "../base/uuid.ts";
-import { DiskFullError } from "../cluster/log/directory-health.ts";
+import { type DamageMark, isSalvaged } from "../cluster/log/damaged-logs.ts";
+import { DiskFullError, LogNotReadyError } from "../cluster/log/directory-health.ts";
+import { keepTail } from "../cluster/log/kept-tails.ts";
 import type { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { PartitionLog } from "../cluster/log/partition-log.ts";
 import { LogDamagedError } from "../cluster/log/recovery.ts";
 import type { LogConfig } from "../cluster/log/replica-log.ts";
-import type { Partition } from "../cluster/replication/partition.ts";
+import { salvageInBroker } from "../cluster/log/salvage/background-salvage.ts";
 import type {
   HighWatermarkCheckpoint,
   HighWatermarkEntry,
   OpenedLog,
   ReplicaLogs,
+  ReplicaPlace,
   TopicIdPartition,
 } from "../cluster/replication/replication-ports.ts";
 import { BrokerError } from "../proto/errors.ts";
-import type { RetentionConfig } from "./config/dynamic-settings.ts";
 
 /** The topic of the metadata log. Its log is also in a log directory, but is not a replica. */
 export const metadataTopic = "__cluster_metadata";
@@ -37,6 +39,12 @@ export const metadataLogConfig: LogConfig = {
   usesReserve: "metadata",
   isGapless: true,
 };
+
+const partitionsPerTurn = 20;
+const turnPauseMs = 1;
+const salvageRetryMs = 30_000;
+const newerThanMetadata =
+  "have higher leader epochs than the metadata: they are damaged, or the metadata is from an older backup";
 
 /** A log and the directory that it is in. */
 interface StoredLog {
@@ -61,6 +69,8 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   readonly #counts = new Map<LogDirectory, number>();
   /** Logs of deleted topics that still have their folder, by its path. */
   readonly #obsolete = new Map<string, StoredLog>();
+  readonly #salvaging = new Set<StoredLog>();
+  #salvages: Promise<void> = Promise.resolve();
   #timer: Timer | null = null;
   #isStopped = false;
   #onOpened: (id: TopicIdPartition) => void = () => {};
@@ -81,14 +91,11 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   }
 
   /**
-   * Opens and recovers all logs, in steps with turns for other work between them. Sets damaged logs aside.
-   * Returns the ids of the directories that had any: the broker must report them when it registers.
+   * Opens and recovers all logs, in steps with turns for other work between them. Marks damaged logs. Returns
+   * the ids of the directories that have any: the broker must report them when it registers.
    */
   async recoverAll(clock: Clock): Promise<Uuid[]> {
     const unclean = new Set<Uuid>();
-    for (const directory of this.#options.directories) {
-      directory.integrity.setAsideWithoutTopicId(metadataTopic);
-    }
     const all = [...this.#all()];
     for (const [index, stored] of all.entries()) {
       this.unrecovered = all.length - index;
@@ -96,47 +103,68 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       if (!isIntact) unclean.add(stored.directory.identity.directoryId);
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     }
-    // A log that was set aside must not look lost to the next process, however soon this one ends.
+    // A log that an earlier release set aside must not look lost to the next process.
     for (const directory of this.#options.directories)
       if (directory.integrity.hasUnreportedDamage) await directory.tryCheckpoints();
     this.unrecovered = 0;
     return [...unclean];
   }
 
-  /** Resolves with false when the log was damaged. */
+  /** Resolves with false when the log is damaged. */
   async #recover(stored: StoredLog, clock: Clock): Promise<boolean> {
-    const { id, directory } = stored;
-    if (directory.integrity.setAsideIfMarked(folderOf(id))) {
-      this.#remove(stored);
-      return false;
-    }
+    const mark = markOf(stored);
+    if (mark !== undefined && !isSalvaged(mark)) return false;
     try {
-      const log = { key: id, topicId: id.topicId, config: this.#options.configOf(id.topicName) };
-      await directory.openLogInSteps(log, { clock, host: this.#options.host });
+      await this.#openInSteps(stored, clock);
     } catch (error) {
-      // The log is intact, and is opened once the disk has room.
-      if (error instanceof DiskFullError) return true;
-      if (error instanceof LogDamagedError) {
-        directory.setAside(id);
-        this.#remove(stored);
-      } else if (!(error instanceof BrokerError)) throw error;
+      // The log is opened once the disk has room.
+      if (error instanceof DiskFullError) return mark === undefined;
+      if (error instanceof LogDamagedError) stored.directory.damaged.mark(folderOf(stored.id));
+      else if (!(error instanceof BrokerError)) throw error;
       return false;
     }
-    return true;
+    return mark === undefined;
   }
 
-  checkForLostLogs(assignedTo: (id: TopicIdPartition) => Uuid | null): void {
+  async #openInSteps({ id, directory }: StoredLog, clock: Clock): Promise<void> {
+    const log = { key: id, topicId: id.topicId, config: this.#options.configOf(id.topicName) };
+    if (directory.opened(id) === undefined)
+      await directory.openLogInSteps(log, { clock, host: this.#options.host });
+  }
+
+  checkAgainstMetadata(placeOf: (id: TopicIdPartition) => ReplicaPlace | null): void {
     for (const directory of this.#options.directories) {
       const here = [directory.identity.directoryId, zeroUuid];
+      const isHere = (id: TopicIdPartition): boolean => here.includes(placeOf(id)?.directoryId ?? "");
       const found = new Set(directory.found.map(keyOf));
-      const lost = [...directory.offsets.withRecords()].filter(
-        (id) => here.includes(assignedTo(id) ?? "") && !found.has(keyOf(id)),
-      );
-      if (lost.length === 0) continue;
+      const lost = [...directory.offsets.withRecords()].filter((id) => isHere(id) && !found.has(keyOf(id)));
       // So they go offline with their directory. Otherwise they would be created, empty, in another one.
       for (const id of lost) this.#add({ id, directory });
-      directory.logsLost(lost);
+      const newer = directory.found.filter(
+        (id) => isHere(id) && (directory.opened(id)?.lastEpoch ?? -1) > placeOf(id)!.leaderEpoch,
+      );
+      const reasons = [
+        ...(lost.length > 0 ? [`the logs ${namesOf(lost)} are missing`] : []),
+        ...(newer.length > 0 ? [`the logs ${namesOf(newer)} ${newerThanMetadata}`] : []),
+      ];
+      if (reasons.length > 0) directory.failWithLogs([...lost, ...newer], reasons.join("; "));
     }
+  }
+
+  lastEpochOf(id: TopicIdPartition): number {
+    const logs = this.#logs.get(keyOf(id)) ?? [];
+    return Math.max(-1, ...logs.map(({ directory }) => directory.opened(id)?.lastEpoch ?? -1));
+  }
+
+  salvagedEnd(id: TopicIdPartition): { readonly epoch: number; readonly end: number } | null {
+    const stored = this.#logs.get(keyOf(id))?.[0];
+    const mark = stored && markOf(stored);
+    return mark !== undefined && isSalvaged(mark) ? mark : null;
+  }
+
+  keepTail(id: TopicIdPartition, from: number): boolean {
+    const { directory } = this.#logs.get(keyOf(id))![0]!;
+    return keepTail(directory, directory.opened(id)!, from);
   }
 
   /** The settings of topics, or their defaults, have changed. */
@@ -163,8 +191,10 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     return logs?.length === 1 ? logs[0]!.directory.identity.directoryId : null;
   }
 
-  openOrCreate(id: TopicIdPartition, assigned: Uuid): OpenedLog {
-    const { directory } = this.#choose(id, assigned) ?? this.#create(id, assigned);
+  openOrCreate(id: TopicIdPartition, place: ReplicaPlace): OpenedLog {
+    const chosen = this.#choose(id, place);
+    const { directory } =
+      chosen !== null && this.#isUsable(chosen, place) ? chosen : this.#create(id, place.directoryId);
     this.#onOpened(id);
     const config = this.#options.configOf(id.topicName);
     const log = directory.openLog(id, id.topicId, config);
@@ -173,24 +203,59 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     return { log, directoryId: directory.identity.directoryId };
   }
 
-  /** Returns the current log, if there is one, and deletes the others. */
-  #choose(id: TopicIdPartition, assigned: Uuid): StoredLog | null {
+  /** Returns the current log, if there is one, and sets the others aside. */
+  #choose(id: TopicIdPartition, place: ReplicaPlace): StoredLog | null {
+    // The files in a failed directory stay where they are.
+    if (place.isDirectoryLost) this.leave(id, place.directoryId);
     const logs = this.#logs.get(keyOf(id)) ?? [];
-    const isOpen = this.#options.directories.some(({ identity }) => identity.directoryId === assigned);
-    // If its assigned directory is not here, the replica is not in the ISR, so any log will do.
-    const chosen = isOpen
-      ? logs.find(({ directory }) => directory.identity.directoryId === assigned)
-      : logs[0];
-    // Someone may have moved the only copy by hand. It cannot be distinguished from an outdated one, but it
-    // is kept.
-    const keepsFolder = chosen === undefined || chosen.directory.failure !== null;
-    for (const stored of logs) if (stored !== chosen) this.#delete(stored, true, keepsFolder);
+    const isKnown = place.directoryId !== zeroUuid && !place.isDirectoryLost;
+    const endOf = ({ directory }: StoredLog): number => directory.opened(id)?.end ?? -1;
+    const chosen = isKnown
+      ? logs.find(({ directory }) => directory.identity.directoryId === place.directoryId)
+      : logs.toSorted((one, other) => endOf(other) - endOf(one))[0];
+    // It may be outdated, or the only copy, which someone has moved by hand.
+    const reason = `the metadata places ${folderOf(id)} in another log directory, so this copy may be outdated`;
+    for (const stored of logs) if (stored !== chosen) this.#setAside(stored, reason);
     return chosen ?? null;
   }
 
+  /** False if the log was damaged, and has been set aside. Throws LogNotReadyError. */
+  #isUsable(stored: StoredLog, { leader, leaderEpoch }: ReplicaPlace): boolean {
+    const mark = markOf(stored);
+    const name = folderOf(stored.id);
+    const { directory } = stored;
+    if (mark === undefined || directory.failure !== null) return true;
+    if (leader === "other") {
+      this.#setAside(stored, `${name} was damaged, and is copied again from another replica`);
+      return false;
+    }
+    if (leader === "this" && isSalvaged(mark)) {
+      directory.damaged.unmark(name);
+      return true;
+    }
+    if (leader !== "awaited" && !isSalvaged(mark)) this.#salvage(stored, leaderEpoch);
+    throw new LogNotReadyError(name, "it is damaged");
+  }
+
+  /** One log at a time, because a salvage reads all of it. */
+  #salvage(stored: StoredLog, epochMax: number): void {
+    if (this.#salvaging.has(stored)) return;
+    this.#salvaging.add(stored);
+    this.#salvages = this.#salvages.then(async () => {
+      const { clock } = this.#options;
+      const { id, directory } = stored;
+      if (this.#isStopped || !this.#logs.get(keyOf(id))?.includes(stored)) return;
+      const open = (): Promise<void> => this.#openInSteps(stored, clock);
+      const isDone = await salvageInBroker(directory, folderOf(id), { epochMax, open });
+      if (isDone) this.#salvaging.delete(stored);
+      else clock.after(salvageRetryMs, () => this.#salvaging.delete(stored));
+    });
+  }
+
   #create(id: TopicIdPartition, assigned: Uuid): StoredLog {
-    // A topic of the same name may have been deleted while this broker was down.
-    for (const other of [...(this.#byFolder.get(folderOf(id)) ?? [])]) this.#delete(other, false);
+    // A replica of another topic of this name has the folder only until its deletion is applied.
+    if (this.#byFolder.has(folderOf(id)))
+      throw new LogNotReadyError(folderOf(id), "another topic has its folder");
     for (const { path } of this.#options.directories) this.#deleteObsolete(`${path}/${folderOf(id)}`);
     const directory = this.#options.directories.find(
       ({ identity, failure }) => identity.directoryId === assigned && failure === null,
@@ -215,9 +280,24 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
 
   delete(id: TopicIdPartition, { mayReturn }: { mayReturn: boolean }): void {
     for (const stored of this.#logs.get(keyOf(id)) ?? []) {
-      if (mayReturn) this.#delete(stored, true);
-      else this.#deleteSoon(stored);
+      if (mayReturn) {
+        this.#remove(stored);
+        stored.directory.deleteLog(id, { mayReturn });
+      } else this.#deleteSoon(stored);
     }
+  }
+
+  setAside(id: TopicIdPartition, reason: string): void {
+    for (const stored of this.#logs.get(keyOf(id)) ?? []) this.#setAside(stored, reason);
+  }
+
+  #setAside(stored: StoredLog, reason: string): void {
+    const { id, directory } = stored;
+    this.#remove(stored);
+    // An empty log is the last copy of nothing.
+    const isEmpty = directory.opened(id)?.sizeBytes === 0 && markOf(stored) === undefined;
+    if (isEmpty) directory.deleteLog(id, { mayReturn: true });
+    else directory.setAside(id, reason);
   }
 
   /** A topic may have thousands of logs, and deleting them all at once would stall the main thread. */
@@ -247,11 +327,6 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     this.#isStopped = true;
     this.#timer?.cancel();
     for (const path of [...this.#obsolete.keys()]) this.#deleteObsolete(path);
-  }
-
-  #delete(stored: StoredLog, mayReturn: boolean, keepsFolder = false): void {
-    this.#remove(stored);
-    stored.directory.deleteLog(stored.id, { mayReturn, keepsFolder });
   }
 
   load(topicId: string, partition: number): number {
@@ -305,68 +380,19 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   }
 }
 
+function markOf({ id, directory }: StoredLog): DamageMark | undefined {
+  return directory.damaged.marks.get(folderOf(id));
+}
+
+function namesOf(logs: readonly TopicIdPartition[]): string {
+  const more = logs.length > 5 ? ` and ${logs.length - 5} more` : "";
+  return logs.slice(0, 5).map(folderOf).join(", ") + more;
+}
+
 function folderOf({ topicName, partition }: TopicIdPartition): string {
   return `${topicName}-${partition}`;
 }
 
 function keyOf({ topicId, partition }: { topicId: string; partition: number }): string {
   return `${topicId}:${partition}`;
-}
-
-// ---- Retention ----
-
-const partitionsPerTurn = 20;
-const turnPauseMs = 1;
-/** A round of retention takes up to a quarter of the interval between rounds. */
-const retentionPauseMsMax = 200;
-
-interface RetentionRoundsOptions {
-  readonly clock: Clock;
-  /** log.retention.check.interval.ms */
-  readonly intervalMs: number;
-  partitions(): Iterable<Partition>;
-  retentionOf(topicName: string): RetentionConfig;
-}
-
-/**
- * Removes old segments of the partitions that this broker leads, a few partitions a turn. Those of a topic
- * often reach their limit at the same time, and the disk should not get all the deletions at once.
- */
-export class RetentionRounds {
-  readonly #options: RetentionRoundsOptions;
-  /** Partitions that this round has not checked yet. */
-  #left: Partition[] = [];
-  #pauseMs = 0;
-  #timer: Timer | null = null;
-
-  constructor(options: RetentionRoundsOptions) {
-    this.#options = options;
-    this.#planRound();
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#left = [];
-  }
-
-  #planRound(): void {
-    this.#timer = this.#options.clock.after(this.#options.intervalMs, () => {
-      this.#left = [...this.#options.partitions()].filter(({ isLeader }) => isLeader);
-      const turns = Math.ceil(this.#left.length / partitionsPerTurn);
-      this.#pauseMs = Math.min(retentionPauseMsMax, this.#options.intervalMs / 4 / turns);
-      this.#check();
-    });
-  }
-
-  #check(): void {
-    for (const partition of this.#left.splice(0, partitionsPerTurn)) this.#enforce(partition);
-    if (this.#left.length === 0) this.#planRound();
-    else this.#timer = this.#options.clock.after(this.#pauseMs, () => this.#check());
-  }
-
-  #enforce(partition: Partition): void {
-    const { deletes, ...limits } = this.#options.retentionOf(partition.id.topicName);
-    if (deletes && (limits.retentionMs >= 0 || limits.retentionBytes >= 0))
-      partition.leaderRole?.enforceRetention(limits);
-  }
 }

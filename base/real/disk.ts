@@ -81,6 +81,13 @@ export function realDisk(pool: DescriptorPool = descriptorPool()): Disk {
   };
 }
 
+/** Opens files for reading only, so it needs no write permission. */
+export function readOnlyDisk(pool: DescriptorPool = descriptorPool()): Disk {
+  const open: Disk["open"] = (path) =>
+    attempt(path, "open", () => new RealFile(pool, path, constants.O_RDONLY));
+  return { ...realDisk(pool), open };
+}
+
 /**
  * Node's recursive mkdir does not return where an existing folder accepts no folders (/proc reports ENOENT).
  */

@@ -6,6 +6,7 @@
 // - `.lock` names the process. Earlier releases know only this file, and some network file systems have no
 //   locks.
 import {
+  chown,
   closeSync,
   existsSync,
   linkSync,
@@ -15,6 +16,7 @@ import {
   readlinkSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync,
@@ -65,7 +67,12 @@ function lockInKernel(path: string): DiskLock | null {
   const file = join(resolve(path), kernelLockName);
   // SQLite would not say why it cannot create the file. An existing one must not be opened here: closing any
   // descriptor of a file releases the locks that this process has on it.
-  if (!existsSync(file)) closeSync(openSync(file, "a"));
+  if (!existsSync(file)) {
+    closeSync(openSync(file, "a"));
+    // Root may check the folder of a node that runs as another user.
+    const { uid, gid } = statSync(path);
+    if (process.getuid?.() === 0 && uid !== 0) chown(file, uid, gid, () => {});
+  }
   const sqlite = loadSqlite();
   if (sqlite === undefined) return null;
   let database: InstanceType<typeof sqlite.DatabaseSync> | undefined;

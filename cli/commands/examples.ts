@@ -43,6 +43,10 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "config set": ["ottla config set retention.ms=86400000 --topic orders"],
   "config delete": ["ottla config delete retention.ms --topic orders"],
 
+  "log check": ["ottla log check cluster/broker-1/data"],
+  "log salvage": ["ottla log salvage cluster/broker-1/data --log orders-0"],
+  "log dump": ["ottla log dump cluster/broker-1/data/orders-0"],
+
   "user add": [
     "ottla user add shop --role producer:orders",
     "ottla user add billing --role consumer:orders --save billing.properties",

@@ -20,6 +20,7 @@ import {
   directoryOf,
   type MetadataImage,
   type MetadataVersionRange,
+  type PartitionImage,
 } from "../metadata/image.ts";
 import {
   firstReleaseVersions,
@@ -42,16 +43,21 @@ export function decideRegisterBroker(
   const problem =
     registrationProblem(image, request, settings.clusterId) ??
     machineProblem(existing, request) ??
+    olderMetadataProblem(image, existing, request) ??
     duplicateProblem(existing, request, isAlive);
   if (problem !== null) {
     const errorMessage = `registering broker ${request.nodeId}: ${problem.text}`;
-    return { records: [], reply: { errorCode: ErrorCode[problem.error], errorMessage } };
+    return {
+      records: [],
+      reply: { errorCode: ErrorCode[problem.error], errorMessage, outdatedDirectoryIds: [] },
+    };
   }
-  const reply = { errorCode: ErrorCode.NONE, errorMessage: "" };
+  const outdatedDirectoryIds = outdatedDirectories(existing, request);
+  const reply = { errorCode: ErrorCode.NONE, errorMessage: "", outdatedDirectoryIds };
   // The same process repeats a request whose response was lost.
   if (existing !== undefined && isSameRegistration(existing, request)) return { records: [], reply };
   const broker = brokerFrom(request);
-  const logs = registeredLogs(image, request, existing?.directoryIds ?? []);
+  const logs = registeredLogs(image, request, existing);
   const partitions = registeredBrokerRecords(withBrokers(image, broker), logs, settings.topics);
   const registration = {
     type: "RegisterBroker",
@@ -158,31 +164,78 @@ function duplicateProblem(
   return { error: "DUPLICATE_BROKER_REGISTRATION", text };
 }
 
-/** `before`: the log directories of the registration that this one replaces. */
+/**
+ * Metadata that is older than a broker's logs would use their leader epochs and producer ids a second time.
+ * It is new, because the controllers lost their disks or the settings name other ones, or it was restored.
+ */
+function olderMetadataProblem(
+  image: MetadataImage,
+  existing: BrokerImage | undefined,
+  { directoryUses }: RegisterBrokerRequest,
+): ApiError | null {
+  const hasHadTopics = image.topics.size + image.removedTopicIds.size > 0;
+  // A broker that was removed has no registration, and may return.
+  const latestEpoch = existing?.epoch ?? (hasHadTopics ? image.end - 1 : -1);
+  const newer = directoryUses.find(({ brokerEpoch }) => brokerEpoch > latestEpoch);
+  if (newer === undefined) return null;
+  const text =
+    `the cluster's metadata is older than the logs in its directory ${newer.directoryId}, which stay as they ` +
+    "are. Start the controllers with their latest metadata directories, or restore all nodes from the same " +
+    "backup. To give up these logs instead, move everything out of this broker's directories";
+  return { error: "INVALID_REGISTRATION", text };
+}
+
+/** The directories that the last registration used, but that do not remember it. */
+function outdatedDirectories(existing: BrokerImage | undefined, request: RegisterBrokerRequest): Uuid[] {
+  return request.directoryUses
+    .filter(({ directoryId, hasHistory }) => hasHistory && existing?.directoryIds.includes(directoryId))
+    .filter(({ incarnationIds }) => !incarnationIds.includes(existing!.incarnationId))
+    .map(({ directoryId }) => directoryId);
+}
+
+/** `existing`: the registration that this one replaces. */
 function registeredLogs(
   image: MetadataImage,
   request: RegisterBrokerRequest,
-  before: readonly Uuid[],
+  existing: BrokerImage | undefined,
 ): RegisteredLogs {
   const { nodeId, directoryIds } = request;
-  const hasLostDirectory = before.some((id) => !directoryIds.includes(id));
+  const hasLostDirectory = (existing?.directoryIds ?? []).some((id) => !directoryIds.includes(id));
+  const outdated = new Set(outdatedDirectories(existing, request));
+  const salvaged = new Set(request.salvagedLogs);
   const partlyDamaged = new Set(request.partlyDamagedDirectoryIds);
   const unclean = new Set(request.uncleanDirectoryIds).difference(partlyDamaged);
   const damaged = new Set(request.damagedLogs);
-  const isAllUnclean = directoryIds.every((id) => unclean.has(id));
   const onlyDirectory = directoryIds.length === 1 ? directoryIds[0]! : zeroUuid;
+  const nameOf = ({ topicId, partition }: PartitionImage): string =>
+    `${image.topics.get(topicId)?.name}-${partition}`;
+  const isInUncleanDirectory = (partition: PartitionImage): boolean => {
+    const directory = directoryOf(partition, nodeId);
+    // An unknown directory may be an unclean or a lost one.
+    if (directory === zeroUuid) return unclean.size > 0 || hasLostDirectory;
+    return unclean.has(directory) || !directoryIds.includes(directory);
+  };
+  const isDamaged = (partition: PartitionImage): boolean => {
+    const directory = directoryOf(partition, nodeId);
+    // A damaged log in another directory is an old copy.
+    return damaged.has(nameOf(partition)) && (directory === zeroUuid || partlyDamaged.has(directory));
+  };
+  const isOutdated = (partition: PartitionImage): boolean => {
+    const directory = directoryOf(partition, nodeId);
+    const isThere = directory === zeroUuid ? outdated.size > 0 : outdated.has(directory);
+    // An only replica has no better one to truncate.
+    return isThere && partition.replicas.length > 1;
+  };
   return {
     nodeId,
-    isUnclean(partition): boolean {
-      if (isAllUnclean) return true;
-      const directory = directoryOf(partition, nodeId);
-      // A damaged log in another directory is an old copy.
-      const name = `${image.topics.get(partition.topicId)?.name}-${partition.partition}`;
-      if (damaged.has(name) && (directory === zeroUuid || partlyDamaged.has(directory))) return true;
-      // An unknown directory may be an unclean or a lost one.
-      if (directory === zeroUuid) return unclean.size > 0 || hasLostDirectory;
-      return unclean.has(directory) || !directoryIds.includes(directory);
-    },
+    waitsForDirectories: request.directoryUses.length > 0,
+    isUnclean: (partition) =>
+      isInUncleanDirectory(partition) || isDamaged(partition) || isOutdated(partition),
+    isAccepted: (partition) =>
+      partition.replicas.length === 1 &&
+      salvaged.has(nameOf(partition)) &&
+      isDamaged(partition) &&
+      !isInUncleanDirectory(partition),
     directories(partition): readonly Uuid[] {
       return partition.replicas.map((id) => {
         const directory = directoryOf(partition, id);

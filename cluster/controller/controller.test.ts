@@ -67,6 +67,7 @@ class Session {
       stalledDirectoryIds: [],
       strainedDirectoryIds: [],
       unreachableBrokerIds: [],
+      leaderlessLogs: [],
       ...change,
     });
   }

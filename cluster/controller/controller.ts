@@ -41,6 +41,7 @@ import { prepareForwarded } from "./forwarded-requests.ts";
 import { BrokerTroubles, decideHandovers } from "./handovers.ts";
 import { type HeartbeatStream, HeartbeatStreams } from "./heartbeat-streams.ts";
 import { BrokerSessions, fenceRecords, heartbeatAnswer, heartbeatRecords, senderOf } from "./heartbeats.ts";
+import { LogEnds } from "./log-ends.ts";
 import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
 import { DeadBrokers, replacementRecords } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings } from "./settings.ts";
@@ -91,6 +92,7 @@ export class Controller {
   readonly #metrics: ControllerMetrics;
   readonly #mutations: MutationQuotas;
   readonly #dead = new DeadBrokers();
+  readonly #logEnds = new LogEnds();
   readonly #tickMs: number;
   /** The last image whose events were reported. */
   #reported: MetadataImage = metadataMachine.initial;
@@ -180,10 +182,10 @@ export class Controller {
       const broker = this.image.brokers.get(request.nodeId);
       if (broker?.incarnationId === request.incarnationId) return { ...reply, brokerEpoch: broker.epoch };
       const errorMessage = `another process has registered as broker ${request.nodeId} since`;
-      return { errorCode: ErrorCode.DUPLICATE_BROKER_REGISTRATION, errorMessage, brokerEpoch: -1 };
+      return { ...reply, errorCode: ErrorCode.DUPLICATE_BROKER_REGISTRATION, errorMessage, brokerEpoch: -1 };
     } catch (error) {
       const { code, message } = asBrokerError(error);
-      return { errorCode: code, errorMessage: message, brokerEpoch: -1 };
+      return { errorCode: code, errorMessage: message, brokerEpoch: -1, outdatedDirectoryIds: [] };
     }
   }
 
@@ -210,7 +212,14 @@ export class Controller {
       this.#mutations.forRequest(image.quotas, request, env.clock.monotonicMs());
     try {
       const { random, hashes } = env;
-      const decide = prepareForwarded(request, { settings, random, hashes, quorum, mutationQuota });
+      const decide = prepareForwarded(request, {
+        settings,
+        random,
+        hashes,
+        quorum,
+        mutationQuota,
+        logEnds: this.#logEnds,
+      });
       if (decide === null) return refusedForward(ErrorCode.UNSUPPORTED_VERSION);
       const body = await this.#propose(decide);
       return { errorCode: ErrorCode.NONE, body, metadataEnd: this.image.end };
@@ -397,6 +406,7 @@ export class Controller {
     // A stale registration does not renew the session. It gets an error once the newer one is committed.
     if (image === null || typeof sender === "number")
       return heartbeatAnswer(this.image, beat, this.#sessions);
+    this.#logEnds.note(beat);
     const sessionStart = this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
     this.#troubles.heartbeat(beat);
     const records = heartbeatRecords(image, beat, this.#options.settings, sessionStart);

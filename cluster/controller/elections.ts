@@ -12,7 +12,10 @@ import type { ElectLeadersRequest, ElectLeadersResponse } from "../../proto/kafk
 import {
   allPartitions,
   type BrokerImage,
+  directoryOf,
   findTopic,
+  isActive,
+  isDirectoryLost,
   isReplicaOnline,
   type MetadataImage,
   machineOf,
@@ -20,6 +23,7 @@ import {
 } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import { isRegistryTopic, registryOwnsTopic } from "../metadata/schema-registry.ts";
+import { LogEnds } from "./log-ends.ts";
 import { changePartition, type PartitionTarget } from "./partition-change.ts";
 import {
   type ApiError,
@@ -104,11 +108,18 @@ export interface RegisteredLogs {
   readonly nodeId: number;
   /** True if the broker's log of this partition may have lost records. */
   isUnclean(partition: PartitionImage): boolean;
+  /** True if the log is the partition's only one, and an operator has accepted what it has lost. */
+  isAccepted(partition: PartitionImage): boolean;
+  /** True if the broker creates no log for an eligible replica whose directory is missing. */
+  readonly waitsForDirectories: boolean;
   /** The log directories of all replicas, including those that the broker is registering. */
   directories(partition: PartitionImage): readonly Uuid[];
 }
 
-/** A broker registered and is fenced: it leaves the in-sync sets, and the ELRs where its log is unclean. */
+/**
+ * A broker registered and is fenced: it leaves the in-sync sets, and the ELRs where its log is unclean. If no
+ * other replica can lead, one whose directory is missing stays eligible, because the directory may return.
+ */
 export function registeredBrokerRecords(
   image: MetadataImage,
   logs: RegisteredLogs,
@@ -121,10 +132,30 @@ export function registeredBrokerRecords(
     if (!partition.replicas.includes(logs.nodeId)) continue;
     const directories = logs.directories(partition);
     const change = logs.isUnclean(partition) ? { directories, uncleanReplicas } : { directories };
-    const record = withoutOfflineReplicas(image, partition, settings, change);
+    const waits = logs.waitsForDirectories && mustWait(image, partition, logs.nodeId, settings);
+    const record = withoutOfflineReplicas(image, partition, settings, waits ? {} : change);
     if (record !== null) records.push(record);
+    if (!logs.isAccepted(partition)) continue;
+    const { topicId, partition: partitionId } = partition;
+    const eligible = { eligibleLeaderReplicas: [logs.nodeId], lastKnownElr: [] };
+    records.push({ type: "PartitionChange", topicId, partitionId, ...eligible });
   }
   return records;
+}
+
+function mustWait(
+  image: MetadataImage,
+  partition: PartitionImage,
+  id: number,
+  rules: ElectionSettings,
+): boolean {
+  const eligible = [...partition.isr, ...partition.elr];
+  return (
+    isDirectoryLost(image, partition, id) &&
+    eligible.includes(id) &&
+    !eligible.some((other) => isReplicaOnline(image, partition, other)) &&
+    !rules.of(partition.topicId).allowsUnclean
+  );
 }
 
 /** A topic setting that elections need has changed: ELRs may change, and leaders may be elected. */
@@ -148,7 +179,15 @@ function withoutOfflineReplicas(
   const located = directories === undefined ? partition : { ...partition, directories };
   const isOnline = (id: number): boolean => isReplicaOnline(image, located, id);
   const isr = partition.isr.filter((id) => isOnline(id) && uncleanReplicas?.has(id) !== true);
-  return changePartition(partition, { isr, isOnline, ...settings.of(partition.topicId), ...change });
+  const hasLostLog = (id: number): boolean =>
+    isDirectoryLost(image, located, id) && image.brokers.get(id)!.directoryIds.length > 0;
+  return changePartition(partition, {
+    isr,
+    isOnline,
+    hasLostLog,
+    ...settings.of(partition.topicId),
+    ...change,
+  });
 }
 
 // ---- ElectLeaders ----
@@ -161,6 +200,7 @@ export function decideElectLeaders(
   image: MetadataImage,
   { electionType, topicPartitions }: ElectLeadersRequest,
   settings: ControllerSettings,
+  logEnds: LogEnds = new LogEnds(),
 ): ControllerDecision<ElectLeadersResponse> {
   const isUnclean = electionType === electionTypes.unclean;
   if (!isUnclean && electionType !== electionTypes.preferred) {
@@ -178,7 +218,9 @@ export function decideElectLeaders(
       if (seen.has(key)) continue;
       seen.add(key);
       const partition = findTopic(image, topic)?.partitions[index];
-      const outcome = isUnclean ? electAny(image, partition, elections) : electPreferred(image, partition);
+      const outcome = isUnclean
+        ? electAny(image, partition, elections, logEnds)
+        : electPreferred(image, partition);
       if (!isApiError(outcome)) {
         records.push(outcome);
         partitionResult.push({ partitionId: index, errorCode: ErrorCode.NONE, errorMessage: null });
@@ -231,6 +273,7 @@ function electAny(
   image: MetadataImage,
   partition: PartitionImage | undefined,
   elections: ElectionSettings,
+  logEnds: LogEnds,
 ): NewRecord | ApiError {
   if (partition === undefined) return unknownPartition;
   if (partition.leader >= 0)
@@ -239,10 +282,15 @@ function electAny(
     const text = `an unclean election could give out a schema id twice: ${registryOwnsTopic}`;
     return { error: "POLICY_VIOLATION", text };
   }
-  const isOnline = (id: number): boolean => isReplicaOnline(image, partition, id);
+  const directories = electableDirectories(image, partition);
+  const isOnline = (id: number): boolean => isReplicaOnline(image, { ...partition, directories }, id);
+  const moved = partition.replicas.filter((id) => isOnline(id) && !isReplicaOnline(image, partition, id));
   const record = changePartition(partition, {
     isr: partition.isr.filter(isOnline),
     isOnline,
+    directories,
+    uncleanReplicas: new Set(moved),
+    uncleanOrder: logEnds.ranked(image, partition),
     ...elections.of(partition.topicId),
     allowsUnclean: true,
     allowsAdding: true,
@@ -250,6 +298,15 @@ function electAny(
   if (record?.type === "PartitionChange" && (record.leader ?? -1) >= 0) return record;
   const text = `none of the replicas [${partition.replicas}] is online`;
   return { error: "ELIGIBLE_LEADERS_NOT_AVAILABLE", text };
+}
+
+/** If no replica is online, those in lost directories start again in working ones. */
+function electableDirectories(image: MetadataImage, partition: PartitionImage): readonly Uuid[] {
+  if (partition.replicas.some((id) => isReplicaOnline(image, partition, id))) return partition.directories;
+  return partition.replicas.map((id) => {
+    const broker = image.brokers.get(id);
+    return (isActive(broker) ? broker.directoryIds[0] : undefined) ?? directoryOf(partition, id);
+  });
 }
 
 // ---- Rebalance ----

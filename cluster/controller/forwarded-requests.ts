@@ -13,6 +13,7 @@ import { decideAssignReplicasToDirs } from "./broker-requests.ts";
 import { decideUnregisterBroker } from "./brokers.ts";
 import { decideAlterConfigs, decideIncrementalAlterConfigs } from "./configs.ts";
 import { decideElectLeaders } from "./elections.ts";
+import type { LogEnds } from "./log-ends.ts";
 import type { MutationQuota } from "./mutation-quotas.ts";
 import { decideAlterQuotas } from "./quotas.ts";
 import { decideAlterPartitionReassignments } from "./reassignments.ts";
@@ -25,6 +26,7 @@ interface ForwardContext {
   readonly settings: ControllerSettings;
   readonly random: Random;
   readonly hashes: Hashes;
+  readonly logEnds?: LogEnds;
   quorum(): readonly QuorumVersion[];
   /** The quota of the request's client. */
   mutationQuota(image: MetadataImage): MutationQuota;
@@ -88,7 +90,9 @@ const byApiKey: ReadonlyMap<number, Prepare> = new Map([
   }),
   decideWith(apis.IncrementalAlterConfigs, decideIncrementalAlterConfigs),
   decideWith(apis.AlterConfigs, decideAlterConfigs),
-  decideWith(apis.ElectLeaders, decideElectLeaders),
+  prepareWith(apis.ElectLeaders, (request, { settings, logEnds }) => {
+    return (image) => decideElectLeaders(image, request, settings, logEnds);
+  }),
   decideWith(apis.AlterPartitionReassignments, decideAlterPartitionReassignments),
   decideWith(apis.UnregisterBroker, decideUnregisterBroker),
   decideWith(apis.AssignReplicasToDirs, decideAssignReplicasToDirs),

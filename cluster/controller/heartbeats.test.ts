@@ -20,6 +20,7 @@ describe("heartbeats", () => {
     stalledDirectoryIds: [],
     strainedDirectoryIds: [],
     unreachableBrokerIds: [],
+    leaderlessLogs: [],
     ...change,
   });
 

@@ -39,6 +39,10 @@ export interface PartitionTarget {
   readonly allowsAdding?: boolean;
   /** The replica's broker is active and its log directory works. */
   isOnline(id: number): boolean;
+  /** The order in which an unclean election tries the replicas; by default that of the assignment. */
+  readonly uncleanOrder?: readonly number[];
+  /** The replica could start again in another directory. Once there is a leader, it leaves the ELR to do so. */
+  readonly hasLostLog?: (id: number) => boolean;
   /** By default each broker has its own machine. */
   readonly machineOf?: (id: number) => number;
   /** Replicas whose logs may have lost records. They leave the ELR too. */
@@ -108,8 +112,9 @@ function electLeader(partition: PartitionImage, target: PartitionTarget): Electi
   if (clean !== undefined)
     return { isr: [clean], ...eligibleLeaders(partition, [clean], target), leader: clean };
   // A replica that is being added may have copied almost nothing, so it leads only on request.
-  const established = online.find((id) => !partition.adding.includes(id));
-  const unclean = established ?? (target.allowsAdding ? online[0] : undefined);
+  const candidates = target.uncleanOrder?.filter((id) => online.includes(id)) ?? online;
+  const established = candidates.find((id) => !partition.adding.includes(id));
+  const unclean = established ?? (target.allowsAdding ? candidates[0] : undefined);
   if (unclean === undefined || !target.allowsUnclean) return { isr, ...eligible, leader: -1 };
   return { isr: [unclean], elr: [], lastKnownElr: [], leader: unclean };
 }
@@ -117,12 +122,13 @@ function electLeader(partition: PartitionImage, target: PartitionTarget): Electi
 function eligibleLeaders(
   partition: PartitionImage,
   isr: readonly number[],
-  { minInsyncReplicas, uncleanReplicas }: PartitionTarget,
+  { minInsyncReplicas, uncleanReplicas, hasLostLog }: PartitionTarget,
 ): Pick<PartitionImage, "elr" | "lastKnownElr"> {
   if (isr.length >= effectiveMinIsr(partition, minInsyncReplicas)) return { elr: [], lastKnownElr: [] };
   const outside = partition.replicas.filter((id) => !isr.includes(id));
   const wereEligible = outside.filter((id) => partition.isr.includes(id) || partition.elr.includes(id));
-  const elr = wereEligible.filter((id) => uncleanReplicas?.has(id) !== true);
+  const isGone = (id: number): boolean => isr.length > 0 && hasLostLog?.(id) === true;
+  const elr = wereEligible.filter((id) => uncleanReplicas?.has(id) !== true && !isGone(id));
   const lastKnownElr = outside.filter(
     (id) => !elr.includes(id) && (wereEligible.includes(id) || partition.lastKnownElr.includes(id)),
   );

@@ -19,11 +19,11 @@ export class DiskFullError extends BrokerError {
   }
 }
 
-/** Retried after a moment, like DiskFullError. */
-export class LogBeingDeletedError extends BrokerError {
-  constructor(name: string) {
-    super("KAFKA_STORAGE_ERROR", `log ${name}: the former log of this partition is still being deleted`);
-    this.name = "LogBeingDeletedError";
+/** A log cannot be opened yet. Retried after a moment, like DiskFullError. */
+export class LogNotReadyError extends BrokerError {
+  constructor(name: string, why: string) {
+    super("KAFKA_STORAGE_ERROR", `log ${name}: ${why}`);
+    this.name = "LogNotReadyError";
   }
 }
 

@@ -1,42 +1,64 @@
-// shell: whether the replicas in a log directory are intact after a restart. Where they may not be, the
-// controller has to take them out of the ISR, and the directory remembers that on disk until the controller
-// knows:
+// shell: whether a log directory is as the node's last process left it. Where it may not be, the controller
+// has to take its replicas out of the ISR. The file .clean-shutdown has three lines and a checksum:
 //
-// - A damaged log is set aside: its folder is renamed to *-damaged, and to *-aside once the controller knows.
-//   The folder is kept for inspection, and the replica is copied again.
-// - The file .clean-shutdown says how the last process left the directory, and in which boot of the machine:
+//      clean | open       everything is on stable storage; or a process uses the directory, or crashed
+//      BOOT               of the machine: after a crash, unsynced writes are lost if it has changed
+//      EPOCH ID...        the history: the last registration that used the directory, by its broker epoch
+//                         and incarnation id, and the ids of the processes that have started since
 //
-//      clean  BOOT    everything is on stable storage, as the checkpoints say
-//      open   BOOT    a process uses the directory, or crashed: unsynced writes are lost if BOOT has changed
+// If the broker's last registration is not in the history, the directory is a copy from before it. Earlier
+// releases read two lines and write two, which rightly makes the history unknown.
 //
-// Invariants: an "open" mark of an earlier process is replaced only once the controller knows. A process that
-// crashes before that leaves the mark, and the next process reports the same again.
+// Invariants: the "open" and the BOOT of an earlier process are replaced only once the controller knows, so a
+// process that crashes before that reports the same again. A process is in the history before it registers.
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import type { Host } from "../../base/ports/env.ts";
-import type { Random } from "../../base/ports/random.ts";
+import type { Uuid } from "../../base/uuid.ts";
 import { readWholeFile, replaceFile } from "./atomic-file.ts";
-import { renameAway } from "./file-deletion.ts";
-import { baseOffsetsOf, damagedSuffix, folderName, setAsideSuffix } from "./file-names.ts";
+import { damagedSuffix, folderName, setAsideSuffix } from "./file-names.ts";
 import type { LogEnv } from "./log-folder.ts";
-import type { OffsetCheckpoints } from "./offset-checkpoints.ts";
-import type { FoundFolders } from "./partition-folders.ts";
-import type { LogDamagedError } from "./recovery.ts";
+import { type OffsetCheckpoints, verifiedText, withChecksum } from "./offset-checkpoints.ts";
+import { type FoundFolders, hasSegments } from "./partition-folders.ts";
+import type { SetAside } from "./set-aside.ts";
 
 const shutdownFile = ".clean-shutdown";
-/**
- * A marker file in the folder of a log where a read found damage. If a power cut removes it, another read
- * will find the damage again.
- */
-const damagedFile = "damaged";
 /** Folder names up to this length are never shortened, on any file system. */
 const wholeNameLengthMax = 100;
+/** After this many starts without a registration, the history becomes unknown. */
+const incarnationsMax = 100;
+
+export interface DirectoryHistory {
+  readonly brokerEpoch: number;
+  readonly incarnationIds: readonly Uuid[];
+}
+
+interface Mark {
+  readonly state: string;
+  readonly bootId: string;
+  readonly history: DirectoryHistory | null;
+}
 
 interface IntegrityOptions {
-  readonly env: LogEnv & { random: Random; host: Host };
+  readonly env: LogEnv & { host: Host };
   readonly path: string;
   readonly folders: FoundFolders;
   readonly offsets: OffsetCheckpoints;
+  readonly aside: SetAside;
   onFailed(error: DiskError): void;
+}
+
+/** Null if the file is missing. */
+export function readShutdownMark(
+  { disk, codecs }: Pick<LogEnv, "disk" | "codecs">,
+  path: string,
+): Mark | null {
+  const bytes = readWholeFile(disk, `${path}/${shutdownFile}`);
+  if (bytes === null) return null;
+  const [state = "", bootId = ""] = Buffer.from(bytes).toString("utf8").split("\n");
+  const line = verifiedText(bytes, (part) => codecs.crc32c(part))?.split("\n")[2];
+  if (!line) return { state, bootId, history: null };
+  const [epoch, ...incarnationIds] = line.split(" ");
+  return { state, bootId, history: { brokerEpoch: Number(epoch), incarnationIds } };
 }
 
 export class DirectoryIntegrity {
@@ -45,31 +67,40 @@ export class DirectoryIntegrity {
   /** The machine has not restarted since the last process: its writes are at least in the page cache. */
   readonly isSameBoot: boolean;
   readonly #options: IntegrityOptions;
-  /** Folders of damaged logs that the controller does not know about. */
+  /** Files vanished after a crash, so the recovery points cannot show whether records did too. */
+  readonly #hasLostFiles: boolean;
+  #mark: Mark;
+  /** Folders named *-damaged: logs that an earlier release set aside, and had yet to report. */
   #unreported: string[];
   #isReported = false;
 
   constructor(options: IntegrityOptions) {
     this.#options = options;
-    this.#unreported = [...options.folders.damaged];
-    const { env, path } = options;
-    const bytes = readWholeFile(env.disk, `${path}/${shutdownFile}`);
-    const [state, bootId] = (bytes === null ? "" : Buffer.from(bytes).toString("utf8")).split("\n");
-    // The last process may have ended between setting a log aside and writing the checkpoints.
+    const { env, path, folders, offsets } = options;
+    this.#unreported = [...folders.damaged];
     for (const name of this.unreportedNames ?? [])
-      if (!env.disk.exists(`${path}/${name}`)) options.offsets.forget(name);
-    this.wasClean = state === "clean";
-    this.isSameBoot = bootId === env.host.bootId;
+      if (!env.disk.exists(`${path}/${name}`)) offsets.forget(name);
+    const mark = readShutdownMark(env, path);
+    this.#mark = mark ?? { state: "open", bootId: "", history: null };
+    this.wasClean = mark?.state === "clean";
+    this.isSameBoot = mark?.bootId === env.host.bootId;
+    this.#hasLostFiles =
+      !this.wasClean &&
+      offsets.lacksRecoveryPoints &&
+      mark?.history !== null &&
+      folders.logs.some((log) => hasSegments(env.disk, `${path}/${folderName(log)}`));
+  }
+
+  /** Null if it is unknown. */
+  get history(): DirectoryHistory | null {
+    return this.#mark.history;
   }
 
   get hasUnreportedDamage(): boolean {
     return this.#unreported.length > 0;
   }
 
-  /**
-   * The names of the damaged logs that the controller does not know about; null if a name cannot be
-   * determined.
-   */
+  /** The logs of the folders named *-damaged; null if a name cannot be determined. */
   get unreportedNames(): string[] | null {
     const names = this.#unreported.map((path) => {
       const folder = path.slice(path.lastIndexOf("/") + 1, -damagedSuffix.length);
@@ -84,30 +115,50 @@ export class DirectoryIntegrity {
     return this.#isReported;
   }
 
-  /** Removes the clean-shutdown mark, because from now on this process can crash. */
-  async begin(): Promise<void> {
-    if (!this.wasClean) return;
+  /**
+   * Removes the clean-shutdown mark, because from now on this process can crash. `incarnationId` is null
+   * unless this process will register with the directory.
+   */
+  async begin(incarnationId: Uuid | null): Promise<void> {
+    const { env, path } = this.#options;
+    const before = this.#mark;
+    // No registration matches an empty list.
+    let history = this.#hasLostFiles
+      ? { brokerEpoch: before.history?.brokerEpoch ?? 0, incarnationIds: [] }
+      : before.history;
+    if (history !== null && incarnationId !== null) {
+      const incarnationIds = [...history.incarnationIds, incarnationId];
+      history = incarnationIds.length > incarnationsMax ? null : { ...history, incarnationIds };
+    }
+    if (!this.wasClean && history === before.history) return;
+    this.#mark = { state: "open", bootId: this.wasClean ? env.host.bootId : before.bootId, history };
     try {
-      await this.#writeMark("open");
+      await this.#write();
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       // Without a mark nothing is assumed about the last process.
-      const { env, path } = this.#options;
-      env.disk.remove(`${path}/${shutdownFile}`);
+      if (env.disk.exists(`${path}/${shutdownFile}`)) env.disk.remove(`${path}/${shutdownFile}`);
       await env.disk.syncDirectory(path);
     }
   }
 
-  /** The controller has removed the replicas that may be damaged from the ISR. */
-  async noteReported(): Promise<void> {
-    const { env, onFailed } = this.#options;
+  /**
+   * The controller has removed the replicas that may be damaged from the ISR. `registration` is null if this
+   * process has no replicas here.
+   */
+  async noteReported(registration: DirectoryHistory | null): Promise<void> {
+    const { env, aside, onFailed } = this.#options;
     this.#isReported = true;
     const folders = this.#unreported;
     this.#unreported = [];
+    this.#mark = { state: "open", bootId: env.host.bootId, history: registration ?? this.#mark.history };
     try {
-      for (const path of folders)
-        env.disk.rename(path, path.slice(0, -damagedSuffix.length) + setAsideSuffix);
-      await this.#writeMark("open");
+      for (const path of folders) {
+        const renamed = path.slice(0, -damagedSuffix.length) + setAsideSuffix;
+        env.disk.rename(path, renamed);
+        aside.add(renamed);
+      }
+      await this.#write();
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
       // The old mark stays, which is safe: the next process reports again. This runs in a separate turn,
@@ -118,86 +169,16 @@ export class DirectoryIntegrity {
 
   /** For a clean shutdown. Does nothing while the controller does not know what this directory has lost. */
   async markClean(): Promise<void> {
-    if (this.#isReported || this.wasClean) await this.#writeMark("clean");
+    if (!this.#isReported && !this.wasClean) return;
+    this.#mark = { ...this.#mark, state: "clean" };
+    await this.#write();
   }
 
-  #writeMark(state: "open" | "clean"): Promise<void> {
+  #write(): Promise<void> {
     const { env, path } = this.#options;
-    return replaceFile(env.disk, path, shutdownFile, Buffer.from(`${state}\n${env.host.bootId}`));
-  }
-
-  // ---- Damaged logs ----
-
-  logDamage(name: string, { offset, file, position, what, message }: LogDamagedError): void {
-    const { metrics, log } = this.#options.env;
-    metrics.counter("ottla_log_damaged_total", "Logs found damaged at recovery").add(1);
-    log.error({ log: name, file, position, offset, what }, message);
-  }
-
-  /** A read found damage in this log. The next process sets it aside. */
-  markDamaged(folder: string): void {
-    this.#orFail(() => this.#options.env.disk.open(`${folder}/${damagedFile}`, { create: true }).close());
-  }
-
-  /** Sets a log aside; another one can be created in its place. */
-  setAside(name: string): void {
-    const { env, path, offsets } = this.#options;
-    offsets.forget(name);
-    this.#orFail(() => {
-      const keptAs = renameAway(env, `${path}/${name}`, damagedSuffix);
-      this.#unreported.push(keptAs);
-      env.log.error(
-        { log: name, keptAs },
-        "set a damaged log aside; its replica will be copied again, and the folder renamed to *-aside",
-      );
-    });
-  }
-
-  /** Sets aside a log that the metadata expects in another directory. */
-  keepMisplaced(name: string): void {
-    const { env, path } = this.#options;
-    this.#orFail(() => {
-      if (!env.disk.exists(`${path}/${name}`)) return;
-      const keptAs = renameAway(env, `${path}/${name}`, setAsideSuffix);
-      env.log.warn({ log: name, keptAs }, "set a log aside: its replica belongs in another log directory");
-    });
-  }
-
-  /** Sets a log aside if a read of an earlier process found damage in it. Returns whether it did. */
-  setAsideIfMarked(name: string): boolean {
-    const { env, path } = this.#options;
-    const isMarked = env.disk.exists(`${path}/${name}/${damagedFile}`);
-    if (isMarked) this.setAside(name);
-    return isMarked;
-  }
-
-  /**
-   * Sets aside logs that have records but have lost their topic id, because a new log in their place would be
-   * mistaken for the old one. Skips `exceptTopic`, since the metadata log is not a replica.
-   *
-   * A folder without records may be that of a recreated topic, whose creation a crash interrupted. If the
-   * checkpoint names a topic id, the metadata shows later whether that topic's log is missing.
-   */
-  setAsideWithoutTopicId(exceptTopic: string): void {
-    const { folders, offsets } = this.#options;
-    const identified = new Set([...offsets.withRecords()].map(folderName));
-    for (const name of folders.withoutTopicId) {
-      if (name.startsWith(`${exceptTopic}-`) || offsets.get("recovery", name) === 0) continue;
-      if (!identified.has(name) || this.#hasSegments(name)) this.setAside(name);
-    }
-  }
-
-  #hasSegments(name: string): boolean {
-    const { env, path } = this.#options;
-    return baseOffsetsOf(env.disk.list(`${path}/${name}`)).length > 0;
-  }
-
-  #orFail(run: () => void): void {
-    try {
-      run();
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error;
-      this.#options.onFailed(error);
-    }
+    const { state, bootId, history } = this.#mark;
+    const line = history === null ? "" : [history.brokerEpoch, ...history.incarnationIds].join(" ");
+    const bytes = withChecksum(`${state}\n${bootId}\n${line}\n`, (part) => env.codecs.crc32c(part));
+    return replaceFile(env.disk, path, shutdownFile, bytes);
   }
 }

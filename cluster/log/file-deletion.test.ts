@@ -208,16 +208,16 @@ describe.each(topics)("the log of topic %s", (topicName) => {
     expect([folders(), directory.failure]).toEqual([[], null]);
   });
 
-  it("is set aside as damaged, and stays aside once that is known", async () => {
-    const { world, node, key, directory, append, folders, start } = await stageTopic(topicName);
+  it("is set aside, and stays aside", async () => {
+    const { world, node, key, directory, append, start } = await stageTopic(topicName);
     append();
-    directory.setAside(key);
-    expect(folders()).toEqual([expect.stringMatching(/-damaged$/)]);
+    directory.setAside(key, "why");
+    await world.runFor(100);
     node.crash({ kind: "process" });
     const again = await start();
     await world.runFor(100);
     expect(foldersOn(again.env.disk)).toEqual([expect.stringMatching(/-aside$/)]);
-    expect([again.failure, again.found]).toEqual([null, []]);
+    expect([again.failure, again.found, again.aside.list()[0]?.reason]).toEqual([null, [], "why"]);
   });
 });
 

@@ -135,10 +135,10 @@ export class FileDeletion {
 }
 
 /** Gives a file or folder a unique name with this suffix, and returns its new path. A crash may undo it. */
-export function renameAway(env: DeletionEnv, path: string, suffix: string): string {
+export function renameAway(env: DeletionEnv, path: string, suffix: string, newName?: string): string {
   const ending = `.${randomUuid(env.random)}${suffix}`;
   const slash = path.lastIndexOf("/") + 1;
-  const name = path.slice(slash);
+  const name = newName ?? path.slice(slash);
   const rename = (start: string): string => {
     const renamed = `${path.slice(0, slash)}${start}${ending}`;
     env.disk.rename(path, renamed);
@@ -267,8 +267,13 @@ export function settleDeletedSegments(
   return { startOffset: settledStart, deletedFiles };
 }
 
-/** Like `settleDeletedSegments`, but only gives segments their names back, and deletes nothing. */
-export function undoSegmentDeletions(disk: Disk, folder: string, startOffset: number): void {
+/** The highest log start offset that the name of a deleted segment holds; 0 if there is none. */
+export function movedStartOffset(disk: Disk, folder: string): number {
+  return Math.max(0, ...disk.list(folder).map((name) => Number(deletedSegmentPattern.exec(name)?.[2] ?? 0)));
+}
+
+/** Like `settleDeletedSegments`, but deletes nothing. Returns the log start offset. */
+export function undoSegmentDeletions(disk: Disk, folder: string, startOffset: number): number {
   const deletion: Eraser = { delete: () => {}, deleteObsolete: () => {}, resume: () => {} };
-  settleDeletedSegments(disk, folder, { startOffset, deletion });
+  return settleDeletedSegments(disk, folder, { startOffset, deletion }).startOffset;
 }

@@ -9,10 +9,12 @@
 
 /** Marks files and folders that are being deleted. */
 export const deletedSuffix = "-delete";
-/** Marks the folder of a damaged log that the controller does not know about yet. */
+/** Earlier releases marked the folder of a damaged log like this, until the controller knew about it. */
 export const damagedSuffix = "-damaged";
-/** Marks the folder of a damaged log whose replica has left the ISR. It stays on disk for inspection. */
+/** Marks a folder that only an operator removes (set-aside.ts). */
 export const setAsideSuffix = "-aside";
+/** Says why its folder was set aside, or is about to be. */
+export const reasonFile = "set-aside.txt";
 export const cleanedSuffix = ".cleaned";
 
 const segmentPattern = /^(\d{20})\.log$/;

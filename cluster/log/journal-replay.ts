@@ -68,6 +68,15 @@ export async function replayJournal(options: ReplayOptions): Promise<void> {
   await removeJournal(env, path);
 }
 
+/** Returns from which offset on the journal holds a log's last records; undefined if it holds none. */
+export async function journaledFrom(
+  env: LogEnv,
+  path: string,
+): Promise<(log: FoundLog) => number | undefined> {
+  const runs = await readRuns(env, path);
+  return (log) => runs.get(labelOf({ name: folderName(log), topicId: log.topicId }))?.from.end;
+}
+
 /** Only once all logs have synced their own files. */
 export async function removeJournal(env: LogEnv, path: string): Promise<void> {
   for (const file of filesByAge(env.disk, path)) {

@@ -105,7 +105,7 @@ export class LeaderEpochCache {
   }
 }
 
-const fileName = "leader-epoch-checkpoint";
+export const epochFileName = "leader-epoch-checkpoint";
 
 export class LeaderEpochFile {
   /** True if the log has epochs that the file lacks. */
@@ -141,7 +141,7 @@ export class LeaderEpochFile {
       try {
         const { disk, codecs } = this.#env;
         const bytes = withChecksum(text, (part) => codecs.crc32c(part));
-        await replaceFile(disk, this.#path, fileName, bytes);
+        await replaceFile(disk, this.#path, epochFileName, bytes);
         this.#durableText = text;
       } catch (error) {
         this.isBehind = true;
@@ -157,7 +157,7 @@ export class LeaderEpochFile {
    */
   read(startOffset: number): LeaderEpochCache | null {
     const { disk, codecs, log } = this.#env;
-    const file = `${this.#path}/${fileName}`;
+    const file = `${this.#path}/${epochFileName}`;
     const bytes = readWholeFile(disk, file);
     if (bytes === null) return null;
     const text = verifiedText(bytes, (part) => codecs.crc32c(part));

@@ -10,12 +10,14 @@ import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { AppendCache } from "./append-cache.ts";
+import { DamagedLogs, damageRemedy } from "./damaged-logs.ts";
+import { DepartingLogs } from "./departing-logs.ts";
 import {
   DirectoryHealth,
   type DiskFullError,
   DiskRoom,
   freeBytes,
-  LogBeingDeletedError,
+  LogNotReadyError,
   type Refusal,
 } from "./directory-health.ts";
 import {
@@ -24,7 +26,7 @@ import {
   type LockedDirectory,
   lockDirectory,
 } from "./directory-identity.ts";
-import { DirectoryIntegrity } from "./directory-integrity.ts";
+import { type DirectoryHistory, DirectoryIntegrity } from "./directory-integrity.ts";
 import { DiskBacklog } from "./disk-backlog.ts";
 import { FileDeletion } from "./file-deletion.ts";
 import { folderName } from "./file-names.ts";
@@ -38,6 +40,7 @@ import { PartitionLog } from "./partition-log.ts";
 import { LogDamagedError, runAllSteps } from "./recovery.ts";
 import type { LogConfig } from "./replica-log.ts";
 import { IdleFiles } from "./segment-file.ts";
+import { reasonOf, SetAside } from "./set-aside.ts";
 import { SyncJournal } from "./sync-journal.ts";
 import { type Syncable, SyncRounds } from "./sync-rounds.ts";
 
@@ -64,6 +67,8 @@ interface DirectoryOptions {
   onFailed: (reason: string) => void;
   /** The folder's lock, if the caller has taken it. The directory releases it. */
   lock?: DiskLock;
+  /** Of this process, if it will register as a broker with this directory. */
+  incarnationId?: Uuid | null;
   /** Default: limits.segmentFilesOpenMax. */
   segmentFilesOpenMax?: number;
   /** The disk space that records must leave free, in bytes. Default: 0. */
@@ -77,6 +82,8 @@ export class LogDirectory implements ParentDirectory {
   /** Logs that were in the directory when it was opened. */
   readonly found: readonly FoundLog[];
   readonly integrity: DirectoryIntegrity;
+  readonly damaged: DamagedLogs;
+  readonly aside: SetAside;
   readonly offsets: OffsetCheckpoints;
   readonly rounds: SyncRounds;
   readonly journal: SyncJournal;
@@ -90,8 +97,8 @@ export class LogDirectory implements ParentDirectory {
   readonly #health: DirectoryHealth;
   readonly #logs = new OpenLogs();
   readonly #newFolders: NewFolders;
-  /** Names of logs whose folder is deleted with the next checkpoint. */
-  readonly #leaving = new Map<string, { readonly keepsFolder: boolean }>();
+  readonly #departing: DepartingLogs;
+  readonly #withDamagedTopicId: ReadonlySet<string>;
   /** The chain of checkpoint writes, which run one at a time. */
   #checkpointing: Promise<void> = Promise.resolve();
   /** The last checkpoint write, if it has not started yet. */
@@ -165,17 +172,23 @@ export class LogDirectory implements ParentDirectory {
     this.idleFiles = new IdleFiles(options.segmentFilesOpenMax ?? limits.segmentFilesOpenMax);
     this.#newFolders = new NewFolders(disk, path);
     this.offsets = new OffsetCheckpoints(env, path);
-    const folders = findFolders(disk, path);
-    this.deletion.resume(folders.deleted);
+    const { offsets, deletion } = this;
+    const folders = findFolders(disk, path, (name) => offsets.topicIdOf(name));
+    deletion.resume(folders.deleted);
     this.found = folders.logs;
-    this.offsets.addFound(folders.logs);
-    this.integrity = new DirectoryIntegrity({
-      env,
-      path,
-      folders,
-      offsets: this.offsets,
-      onFailed: onDiskFailed,
-    });
+    this.#withDamagedTopicId = folders.withDamagedTopicId;
+    const aside = new SetAside(env, path, folders.aside);
+    this.aside = aside;
+    const parts = { env, path, offsets, aside, onFailed: onDiskFailed };
+    this.integrity = new DirectoryIntegrity({ ...parts, folders });
+    offsets.addFound(folders.logs, this.wasClean);
+    this.damaged = new DamagedLogs({ ...parts, wasClean: this.wasClean }, folders.logs.map(folderName));
+    const isBusy = (name: string): boolean => this.damaged.isSalvaging(name);
+    this.#departing = new DepartingLogs({ disk, path, aside, deletion, isBusy });
+    for (const name of folders.condemned) {
+      offsets.forget(name);
+      this.#departing.add(name, reasonOf(disk, `${path}/${name}`));
+    }
   }
 
   /** Locks the folder, and formats it if it is empty. Throws ForeignDirectoryError, or DiskError ELOCKED. */
@@ -194,7 +207,7 @@ export class LogDirectory implements ParentDirectory {
         recoveryPointOf: (name) => offsets.get("recovery", name),
         startOffsetOf: (name) => offsets.get("start", name),
       });
-      await directory.integrity.begin();
+      await directory.integrity.begin(options.incarnationId ?? null);
       directory.deletion.start();
       directory.checkpointSoon();
       directory.#scheduleCheckpoint();
@@ -224,9 +237,9 @@ export class LogDirectory implements ParentDirectory {
   }
 
   /** The controller has removed the replicas that this directory may have lost from the ISR. */
-  noteReported(): void {
+  noteReported(registration: DirectoryHistory | null = null): void {
     if (this.integrity.isReported || this.failure !== null || this.#isClosed) return;
-    this.#checkpointing = this.#checkpointing.then(() => this.integrity.noteReported());
+    this.#checkpointing = this.#checkpointing.then(() => this.integrity.noteReported(registration));
   }
 
   // ---- Logs ----
@@ -236,7 +249,7 @@ export class LogDirectory implements ParentDirectory {
     return this.#logs.get(folderName(key));
   }
 
-  /** Opens a log, or creates it. Throws LogDamagedError, DiskFullError, or LogBeingDeletedError. */
+  /** Opens a log, or creates it. Throws LogDamagedError, DiskFullError, or LogNotReadyError. */
   openLog(key: PartitionKey, topicId: Uuid, config: LogConfig): PartitionLog {
     return this.#openLog({ key, topicId, config }, null);
   }
@@ -247,7 +260,7 @@ export class LogDirectory implements ParentDirectory {
     const name = folderName(key);
     const known = this.#logs.get(name);
     if (known) return known;
-    if (this.#leaving.has(name)) throw new LogBeingDeletedError(name);
+    if (this.#departing.has(name)) throw new LogNotReadyError(name, "the former log is still being deleted");
     const path = `${this.path}/${name}`;
     const { disk } = this.env;
     try {
@@ -257,7 +270,8 @@ export class LogDirectory implements ParentDirectory {
       const isCreated =
         config.isCreatedLazily !== true || similar !== null || this.offsets.has(name) || disk.exists(path);
       // After a crash the metadata file in it may not be on stable storage, and is written again.
-      if (isCreated && (!this.wasClean || !disk.exists(`${path}/partition.metadata`)))
+      const isDoubtful = !this.wasClean || this.#withDamagedTopicId.has(name);
+      if (isCreated && (isDoubtful || !disk.exists(`${path}/partition.metadata`)))
         this.createFolder({ path, topicId });
       let folder = recovered;
       if (folder === null) {
@@ -278,7 +292,10 @@ export class LogDirectory implements ParentDirectory {
   #openingFailed(name: string, error: unknown): unknown {
     if (isDiskFull(error)) return this.full(error.message);
     if (error instanceof DiskError) return this.failed(error);
-    if (error instanceof LogDamagedError) this.integrity.logDamage(name, error);
+    if (!(error instanceof LogDamagedError)) return error;
+    const { offset, file, position, what, message } = error;
+    this.env.metrics.counter("ottla_log_damaged_total", "Logs found damaged at recovery").add(1);
+    this.env.log.error({ log: name, file, position, offset, what }, message);
     return error;
   }
 
@@ -294,7 +311,7 @@ export class LogDirectory implements ParentDirectory {
     const name = folderName(key);
     const during = <Result>(run: () => Result): Result => host.during("log-recovery", name, run);
     let recovered: LogFolder | null = null;
-    if (!this.wasClean && this.failure === null) {
+    if ((!this.wasClean || this.damaged.marks.has(name)) && this.failure === null) {
       const folder = this.#newFolder(name, topicId, true);
       const steps = folder.recover(config.indexIntervalBytes);
       try {
@@ -356,15 +373,22 @@ export class LogDirectory implements ParentDirectory {
 
   /**
    * Closes the log and deletes its folder. `mayReturn`: the partition still exists, and can be assigned to
-   * this broker again with the same topic id. Its entries are then removed from the checkpoints before its
-   * folder, and no new log is created until both are gone. Otherwise recovery could mistake the new log for a
-   * damaged old one. `keepsFolder`, with `mayReturn`: the folder is set aside instead.
+   * this broker again with the same topic id.
    */
-  deleteLog(
-    key: PartitionKey,
-    { mayReturn = false, keepsFolder = false }: { mayReturn?: boolean; keepsFolder?: boolean } = {},
-  ): void {
+  deleteLog(key: PartitionKey, { mayReturn = false }: { mayReturn?: boolean } = {}): void {
     const name = folderName(key);
+    this.#forget(name);
+    if (mayReturn || this.damaged.isSalvaging(name)) this.#depart(name, null);
+    else this.deletion.delete(`${this.path}/${name}`);
+  }
+
+  /** Closes the log and keeps its folder under another name. Another log can then be created in its place. */
+  setAside(key: PartitionKey, reason: string): void {
+    this.#forget(folderName(key));
+    this.#depart(folderName(key), reason);
+  }
+
+  #forget(name: string): void {
     const log = this.#logs.get(name);
     if (log !== undefined) {
       log.abandon();
@@ -372,43 +396,36 @@ export class LogDirectory implements ParentDirectory {
       this.#logs.remove(name);
     }
     this.offsets.forget(name);
+    this.damaged.forget(name);
     if (log !== undefined) this.journal.forget(log);
-    if (mayReturn) {
-      this.#leaving.set(name, { keepsFolder });
-      this.checkpointSoon();
-    } else this.deletion.delete(`${this.path}/${name}`);
   }
 
-  /** Keeps a damaged log out of the way; another one can be created in its place. */
-  setAside(key: PartitionKey): void {
-    this.integrity.setAside(folderName(key));
+  #depart(name: string, keptBecause: string | null): void {
+    this.#departing.add(name, keptBecause);
+    this.checkpointSoon();
   }
 
   /**
-   * The folders of these logs are gone, along with committed records. The controller learns of damage only
-   * when the broker registers, so the logs are marked for the next process, and this one takes the directory
-   * offline.
+   * These logs have lost records, or cannot be used as they are. The controller learns of damage only when
+   * the broker registers, so they are marked for the next process, and this one takes the directory offline.
    */
-  logsLost(logs: readonly FoundLog[]): void {
-    const names = logs.map(folderName);
+  failWithLogs(logs: readonly FoundLog[], reason: string): void {
     try {
       for (const { topicId, ...key } of logs) {
-        const path = `${this.path}/${folderName(key)}`;
-        this.createFolder({ path, topicId });
-        this.integrity.markDamaged(path);
+        this.createFolder({ path: `${this.path}/${folderName(key)}`, topicId });
+        this.damaged.mark(folderName(key));
       }
     } catch (error) {
-      // Without its mark, the next process finds the log missing again.
+      // Without its mark, the next process finds the same again.
       if (!(error instanceof DiskError || error instanceof BrokerError)) throw error;
     }
-    const shown = names.slice(0, 5).join(", ") + (names.length > 5 ? ` and ${names.length - 5} more` : "");
-    this.fail(`the logs ${shown} are missing; restart the broker to copy them from the other replicas`);
+    this.fail(`${reason}. ${damageRemedy(this.path)}`);
   }
 
   /** A disk that returns different bytes than were written has failed. */
-  damageRead({ path }: LogFolder, what: string): void {
-    this.integrity.markDamaged(path);
-    this.fail(what);
+  damageRead({ name }: LogFolder, what: string): void {
+    this.damaged.mark(name);
+    this.fail(`${what}. ${damageRemedy(this.path)}`);
   }
 
   // ---- Checkpoints ----
@@ -455,17 +472,12 @@ export class LogDirectory implements ParentDirectory {
   async #writeOffsets(): Promise<void> {
     this.checkUsable();
     await this.#logs.raiseRecoveryPoints(this.offsets);
-    const leaving = [...this.#leaving];
-    await this.offsets.write();
-    for (const [name, { keepsFolder }] of leaving) {
-      if (keepsFolder) this.integrity.keepMisplaced(name);
-      else this.deletion.delete(`${this.path}/${name}`);
-      this.#leaving.delete(name);
-    }
+    await this.#departing.around(() => this.offsets.write());
   }
 
   #scheduleCheckpoint(): void {
     this.#timer = this.env.clock.after(checkpointEveryMs, () => {
+      this.aside.refresh();
       const next = (): void => {
         if (this.failure === null && !this.#isClosed) this.#scheduleCheckpoint();
       };
@@ -520,6 +532,7 @@ export class LogDirectory implements ParentDirectory {
     this.#isClosed = true;
     this.deletion.stop();
     this.journal.stop();
+    if (this.damaged.marks.size > 0) await this.damaged.close();
     await this.journal.idle();
     await this.rounds.idle();
     await this.#checkpointing;

@@ -7,7 +7,7 @@ import { buildBatch } from "../../proto/batch/build.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { caseBlind } from "../../test/support/log/disks.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
-import { LogBeingDeletedError } from "./directory-health.ts";
+import { LogNotReadyError } from "./directory-health.ts";
 
 const config = { ...logConfig, isCreatedLazily: true };
 const folder = "/data/flights-0";
@@ -88,7 +88,7 @@ describe("a log that is created with its first write", () => {
       await first.settle();
       await first.directory.writeCheckpoints();
       first.directory.deleteLog(key, { mayReturn: true });
-      expect(() => first.directory.openLog(key, topicId, config)).toThrow(LogBeingDeletedError);
+      expect(() => first.directory.openLog(key, topicId, config)).toThrow(LogNotReadyError);
       if (when !== "at once") await world.runFor(500);
       if (when === "after its first write") {
         const fresh = first.directory.openLog(key, topicId, config);

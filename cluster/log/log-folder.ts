@@ -229,8 +229,8 @@ export class LogFolder {
   }
 
   /**
-   * A segment that was valid now has a broken batch, so the disk has failed. The log is marked, and set aside
-   * at the next start. Returns the error to throw.
+   * A segment that was valid now has a broken batch, so the disk has failed. The log is marked for the next
+   * start. Returns the error to throw.
    */
   damaged({ path: file, position, what }: BrokenBatchError): BrokerError {
     const { log, metrics } = this.env;

@@ -42,6 +42,8 @@ export class OffsetCheckpoints {
   readonly #topicIds = new Map<string, string>();
   /** True if the log start offset checkpoint is missing or damaged. */
   #lacksStarts = false;
+  /** True if the recovery point checkpoint was missing or damaged. */
+  lacksRecoveryPoints = false;
 
   constructor(env: CheckpointEnv, directory: string) {
     this.#env = env;
@@ -72,19 +74,22 @@ export class OffsetCheckpoints {
 
   /**
    * Registers the logs that were found in the directory. If there is no checkpoint of log start offsets, each
-   * log starts at its first segment. That offset is stored, so that a lost first segment is noticed from then
-   * on.
+   * log starts at its first segment, as does one that a clean shutdown did not know. That offset is stored,
+   * so that a lost first segment is noticed from then on.
    */
-  addFound(logs: readonly FoundLog[]): void {
+  addFound(logs: readonly FoundLog[], wasClean: boolean): void {
     const { disk } = this.#env;
     for (const log of logs) {
       const name = folderName(log);
       this.setTopicId(name, log.topicId);
-      if (!this.#lacksStarts) continue;
+      const isMovedHere = wasClean && !this.has(name);
+      if (!this.#lacksStarts && !isMovedHere) continue;
       const firstBase = baseOffsetsOf(disk.list(`${this.#directory}/${name}`))[0] ?? 0;
       if (firstBase > 0) this.set("start", name, firstBase);
     }
     if (this.#lacksStarts) this.#dirty.add("start");
+    // From now on, its absence shows that files have vanished.
+    if (this.lacksRecoveryPoints) this.#dirty.add("recovery");
   }
 
   /** Drops entries that were written for another topic of this name. */
@@ -96,6 +101,11 @@ export class OffsetCheckpoints {
       this.#entries[kind].delete(name);
       this.#dirty.add(kind);
     }
+  }
+
+  /** The topic id that the recovery point of this log was stored with; null if there is none. */
+  topicIdOf(name: string): string | null {
+    return this.#entries.recovery.get(name)?.topicId ?? null;
   }
 
   get(kind: CheckpointKind, name: string): number {
@@ -177,6 +187,7 @@ export class OffsetCheckpoints {
     const entries = text === null ? null : parseCheckpoint(text);
     if (entries === null && bytes !== null) log.warn({ file }, "ignoring a damaged checkpoint");
     if (entries === null && kind === "start") this.#lacksStarts = true;
+    if (entries === null && kind === "recovery") this.lacksRecoveryPoints = true;
     return entries ?? new Map();
   }
 }

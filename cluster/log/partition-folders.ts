@@ -5,7 +5,7 @@ import type { Disk, DiskFile } from "../../base/ports/disk.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { readWholeFile, writeNewFile } from "./atomic-file.ts";
-import { baseOffsetsOf, damagedSuffix, deletedSuffix, setAsideSuffix } from "./file-names.ts";
+import { baseOffsetsOf, damagedSuffix, deletedSuffix, reasonFile, setAsideSuffix } from "./file-names.ts";
 
 const metadataName = "partition.metadata";
 
@@ -17,38 +17,60 @@ export interface FoundLog {
 
 export interface FoundFolders {
   readonly logs: readonly FoundLog[];
-  /** Paths of damaged logs that the controller does not know about yet. */
+  /** Names of logs whose topic id was taken from the checkpoint, because their own file is damaged. */
+  readonly withDamagedTopicId: ReadonlySet<string>;
+  /** Names of logs that an earlier process was about to set aside. */
+  readonly condemned: readonly string[];
+  /** Paths of folders named *-damaged. */
   readonly damaged: readonly string[];
-  /** Names of folders whose topic id is missing or damaged. */
-  readonly withoutTopicId: readonly string[];
+  /** Paths of folders named *-aside. */
+  readonly aside: readonly string[];
   /** Paths of folders whose deletion has begun. */
   readonly deleted: readonly string[];
 }
 
-export function findFolders(disk: Disk, directory: string): FoundFolders {
+/** `checkpointedId` returns the topic id that the checkpoint has for a log. */
+export function findFolders(
+  disk: Disk,
+  directory: string,
+  checkpointedId: (name: string) => Uuid | null,
+): FoundFolders {
+  const names = disk.list(directory).filter((name) => disk.isDirectory(`${directory}/${name}`));
+  const pathsWith = (suffix: string): string[] =>
+    names.filter((name) => name.endsWith(suffix)).map((name) => `${directory}/${name}`);
   const logs: FoundLog[] = [];
-  const damaged: string[] = [];
-  const withoutTopicId: string[] = [];
-  const deleted: string[] = [];
-  for (const name of disk.list(directory)) {
+  const withDamagedTopicId = new Set<string>();
+  const condemned: string[] = [];
+  for (const name of names) {
     const path = `${directory}/${name}`;
-    if (!disk.isDirectory(path) || name.endsWith(setAsideSuffix)) continue;
-    if (name.endsWith(deletedSuffix)) {
-      deleted.push(path);
-      continue;
-    }
-    if (name.endsWith(damagedSuffix)) {
-      damaged.push(path);
-      continue;
-    }
     const [, topicName, partition] = /^(.+)-(\d+)$/.exec(name) ?? [];
     if (topicName === undefined) continue;
-    const metadata = readWholeFile(disk, `${path}/${metadataName}`);
-    const topicId = metadata && /^topic_id: (\S{22})$/m.exec(Buffer.from(metadata).toString("utf8"))?.[1];
-    if (topicId) logs.push({ topicName, partition: Number(partition), topicId });
-    else withoutTopicId.push(name);
+    if (disk.exists(`${path}/${reasonFile}`)) {
+      condemned.push(name);
+      continue;
+    }
+    let topicId = readTopicId(disk, path);
+    const known = checkpointedId(name);
+    // A folder without an id and without records may be that of a recreated topic, cut short by a crash.
+    if (known !== null && (topicId === null ? hasSegments(disk, path) : differInOnePlace(topicId, known))) {
+      topicId = known;
+      withDamagedTopicId.add(name);
+    }
+    if (topicId !== null) logs.push({ topicName, partition: Number(partition), topicId });
   }
-  return { logs, damaged, withoutTopicId, deleted };
+  const [damaged, aside, deleted] = [damagedSuffix, setAsideSuffix, deletedSuffix].map(pathsWith);
+  return { logs, withDamagedTopicId, condemned, damaged: damaged!, aside: aside!, deleted: deleted! };
+}
+
+/** Null if the folder's file is missing or damaged. */
+export function readTopicId(disk: Disk, folder: string): Uuid | null {
+  const metadata = readWholeFile(disk, `${folder}/${metadataName}`);
+  return (metadata && /^topic_id: (\S{22})$/m.exec(Buffer.from(metadata).toString("utf8"))?.[1]) ?? null;
+}
+
+/** The file has no checksum, but two random ids are never this close. */
+function differInOnePlace(one: Uuid, other: Uuid): boolean {
+  return [...one].filter((character, index) => character !== other[index]).length === 1;
 }
 
 export function hasSegments(disk: Disk, folder: string): boolean {

@@ -223,9 +223,10 @@ describe("recovery", () => {
     const reopened = await openDirectory(world, node);
     expect(() => reopened.directory.openLog(key, topicId, logConfig)).toThrow(LogDamagedError);
     expect(reopened.env.disk.open(file, { create: false }).size()).toBe(size);
-    reopened.directory.setAside(key);
+    reopened.directory.setAside(key, "why");
+    await world.runFor(100);
     expect(reopened.directory.openLog(key, topicId, logConfig).end).toBe(0);
-    expect(reopened.env.disk.list("/data").some((name) => name.endsWith("-damaged"))).toBe(true);
+    expect(reopened.env.disk.list("/data").some((name) => name.endsWith("-aside"))).toBe(true);
   });
 
   it.each(Array.from({ length: 40 }, (_, n) => n + 1))(

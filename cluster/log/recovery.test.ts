@@ -302,8 +302,8 @@ describe("torn or damaged", () => {
     node.disk.rot(logPath(second), batchBytes - 1);
     const read = () => first.log.read({ from: second, upTo: 100, maxBytes: 1e6, minOneBatch: true });
     expect(read).toThrow(expect.objectContaining({ code: ErrorCode.CORRUPT_MESSAGE }));
-    expect(first.directory.integrity.setAsideIfMarked(`${key.topicName}-${key.partition}`)).toBe(true);
-    expect(first.directory.integrity.hasUnreportedDamage).toBe(true);
+    expect(first.disk.exists(`/data/${key.topicName}-${key.partition}/damaged`)).toBe(true);
+    expect(first.directory.failure).toContain("ottla log check /data");
   });
 
   it.each([

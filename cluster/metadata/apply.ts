@@ -40,6 +40,9 @@ export interface MetadataLogEntry {
 /** Kafka's ConfigResource types. */
 export const resourceTypes = { topic: 2, broker: 4 } as const;
 
+/** A broker that misses more deletions than this sets the logs of the oldest aside. */
+const removedTopicsMax = 5_000;
+
 export function applyRecords(
   image: MetadataImage,
   entries: readonly MetadataLogEntry[],
@@ -203,6 +206,7 @@ export class ImageDraft {
   #brokers: Map<number, BrokerImage> | null = null;
   #topics: Map<Uuid, TopicImage> | null = null;
   #topicIdsByName: Map<string, Uuid> | null = null;
+  #removedTopicIds: Set<Uuid> | null = null;
   #configs: Map<ConfigKey, ReadonlyMap<string, string>> | null = null;
   #features: Map<string, number> | null = null;
   #nextProducerId: number;
@@ -250,6 +254,10 @@ export class ImageDraft {
     this.#topics.delete(topicId);
     this.#topicIdsByName ??= new Map(this.#base.topicIdsByName);
     this.#topicIdsByName.delete(topic.name);
+    this.#removedTopicIds ??= new Set(this.#base.removedTopicIds);
+    this.#removedTopicIds.add(topicId);
+    const [oldest] = this.#removedTopicIds;
+    if (this.#removedTopicIds.size > removedTopicsMax) this.#removedTopicIds.delete(oldest!);
     this.#partitions.delete(topicId);
     this.#changedPartitions.delete(topicId);
     // A topic that was created and removed in one batch is not part of the delta.
@@ -300,6 +308,7 @@ export class ImageDraft {
       brokers: this.#brokers ?? base.brokers,
       topics: this.#topics ?? base.topics,
       topicIdsByName: this.#topicIdsByName ?? base.topicIdsByName,
+      removedTopicIds: this.#removedTopicIds ?? base.removedTopicIds,
       configs: this.#configs ?? base.configs,
       nextProducerId: this.#nextProducerId,
       features: this.#features ?? base.features,

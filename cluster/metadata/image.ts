@@ -80,6 +80,8 @@ export interface MetadataImage {
   readonly brokers: ReadonlyMap<number, BrokerImage>;
   readonly topics: ReadonlyMap<Uuid, TopicImage>;
   readonly topicIdsByName: ReadonlyMap<string, Uuid>;
+  /** The topics that were deleted last, the oldest first. A broker that was away deletes only their logs. */
+  readonly removedTopicIds: ReadonlySet<Uuid>;
   readonly configs: ReadonlyMap<ConfigKey, ReadonlyMap<string, string>>;
   readonly nextProducerId: number;
   readonly features: ReadonlyMap<string, number>;
@@ -109,6 +111,7 @@ export const emptyImage: MetadataImage = {
   brokers: new Map(),
   topics: new Map(),
   topicIdsByName: new Map(),
+  removedTopicIds: new Set(),
   configs: new Map(),
   nextProducerId: 0,
   features: new Map(),
@@ -158,10 +161,19 @@ export function isReassigning({ adding, removing }: Pick<PartitionImage, "adding
  */
 export function canRecreateReplica(image: MetadataImage, partition: PartitionImage, id: number): boolean {
   const { isr, elr, leader } = partition;
-  const directories = image.brokers.get(id)?.directoryIds ?? [];
-  const directory = directoryOf(partition, id);
-  if (directory === zeroUuid || directories.length === 0 || directories.includes(directory)) return false;
+  if (!isDirectoryLost(image, partition, id) || image.brokers.get(id)!.directoryIds.length === 0)
+    return false;
   return leader !== id && !isr.includes(id) && !elr.includes(id);
+}
+
+/** True if the metadata places the replica in a log directory that its broker has lost, or started without. */
+export function isDirectoryLost(
+  image: MetadataImage,
+  partition: Pick<PartitionImage, "replicas" | "directories">,
+  id: number,
+): boolean {
+  const directory = directoryOf(partition, id);
+  return directory !== zeroUuid && image.brokers.get(id)?.directoryIds.includes(directory) === false;
 }
 
 /** True if the broker is active, and the replica's log directory works or is still unknown. */
@@ -209,7 +221,7 @@ function changedKeys<Key, Value>(before: ReadonlyMap<Key, Value>, after: Readonl
   return changed;
 }
 
-/** Deep equality of primitives, arrays, plain objects and maps; the order of a map's entries is ignored. */
+/** Deep equality of primitives, arrays, plain objects, sets and maps; the order of a map's entries is ignored. */
 export function areEqual(one: unknown, other: unknown): boolean {
   if (Object.is(one, other)) return true;
   if (typeof one !== "object" || typeof other !== "object" || one === null || other === null) return false;
@@ -219,6 +231,7 @@ export function areEqual(one: unknown, other: unknown): boolean {
     return true;
   }
   if (Array.isArray(one) !== Array.isArray(other)) return false;
+  if (one instanceof Set && other instanceof Set) return areEqual([...one], [...other]);
   const fields = Object.keys(one);
   if (fields.length !== Object.keys(other).length) return false;
   const left = one as Record<string, unknown>;

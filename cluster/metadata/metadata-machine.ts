@@ -93,6 +93,11 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
       versionMax: broker.versions.max,
     };
   }
+  // As two records that cancel out, so that every release can read them. No topic has an empty name.
+  for (const topicId of image.removedTopicIds) {
+    yield { type: "Topic", name: "", topicId };
+    yield { type: "RemoveTopic", topicId };
+  }
   for (const [topicId, topic] of sorted(image.topics)) {
     yield { type: "Topic", name: topic.name, topicId };
     for (const partition of topic.partitions) yield recordOf(partition);

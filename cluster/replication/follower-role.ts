@@ -151,7 +151,9 @@ export class FollowerRole {
     }
     const { log } = this;
     if (part.divergingEpoch >= 0) {
-      this.#truncateTo(truncationOffset(log, part.divergingEpoch, part.divergingEnd));
+      const offset = truncationOffset(log, part.divergingEpoch, part.divergingEnd);
+      if (!this.#mayTruncate(offset)) return "retryLater";
+      this.#truncateTo(offset);
       return "newRound";
     }
     if (part.readOffset !== log.end) {
@@ -228,8 +230,15 @@ export class FollowerRole {
 
   // ---- Truncation ----
 
+  /** False until the committed records from `offset` on have been set aside. */
+  #mayTruncate(offset: number): boolean {
+    const from = Math.max(offset, this.log.startOffset);
+    return from >= this.#highWatermark || this.#host.context.keepTail(this.#host.id, from);
+  }
+
   #repair(part: PullPart): FollowerAction {
     const repair = repairOutOfRange(this.log, part.logStartOffset, part.divergingEnd);
+    if (!this.#mayTruncate(repair.offset)) return "retryLater";
     if (repair.kind === "truncateTo") this.#truncateTo(repair.offset);
     else this.#startAnewAt(repair.offset);
     return "newRound";
@@ -283,7 +292,7 @@ export class FollowerRole {
     const fields = { ...id, from, to, highWatermark: this.#highWatermark, leaderEpoch };
     context.log.error(
       fields,
-      "truncated below the high watermark: the leader lacks committed records, or has compacted them away",
+      "truncated committed records that the leader lacks; `ottla cluster status` shows where they are kept",
     );
   }
 

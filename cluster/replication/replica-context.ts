@@ -23,6 +23,8 @@ export interface ReplicaContext {
   readonly purgatory: ProducePurgatory;
   readonly throttle: CatchUpThrottle;
   brokerStatus(nodeId: number): BrokerStatus;
+  /** Like `ReplicaLogs.keepTail`. */
+  keepTail(id: TopicIdPartition, from: number): boolean;
   onEvent(event: ReplicationEvent): void;
 }
 

@@ -9,15 +9,16 @@
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
-import type { Uuid } from "../../base/uuid.ts";
+import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
-import { DiskFullError, LogBeingDeletedError } from "../log/directory-health.ts";
+import type { LogEnd, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
+import { DiskFullError, LogNotReadyError } from "../log/directory-health.ts";
 import {
   canRecreateReplica,
   directoryOf,
   emptyImage,
   findPartition,
+  isDirectoryLost,
   type MetadataDelta,
   type MetadataImage,
   type PartitionImage,
@@ -25,6 +26,7 @@ import {
 } from "../metadata/image.ts";
 import { schemasTopic } from "../metadata/schema-registry.ts";
 import { ProducePurgatory } from "./delayed-produces.ts";
+import { epochOfLastRecord } from "./epoch-divergence.ts";
 import type { FollowerRole } from "./follower-role.ts";
 import { HighWatermarkWriter } from "./high-watermark-writer.ts";
 import { IsrProposals } from "./isr-proposals.ts";
@@ -34,7 +36,8 @@ import { CatchUpThrottle } from "./pull-pacing.ts";
 import { PullStreams } from "./pull-streams.ts";
 import type { BrokerStatus } from "./remote-replica.ts";
 import { type ReplicaContext, replicationMetrics, TurnNotifications } from "./replica-context.ts";
-import type { OpenedLog, ReplicaSetOptions, TopicIdPartition } from "./replication-ports.ts";
+import type { OpenedLog, ReplicaPlace, ReplicaSetOptions, TopicIdPartition } from "./replication-ports.ts";
+import { strayFate } from "./stray-logs.ts";
 
 type ReplicationEnv = Pick<Env, "clock" | "random" | "codecs" | "log" | "metrics">;
 
@@ -48,7 +51,8 @@ export class ReplicaSet implements PartitionOwner {
   /** Partitions led here whose state may change just because time passes. */
   readonly #lagChecks = new Set<Partition>();
   /** Replicas whose logs could not be created yet. Each tick tries again. */
-  readonly #uncreated = new PartitionMap<TopicIdPartition>();
+  readonly #uncreated = new PartitionMap<{ readonly id: TopicIdPartition }>();
+  readonly #leaderless = new Set<Partition>();
   readonly #failedDirectories = new Set<Uuid>();
   /** Replicas in failed directories that have not started again in another one. */
   readonly #offline = new Set<Partition>();
@@ -56,7 +60,7 @@ export class ReplicaSet implements PartitionOwner {
   /** -1 until the image has the registration of this process. */
   #brokerEpoch = -1;
   #timer: Timer | null = null;
-  #hasDeletedStrays = false;
+  #hasCheckedLogs = false;
   /** If true, the next tick updates the gauges. */
   #haveRolesChanged = true;
   #isStopped = false;
@@ -86,6 +90,7 @@ export class ReplicaSet implements PartitionOwner {
       purgatory: new ProducePurgatory(clock),
       throttle,
       brokerStatus,
+      keepTail: (id, from) => options.logs.keepTail(id, from),
       onEvent: options.onEvent.bind(options),
     };
     this.#highWatermarks = new HighWatermarkWriter(clock, log, options.highWatermarks);
@@ -120,6 +125,29 @@ export class ReplicaSet implements PartitionOwner {
 
   partitions(): IterableIterator<Partition> {
     return this.#partitions.values();
+  }
+
+  /** Where the logs of partitions without a leader end, for an unclean election among several replicas. */
+  leaderlessLogs(): LogEnd[] {
+    const ends: LogEnd[] = [];
+    const add = (
+      { topicId, partition }: TopicIdPartition,
+      end: Omit<LogEnd, keyof TopicIdPartition | "leaderEpoch">,
+    ) => {
+      const image = findPartition(this.#image, topicId, partition);
+      if (image === undefined || image.leader >= 0 || image.replicas.length === 1) return;
+      ends.push({ topicId, partition, leaderEpoch: image.leaderEpoch, ...end });
+    };
+    for (const partition of this.#leaderless) {
+      if (partition.role === "offline") continue;
+      const { log } = partition;
+      add(partition.id, { lastEpoch: epochOfLastRecord(log), end: log.end, isSalvaged: false });
+    }
+    for (const { id } of this.#uncreated.values()) {
+      const intact = this.#options.logs.salvagedEnd(id);
+      if (intact !== null) add(id, { lastEpoch: intact.epoch, end: intact.end, isSalvaged: true });
+    }
+    return ends;
   }
 
   /** Accepts the pull stream of a follower. */
@@ -163,9 +191,8 @@ export class ReplicaSet implements PartitionOwner {
     const epochBefore = this.#brokerEpoch;
     this.#image = image;
     this.#brokerEpoch = this.#registeredEpoch(image);
-    if (this.#brokerEpoch >= 0 && !this.#hasDeletedStrays) this.#checkForLostLogs(image);
+    if (this.#brokerEpoch >= 0 && !this.#hasCheckedLogs) this.#checkLogs(image);
     this.#applyDelta(image, delta);
-    if (this.#brokerEpoch >= 0 && !this.#hasDeletedStrays) this.#deleteStrays(image);
     if (this.#brokerEpoch !== epochBefore) this.#streams.reopenAll();
     else this.#reopenStreams(before, image, delta);
     this.#recreateReplicas(image);
@@ -184,32 +211,48 @@ export class ReplicaSet implements PartitionOwner {
     return { epoch: broker.epoch, eligible: !broker.fenced && !broker.inControlledShutdown };
   }
 
-  /** Must run before any log is created, because an empty log would be mistaken for the lost one. */
-  #checkForLostLogs(image: MetadataImage): void {
-    const { logs, nodeId } = this.#options;
-    logs.checkForLostLogs?.(({ topicId, partition: index }) => {
+  /**
+   * Deals with what happened to the logs while this broker was down. The image has the registration of this
+   * process, so it should be newer than they are. Must run before any log is created, because an empty log
+   * would be mistaken for a lost one.
+   */
+  #checkLogs(image: MetadataImage): void {
+    const { logs } = this.#options;
+    const placeOf = ({ topicId, partition: index }: TopicIdPartition): ReplicaPlace | null => {
       const partition = findPartition(image, topicId, index);
-      return partition !== undefined && this.#isReplica(partition) ? directoryOf(partition, nodeId) : null;
-    });
+      return partition !== undefined && this.#isReplica(partition) ? this.#placeOf(partition) : null;
+    };
+    this.#hasCheckedLogs = true;
+    logs.checkAgainstMetadata(placeOf);
+    for (const id of logs.list()) if (placeOf(id) === null) this.#dropLog(id);
   }
 
-  /**
-   * Deletes logs whose topics were deleted, or whose replicas were moved away, while this broker was down.
-   * The image has the registration of this process, so it is newer than these logs.
-   */
-  #deleteStrays(image: MetadataImage): void {
-    this.#hasDeletedStrays = true;
-    for (const id of this.#options.logs.list()) {
-      const partition = findPartition(image, id.topicId, id.partition);
-      if (partition !== undefined && this.#isReplica(partition)) continue;
-      this.#env.log.info({ ...id }, "deleting a log that the metadata does not assign to this broker");
-      this.#options.logs.delete(id, { mayReturn: partition !== undefined });
-    }
+  #placeOf(partition: PartitionImage): ReplicaPlace {
+    const { nodeId } = this.#options;
+    const { leaderEpoch, isr, elr } = partition;
+    let leader: ReplicaPlace["leader"] = isr.length + elr.length > 0 ? "awaited" : "none";
+    if (partition.leader >= 0) leader = partition.leader === nodeId ? "this" : "other";
+    const directoryId = directoryOf(partition, nodeId);
+    return {
+      directoryId,
+      isDirectoryLost: isDirectoryLost(this.#image, partition, nodeId),
+      leaderEpoch,
+      leader,
+    };
+  }
+
+  /** The metadata does not assign this log to this broker. */
+  #dropLog(id: TopicIdPartition): void {
+    const { logs } = this.#options;
+    const fate = strayFate(this.#image, id, logs.lastEpochOf(id));
+    if (fate.kind === "delete") logs.delete(id, fate);
+    else logs.setAside(id, fate.reason);
   }
 
   #applyDelta(image: MetadataImage, delta: MetadataDelta): void {
     for (const topicId of delta.removedTopics.keys())
-      for (const partition of [...this.#partitions.topic(topicId).values()]) this.#delete(partition, false);
+      for (const replicas of [this.#partitions, this.#uncreated])
+        for (const { id } of [...replicas.topic(topicId).values()]) this.#delete(id);
     const reconfigured = this.#applyConfigs(image, delta);
     for (const [topicId, partitions] of delta.partitions) {
       const topic = image.topics.get(topicId);
@@ -260,13 +303,16 @@ export class ReplicaSet implements PartitionOwner {
   #applyPartition(topic: TopicImage, image: PartitionImage): void {
     const known = this.#partitions.get(topic.topicId, image.partition);
     if (!this.#isReplica(image)) {
-      if (known !== undefined) this.#delete(known, true);
+      const held = known ?? this.#uncreated.get(topic.topicId, image.partition);
+      if (held !== undefined) this.#delete(held.id);
       return;
     }
     // Before this process is registered, the image may be old and assign replicas that have moved since.
     if (known === undefined && this.#brokerEpoch < 0) return;
     const partition = known ?? this.#create(topic, image);
     partition?.applyImage(image, this.#brokerEpoch >= 0);
+    if (partition !== undefined && image.leader < 0) this.#leaderless.add(partition);
+    else if (partition !== undefined) this.#leaderless.delete(partition);
   }
 
   #create(topic: TopicImage, image: PartitionImage): Partition | undefined {
@@ -278,9 +324,12 @@ export class ReplicaSet implements PartitionOwner {
       return undefined;
     }
     const id: TopicIdPartition = { topicId, topicName, partition: index };
-    const opened = this.#openLog(id, directoryOf(image, this.#options.nodeId));
+    const place = this.#placeOf(image);
+    // An empty log must not take the place of one that is still eligible.
+    const isAwaited = place.isDirectoryLost && image.elr.includes(this.#options.nodeId);
+    const opened = isAwaited ? "later" : this.#openLog(id, place);
     if (opened === "later") {
-      this.#uncreated.set(topicId, index, id);
+      this.#uncreated.set(topicId, index, { id });
       return undefined;
     }
     this.#uncreated.delete(topicId, index);
@@ -298,11 +347,11 @@ export class ReplicaSet implements PartitionOwner {
     return partition;
   }
 
-  #openLog(id: TopicIdPartition, assigned: Uuid): OpenedLog | { failed: string } | "later" {
+  #openLog(id: TopicIdPartition, place: ReplicaPlace): OpenedLog | { failed: string } | "later" {
     try {
-      return this.#options.logs.openOrCreate(id, assigned);
+      return this.#options.logs.openOrCreate(id, place);
     } catch (error) {
-      if (error instanceof DiskFullError || error instanceof LogBeingDeletedError) return "later";
+      if (error instanceof DiskFullError || error instanceof LogNotReadyError) return "later";
       if (!(error instanceof BrokerError)) throw error;
       this.#env.log.error({ ...id, error: error.message }, "could not open the log of a partition");
       return { failed: error.message };
@@ -310,25 +359,25 @@ export class ReplicaSet implements PartitionOwner {
   }
 
   #createMissing(): void {
-    for (const { topicId, partition: index } of [...this.#uncreated.values()]) {
-      const topic = this.#image.topics.get(topicId);
-      const image = topic?.partitions[index];
-      if (topic === undefined || image === undefined || !this.#isReplica(image))
-        this.#uncreated.delete(topicId, index);
-      else this.#applyPartition(topic, image);
+    for (const { id } of [...this.#uncreated.values()]) {
+      const topic = this.#image.topics.get(id.topicId);
+      const image = topic?.partitions[id.partition];
+      if (topic !== undefined && image !== undefined) this.#applyPartition(topic, image);
     }
   }
 
-  /** `mayReturn`: the topic still exists, so the replica may be assigned to this broker again. */
-  #delete(partition: Partition, mayReturn: boolean): void {
-    this.#remove(partition);
-    this.#options.logs.delete(partition.id, { mayReturn });
+  #delete(id: TopicIdPartition): void {
+    const partition = this.#partitions.get(id.topicId, id.partition);
+    if (partition !== undefined) this.#remove(partition);
+    this.#uncreated.delete(id.topicId, id.partition);
+    this.#dropLog(id);
   }
 
   #remove(partition: Partition): void {
     partition.stop();
     this.#partitions.delete(partition.id.topicId, partition.id.partition);
     this.#lagChecks.delete(partition);
+    this.#leaderless.delete(partition);
     this.#offline.delete(partition);
     this.#highWatermarks.remove(partition);
   }
@@ -342,7 +391,12 @@ export class ReplicaSet implements PartitionOwner {
       const topic = image.topics.get(topicId);
       const partitionImage = topic?.partitions[index];
       if (topic === undefined || partitionImage === undefined || partition.directoryId === null) continue;
-      if (this.#brokerEpoch < 0 || !canRecreateReplica(image, partitionImage, this.#options.nodeId)) continue;
+      const { nodeId } = this.#options;
+      // An unclean election has given up the log in the failed directory.
+      const isMoved = ![zeroUuid, partition.directoryId].includes(directoryOf(partitionImage, nodeId));
+      const isGivenUp = isMoved && !partitionImage.elr.includes(nodeId) && partitionImage.leader >= 0;
+      if (this.#brokerEpoch < 0 || !(isGivenUp || canRecreateReplica(image, partitionImage, nodeId)))
+        continue;
       this.#env.log.info(
         { ...partition.id },
         "recreating a replica from a failed log directory in another one",

@@ -36,23 +36,41 @@ export interface OpenedLog {
   readonly directoryId: Uuid;
 }
 
+/** What the metadata says about one of this broker's replicas. */
+export interface ReplicaPlace {
+  /** The zero uuid if the metadata names none. */
+  readonly directoryId: Uuid;
+  /** The broker has registered without that directory, or has reported its failure. */
+  readonly isDirectoryLost: boolean;
+  readonly leaderEpoch: number;
+  /** Who leads. "awaited": nobody, but a replica is eligible. "none": only an unclean election can help. */
+  readonly leader: "this" | "other" | "awaited" | "none";
+}
+
 /** The logs of this broker. All must be recovered before this process registers. */
 export interface ReplicaLogs {
   /**
    * Opens the log of this topic id, or creates it. A topic that was created again under the same name has
-   * another id. `assigned` is the log directory that the metadata names, the zero uuid if it names none.
-   * Throws BrokerError if the directory has failed, DiskFullError if the disk is full, and
-   * LogBeingDeletedError while the previous log of the partition is being deleted.
+   * another id. Throws BrokerError if the directory has failed, DiskFullError if the disk is full, and
+   * LogNotReadyError while the previous log of the partition is leaving, or the log is damaged.
    */
-  openOrCreate(id: TopicIdPartition, assigned: Uuid): OpenedLog;
+  openOrCreate(id: TopicIdPartition, place: ReplicaPlace): OpenedLog;
   /** All logs on disk, including those that the metadata does not assign to this broker. */
   list(): readonly TopicIdPartition[];
+  /** The last leader epoch of a log that is open; otherwise -1. */
+  lastEpochOf(id: TopicIdPartition): number;
+  /** The last intact record of a log that was salvaged, and waits for an election; otherwise null. */
+  salvagedEnd(id: TopicIdPartition): { readonly epoch: number; readonly end: number } | null;
   /**
-   * Fails the directories that have lost the folder of a replica. Only the metadata can distinguish such a
-   * log from one of a deleted topic: `assignedTo` returns the replica's log directory, or null if it has none
-   * here.
+   * Fails the directories that have lost the folder of a replica, or hold a log that is newer than the
+   * metadata. Only the metadata can distinguish a lost log from one of a deleted topic: `placeOf` returns null
+   * if this broker has no such replica.
    */
-  checkForLostLogs?(assignedTo: (id: TopicIdPartition) => Uuid | null): void;
+  checkAgainstMetadata(placeOf: (id: TopicIdPartition) => ReplicaPlace | null): void;
+  /** Must be called until it returns true: the records from `from` on then have a copy. Throws BrokerError. */
+  keepTail(id: TopicIdPartition, from: number): boolean;
+  /** Forgets a log, and keeps its folder under another name. */
+  setAside(id: TopicIdPartition, reason: string): void;
   /** Forgets a log in a failed directory, and leaves its files there. */
   leave(id: TopicIdPartition, directoryId: Uuid): void;
   /**

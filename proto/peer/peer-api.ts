@@ -57,6 +57,29 @@ export interface RegisteredListener {
   port: number;
 }
 
+/** Which of a broker's registrations a log directory has seen. */
+export interface DirectoryUse {
+  directoryId: Uuid;
+  /** The broker epoch of the last one; 0 if that is unknown, and -1 if the directory holds no records. */
+  brokerEpoch: number;
+  hasHistory: boolean;
+  /** The process of that registration, and those that have started with the directory since. */
+  incarnationIds: Uuid[];
+}
+
+/** Where the log of a partition without a leader ends. */
+export interface LogEnd {
+  topicId: Uuid;
+  partition: number;
+  /** The partition's, when the log was looked at. */
+  leaderEpoch: number;
+  /** Of the last record; -1 if there is none. */
+  lastEpoch: number;
+  end: number;
+  /** Records before the end are lost. */
+  isSalvaged: boolean;
+}
+
 export interface RegisterBrokerRequest {
   nodeId: number;
   clusterId: string;
@@ -79,6 +102,10 @@ export interface RegisterBrokerRequest {
   partlyDamagedDirectoryIds: Uuid[];
   /** As topic-partition. */
   damagedLogs: string[];
+  /** Those of them whose losses an operator has accepted with `ottla log salvage`. */
+  salvagedLogs: string[];
+  /** One for each of `directoryIds`. Empty from earlier releases, which do not wait for a missing directory. */
+  directoryUses: DirectoryUse[];
   /**
    * The range of metadata.version that this broker supports; 0 from the first release, which does not send
    * it.
@@ -88,6 +115,8 @@ export interface RegisterBrokerRequest {
 }
 
 export interface RegisterBrokerResponse {
+  /** The directories that are copies from before the broker's last run, or have lost files since. */
+  outdatedDirectoryIds: Uuid[];
   errorCode: number;
   errorMessage: string;
   brokerEpoch: number;
@@ -206,6 +235,7 @@ export interface SessionBeat {
   strainedDirectoryIds: Uuid[];
   /** Unfenced brokers that this one cannot connect to. */
   unreachableBrokerIds: number[];
+  leaderlessLogs: LogEnd[];
 }
 
 export interface SessionAnswer {

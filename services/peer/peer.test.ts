@@ -121,7 +121,12 @@ describe("calls between nodes", () => {
         body: Buffer.from([apiKey, ...body]),
         metadataEnd: 0,
       }),
-      registerBroker: async ({ rack }) => ({ errorCode: 0, errorMessage: String(rack), brokerEpoch: 9 }),
+      registerBroker: async ({ rack }) => ({
+        errorCode: 0,
+        errorMessage: String(rack),
+        brokerEpoch: 9,
+        outdatedDirectoryIds: [],
+      }),
     });
     const caller = connect(server.address.port);
     const request = { apiKey: 19, apiVersion: 7, clientId: "c", principal: null, body: Uint8Array.of(1, 2) };
@@ -139,12 +144,19 @@ describe("calls between nodes", () => {
       uncleanDirectoryIds: [],
       partlyDamagedDirectoryIds: [],
       damagedLogs: [],
+      salvagedLogs: [],
+      directoryUses: [],
       parentId: null,
       versionMin: 1,
       versionMax: 2,
     };
     const registered = await caller.registerBroker(registration, { timeoutMs: 5000 });
-    expect(registered).toEqual({ errorCode: 0, errorMessage: "null", brokerEpoch: 9 });
+    expect(registered).toEqual({
+      errorCode: 0,
+      errorMessage: "null",
+      brokerEpoch: 9,
+      outdatedDirectoryIds: [],
+    });
   });
 
   it("fail after their timeout, when the handler throws, and when the node is down", async () => {

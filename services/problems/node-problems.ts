@@ -3,6 +3,7 @@ import type { Env } from "../../base/ports/env.ts";
 import type { Observation } from "../../base/ports/metrics.ts";
 import type { LogDirectory } from "../../cluster/log/log-directory.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
+import { keptLogProblems } from "./kept-logs.ts";
 import type { NodeProblem, ProblemSource } from "./node-problem.ts";
 import { StalledCommits } from "./stalled-commits.ts";
 
@@ -21,7 +22,10 @@ export class NodeProblems {
 
   constructor({ env, paths, directories, partitions }: NodeProblemsOptions) {
     this.#commits = new StalledCommits(env.clock, partitions);
-    this.#sources = [() => paths.flatMap((path) => directoryProblems(path, directories))];
+    this.#sources = [
+      () => paths.flatMap((path) => directoryProblems(path, directories)),
+      () => directories.flatMap(keptLogProblems),
+    ];
     const help = "Problems that this node reports about itself";
     env.metrics.observed("ottla_node_problems", help, ["kind"], () => this.#counts());
   }

@@ -54,6 +54,23 @@ export const registeredListenerTable: MessageTable<RegisteredListener> = {
   ],
 };
 
+export interface DirectoryUse {
+  directoryId: string;
+  brokerEpoch: number;
+  hasHistory: boolean;
+  incarnationIds: string[];
+}
+
+export const directoryUseTable: MessageTable<DirectoryUse> = {
+  name: "DirectoryUse",
+  fields: [
+    { id: 1, name: "directoryId", type: "string" },
+    { id: 2, name: "brokerEpoch", type: "sint64" },
+    { id: 3, name: "hasHistory", type: "bool" },
+    { id: 4, name: "incarnationIds", type: "string", repeated: true },
+  ],
+};
+
 export interface RegisterBrokerRequest {
   nodeId: number;
   clusterId: string;
@@ -69,6 +86,8 @@ export interface RegisterBrokerRequest {
   partlyDamagedDirectoryIds: string[];
   damagedLogs: string[];
   parentId: number | null;
+  directoryUses: DirectoryUse[];
+  salvagedLogs: string[];
 }
 
 export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
@@ -88,6 +107,29 @@ export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
     { id: 12, name: "partlyDamagedDirectoryIds", type: "string", repeated: true },
     { id: 13, name: "damagedLogs", type: "string", repeated: true },
     { id: 14, name: "parentId", type: "uint32", optional: true },
+    { id: 15, name: "directoryUses", type: directoryUseTable, repeated: true },
+    { id: 16, name: "salvagedLogs", type: "string", repeated: true },
+  ],
+};
+
+export interface LogEnd {
+  topicId: string;
+  partition: number;
+  leaderEpoch: number;
+  lastEpoch: number;
+  end: number;
+  isSalvaged: boolean;
+}
+
+export const logEndTable: MessageTable<LogEnd> = {
+  name: "LogEnd",
+  fields: [
+    { id: 1, name: "topicId", type: "string" },
+    { id: 2, name: "partition", type: "uint32" },
+    { id: 3, name: "leaderEpoch", type: "sint32" },
+    { id: 4, name: "lastEpoch", type: "sint32" },
+    { id: 5, name: "end", type: "sint64" },
+    { id: 6, name: "isSalvaged", type: "bool" },
   ],
 };
 
@@ -95,6 +137,7 @@ export interface RegisterBrokerResponse {
   errorCode: number;
   errorMessage: string;
   brokerEpoch: number;
+  outdatedDirectoryIds: string[];
 }
 
 export const registerBrokerResponseTable: MessageTable<RegisterBrokerResponse> = {
@@ -103,6 +146,7 @@ export const registerBrokerResponseTable: MessageTable<RegisterBrokerResponse> =
     { id: 1, name: "errorCode", type: "sint32" },
     { id: 2, name: "errorMessage", type: "string" },
     { id: 3, name: "brokerEpoch", type: "sint64" },
+    { id: 4, name: "outdatedDirectoryIds", type: "string", repeated: true },
   ],
 };
 
@@ -218,6 +262,7 @@ export interface SessionBeat {
   stalledDirectoryIds: string[];
   strainedDirectoryIds: string[];
   unreachableBrokerIds: number[];
+  leaderlessLogs: LogEnd[];
 }
 
 export const sessionBeatTable: MessageTable<SessionBeat> = {
@@ -231,6 +276,7 @@ export const sessionBeatTable: MessageTable<SessionBeat> = {
     { id: 6, name: "stalledDirectoryIds", type: "string", repeated: true },
     { id: 7, name: "strainedDirectoryIds", type: "string", repeated: true },
     { id: 8, name: "unreachableBrokerIds", type: "uint32", repeated: true },
+    { id: 12, name: "leaderlessLogs", type: logEndTable, repeated: true },
   ],
 };
 

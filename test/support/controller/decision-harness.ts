@@ -133,6 +133,8 @@ export class DecisionHarness {
       uncleanDirectoryIds: [],
       partlyDamagedDirectoryIds: [],
       damagedLogs: [],
+      salvagedLogs: [],
+      directoryUses: [],
       versionMin: knownVersions.min,
       versionMax: knownVersions.max,
       ...change,
@@ -160,6 +162,7 @@ export class DecisionHarness {
       stalledDirectoryIds: [],
       strainedDirectoryIds: [],
       unreachableBrokerIds: [],
+      leaderlessLogs: [],
       ...change,
     };
     this.alive.add(id);

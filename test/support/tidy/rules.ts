@@ -75,6 +75,7 @@ export const bindsRealEnv = [
   "services/embedded/cluster-security.ts",
   "services/start.ts",
   "services/format.ts",
+  "services/log-tools/stopped-node.ts",
   // Only the HTTP server and its logins.
   "services/http/server.ts",
   "connect/rest/server.ts",

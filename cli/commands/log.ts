@@ -1,0 +1,145 @@
+// entry: `ottla log`: checks, salvages and prints the files of a stopped node.
+import { basename, dirname, resolve } from "node:path";
+import type { Command } from "commander";
+import { recordLine } from "../../base/formats/record-line.ts";
+import type { DirectoryReport, LogSelection } from "../../services/log-tools/check-directory.ts";
+import { bytesText } from "../output/amounts.ts";
+import { ottlaCommand } from "../output/ottla-command.ts";
+import { print, printJson, printNext, progress } from "../output/print.ts";
+import { jsonText, visible } from "../output/visible.ts";
+import { ClusterFailure, UsageError } from "../usage-error.ts";
+
+interface LogOptions {
+  log?: string[];
+  restore?: string[];
+  json?: boolean;
+}
+
+const metadataLog = "__cluster_metadata-0";
+const progressEveryMs = 2_000;
+
+export function addLogCommands(program: Command): void {
+  const log = program.command("log").description("check, salvage and print the files of a stopped node");
+  const repeated = (value: string, before: string[] = []): string[] => [...before, value];
+  const onDirectories = (name: string): Command =>
+    log
+      .command(name)
+      .argument("<directories...>", "folders of the node's log.dirs")
+      .option("--log <topic-partition>", "only this log; can be repeated", repeated)
+      .option("--json", "print the output as JSON");
+  onDirectories("check")
+    .description("read every record, and list what is damaged or set aside")
+    .action(check);
+  onDirectories("salvage")
+    .description("keep every intact batch of the damaged logs at its offset, and list what is lost")
+    .option("--restore <folder>", "put a log that was set aside back in its place; can be repeated", repeated)
+    .action(salvage);
+  log
+    .command("dump")
+    .description("print the records of a log, or of a folder that was set aside, as JSON lines")
+    .argument("<folder>", "a folder with segments, such as orders-0")
+    .action(dump);
+}
+
+async function check(paths: string[], options: LogOptions): Promise<void> {
+  const tools = await import("../../services/log-tools/stopped-node.ts");
+  const selection = selectionOf(options);
+  const reports: DirectoryReport[] = [];
+  for (const path of tools.directoriesIn(paths)) reports.push(await tools.checkStopped(path, selection));
+  show(reports, options, selection);
+  const names = reports.flatMap(({ findings }) => findings.map(({ log }) => log));
+  if (names.includes(metadataLog)) {
+    throw new ClusterFailure(
+      "the metadata log is damaged, and cannot be salvaged. If other voters are healthy, move everything out " +
+        "of its directory and start the node; otherwise restore a backup",
+    );
+  }
+  if (names.length === 0) return;
+  throw new ClusterFailure(
+    `${names.length === 1 ? "1 log is" : `${names.length} logs are`} damaged. Run \`${ottlaCommand("log salvage")}\` ` +
+      "on the same directories. A log that has an intact replica elsewhere is then copied from it",
+  );
+}
+
+async function salvage(paths: string[], options: LogOptions): Promise<void> {
+  const tools = await import("../../services/log-tools/stopped-node.ts");
+  const directories = tools.directoriesIn(paths);
+  const folders = (options.restore ?? []).map((folder) => resolve(directories[0]!, folder));
+  const outside = folders.find((folder) => !directories.includes(dirname(folder)));
+  if (outside !== undefined)
+    throw new UsageError(`--restore ${outside}: name a folder in one of the directories, or move it there`);
+  if (options.log?.includes(metadataLog)) throw new UsageError("the metadata log cannot be salvaged");
+  const selection = selectionOf(folders.length > 0 ? { log: [], ...options } : options);
+  const reports: DirectoryReport[] = [];
+  for (const path of directories) {
+    const restored = folders.filter((folder) => dirname(folder) === path).map((folder) => basename(folder));
+    reports.push(await tools.salvageStopped(path, { ...selection, restored }));
+  }
+  show(reports, options, selection);
+  if (options.json || reports.every(({ findings }) => findings.length === 0)) return;
+  print(
+    "Start the node. A salvaged log leads again if it is the only replica; otherwise it is copied again.",
+  );
+}
+
+function selectionOf({ log }: LogOptions): LogSelection & { readonly unmet: ReadonlySet<string> } {
+  const unmet = new Set(log);
+  let shownMs = performance.now();
+  return {
+    unmet,
+    includes: (name) => {
+      unmet.delete(name);
+      return log?.includes(name) ?? true;
+    },
+    onLog: (name) => {
+      if (performance.now() - shownMs < progressEveryMs) return;
+      shownMs = performance.now();
+      progress(`reading ${name}`);
+    },
+  };
+}
+
+function show(
+  reports: readonly DirectoryReport[],
+  { json }: LogOptions,
+  { unmet }: { unmet: ReadonlySet<string> },
+): void {
+  if (json) printJson(reports);
+  else for (const report of reports) print(reportLines(report).map(visible).join("\n"));
+  if (unmet.size > 0)
+    throw new UsageError(`--log ${[...unmet].join(", ")}: there is no such log, as in orders-0`);
+}
+
+function reportLines({ path, logs, bytes, findings, setAside }: DirectoryReport): string[] {
+  const summary = `${path}: read ${logs} ${logs === 1 ? "log" : "logs"}, ${bytesText(bytes)}`;
+  return [
+    findings.length === 0 ? `${summary}; nothing is damaged` : summary,
+    ...findings.flatMap(({ log, state, details }) => [
+      `  ${log} is ${state}`,
+      ...details.map((one) => `    ${one}`),
+    ]),
+    ...setAside.flatMap((folder) => [`  set aside: ${basename(folder.path)}`, `    ${folder.reason}`]),
+  ];
+}
+
+async function dump(path: string): Promise<void> {
+  const { readingEnv } = await import("../../services/log-tools/stopped-node.ts");
+  const { dumpFolder, hasSegmentsToDump } = await import("../../services/log-tools/dump-folder.ts");
+  const env = readingEnv();
+  const folder = resolve(path);
+  const [, topic, partition] = /^(.+)-(\d+)(?:\.[\w-]{22}-\w+)?$/.exec(basename(folder)) ?? [];
+  if (!hasSegmentsToDump(env, folder))
+    throw new UsageError(`${folder} holds no segments; name a folder like orders-0`);
+  if (topic === undefined) throw new UsageError(`${folder} names no partition; rename it like orders-0`);
+  const summary = { records: 0, uncommittedRecords: 0, damagedBytes: 0 };
+  for (const record of dumpFolder(env, folder, summary))
+    await printNext(jsonText(recordLine(topic, Number(partition), record)));
+  const { records, uncommittedRecords, damagedBytes } = summary;
+  const left = [
+    ...(uncommittedRecords > 0
+      ? [`${uncommittedRecords} records of aborted or unfinished transactions`]
+      : []),
+    ...(damagedBytes > 0 ? [`${damagedBytes} damaged bytes`] : []),
+  ];
+  progress(`printed ${records} records${left.length > 0 ? `; left out ${left.join(" and ")}` : ""}`);
+}

@@ -1,0 +1,66 @@
+// shell: `ottla log dump`: the intact records in a folder of segments, as a reader of committed records would
+// get them.
+import type { Env } from "../../base/ports/env.ts";
+import { baseOffsetsOf } from "../../cluster/log/file-names.ts";
+import { OpenTransactions } from "../../cluster/log/open-transactions.ts";
+import { segmentPath } from "../../cluster/log/salvage/examine-log.ts";
+import { FileWindow, intactBatches } from "../../cluster/log/salvage/intact-batches.ts";
+import { batch } from "../../proto/batch/header.ts";
+import { type ReadRecord, readRecords } from "../../proto/batch/read.ts";
+
+type DumpEnv = Pick<Env, "disk" | "codecs">;
+
+export interface DumpSummary {
+  records: number;
+  /** Of transactions that were aborted, or have no marker in the folder. */
+  uncommittedRecords: number;
+  damagedBytes: number;
+}
+
+/** Counts in `summary` as it goes. */
+export function* dumpFolder(env: DumpEnv, folder: string, summary: DumpSummary): Generator<ReadRecord> {
+  const committedFirsts = new Set<number>();
+  let open = new OpenTransactions();
+  for (const bytes of batchesIn(env, folder, () => {})) {
+    const ended = open.note(bytes, 0);
+    if (ended?.isCommit === true) committedFirsts.add(ended.firstOffset);
+  }
+  open = new OpenTransactions();
+  const onDamage = (length: number): void => {
+    summary.damagedBytes += length;
+  };
+  for (const bytes of batchesIn(env, folder, onDamage)) {
+    open.note(bytes, 0);
+    if (batch.isControl(bytes, 0)) continue;
+    const isCommitted =
+      !batch.isTransactional(bytes, 0) || committedFirsts.has(open.firstOffsetOf(batch.producerId(bytes, 0)));
+    summary[isCommitted ? "records" : "uncommittedRecords"] += batch.recordCount(bytes, 0);
+    if (isCommitted) yield* readRecords(bytes, 0, env.codecs);
+  }
+}
+
+export function hasSegmentsToDump({ disk }: DumpEnv, folder: string): boolean {
+  return disk.isDirectory(folder) && baseOffsetsOf(disk.list(folder)).length > 0;
+}
+
+function* batchesIn(
+  { disk, codecs }: DumpEnv,
+  folder: string,
+  onDamage: (bytes: number) => void,
+): Generator<Uint8Array> {
+  for (const from of baseOffsetsOf(disk.list(folder))) {
+    const opened = disk.open(segmentPath(folder, from), { create: false });
+    try {
+      const file = new FileWindow(opened);
+      let intactBytes = 0;
+      for (const found of intactBatches(file, codecs, { from, to: Number.POSITIVE_INFINITY })) {
+        if (found === null) continue;
+        intactBytes += found.bytes.length;
+        yield found.bytes;
+      }
+      onDamage(file.size - intactBytes);
+    } finally {
+      opened.close();
+    }
+  }
+}
