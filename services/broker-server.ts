@@ -87,7 +87,8 @@ const levelTooLow =
   "runs this release, run `ottla cluster upgrade` and restart this node";
 
 const outdatedDirectory =
-  "a log directory is a copy from before this broker's last run, or has lost files since. Its replicas catch " +
+  "a log directory is a copy from before this broker's last run, or " +
+  "has lost files since. Its replicas catch " +
   "up before they lead; a partition without another replica continues from what is here";
 
 export class BrokerServer implements MetadataFollower {

@@ -214,7 +214,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       ? logs.find(({ directory }) => directory.identity.directoryId === place.directoryId)
       : logs.toSorted((one, other) => endOf(other) - endOf(one))[0];
     // It may be outdated, or the only copy, which someone has moved by hand.
-    const reason = `the metadata places ${folderOf(id)} in another log directory, so this copy may be outdated`;
+    const reason = `the metadata places ${folderOf(id)} in another directory, so this may be an old copy`;
     for (const stored of logs) if (stored !== chosen) this.#setAside(stored, reason);
     return chosen ?? null;
   }

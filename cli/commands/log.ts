@@ -50,13 +50,15 @@ async function check(paths: string[], options: LogOptions): Promise<void> {
   const names = reports.flatMap(({ findings }) => findings.map(({ log }) => log));
   if (names.includes(metadataLog)) {
     throw new ClusterFailure(
-      "the metadata log is damaged, and cannot be salvaged. If other voters are healthy, move everything out " +
+      "the metadata log is damaged, and cannot be salvaged. If other " +
+        "voters are healthy, move everything out " +
         "of its directory and start the node; otherwise restore a backup",
     );
   }
   if (names.length === 0) return;
   throw new ClusterFailure(
-    `${names.length === 1 ? "1 log is" : `${names.length} logs are`} damaged. Run \`${ottlaCommand("log salvage")}\` ` +
+    `${names.length === 1 ? "1 log is" : `${names.length} logs are`} ` +
+      `damaged. Run \`${ottlaCommand("log salvage")}\` ` +
       "on the same directories. A log that has an intact replica elsewhere is then copied from it",
   );
 }

@@ -179,7 +179,8 @@ function olderMetadataProblem(
   const newer = directoryUses.find(({ brokerEpoch }) => brokerEpoch > latestEpoch);
   if (newer === undefined) return null;
   const text =
-    `the cluster's metadata is older than the logs in its directory ${newer.directoryId}, which stay as they ` +
+    "the cluster's metadata is older than the logs in its directory " +
+    `${newer.directoryId}, which stay as they ` +
     "are. Start the controllers with their latest metadata directories, or restore all nodes from the same " +
     "backup. To give up these logs instead, move everything out of this broker's directories";
   return { error: "INVALID_REGISTRATION", text };

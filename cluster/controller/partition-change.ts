@@ -41,7 +41,9 @@ export interface PartitionTarget {
   isOnline(id: number): boolean;
   /** The order in which an unclean election tries the replicas; by default that of the assignment. */
   readonly uncleanOrder?: readonly number[];
-  /** The replica could start again in another directory. Once there is a leader, it leaves the ELR to do so. */
+  /**
+   * The replica could start again in another directory. Once there is a leader, it leaves the ELR to do so.
+   */
   readonly hasLostLog?: (id: number) => boolean;
   /** By default each broker has its own machine. */
   readonly machineOf?: (id: number) => number;

@@ -166,7 +166,9 @@ export function canRecreateReplica(image: MetadataImage, partition: PartitionIma
   return leader !== id && !isr.includes(id) && !elr.includes(id);
 }
 
-/** True if the metadata places the replica in a log directory that its broker has lost, or started without. */
+/**
+ * True if the metadata places the replica in a log directory that its broker has lost, or started without.
+ */
 export function isDirectoryLost(
   image: MetadataImage,
   partition: Pick<PartitionImage, "replicas" | "directories">,
@@ -221,7 +223,9 @@ function changedKeys<Key, Value>(before: ReadonlyMap<Key, Value>, after: Readonl
   return changed;
 }
 
-/** Deep equality of primitives, arrays, plain objects, sets and maps; the order of a map's entries is ignored. */
+/**
+ * Deep equality of primitives, arrays, plain objects, sets and maps; the order of a map's entries is ignored.
+ */
 export function areEqual(one: unknown, other: unknown): boolean {
   if (Object.is(one, other)) return true;
   if (typeof one !== "object" || typeof other !== "object" || one === null || other === null) return false;

@@ -63,11 +63,13 @@ export interface ReplicaLogs {
   salvagedEnd(id: TopicIdPartition): { readonly epoch: number; readonly end: number } | null;
   /**
    * Fails the directories that have lost the folder of a replica, or hold a log that is newer than the
-   * metadata. Only the metadata can distinguish a lost log from one of a deleted topic: `placeOf` returns null
-   * if this broker has no such replica.
+   * metadata. Only the metadata can distinguish a lost log from one of a deleted topic: `placeOf` returns
+   * null if this broker has no such replica.
    */
   checkAgainstMetadata(placeOf: (id: TopicIdPartition) => ReplicaPlace | null): void;
-  /** Must be called until it returns true: the records from `from` on then have a copy. Throws BrokerError. */
+  /**
+   * Must be called until it returns true: the records from `from` on then have a copy. Throws BrokerError.
+   */
   keepTail(id: TopicIdPartition, from: number): boolean;
   /** Forgets a log, and keeps its folder under another name. */
   setAside(id: TopicIdPartition, reason: string): void;

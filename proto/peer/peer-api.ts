@@ -104,7 +104,9 @@ export interface RegisterBrokerRequest {
   damagedLogs: string[];
   /** Those of them whose losses an operator has accepted with `ottla log salvage`. */
   salvagedLogs: string[];
-  /** One for each of `directoryIds`. Empty from earlier releases, which do not wait for a missing directory. */
+  /**
+   * One for each of `directoryIds`. Empty from earlier releases, which do not wait for a missing directory.
+   */
   directoryUses: DirectoryUse[];
   /**
    * The range of metadata.version that this broker supports; 0 from the first release, which does not send

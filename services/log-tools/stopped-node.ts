@@ -62,7 +62,8 @@ export async function salvageStopped(
   const owner = statSync(`${path}/meta.properties`).uid;
   if ((process.getuid?.() ?? owner) !== owner) {
     throw new ForeignDirectoryError(
-      `${path} belongs to user ${owner}; run this command as that user, or the node cannot write the new files`,
+      `${path} belongs to user ${owner}; run this command as that ` +
+        "user, or the node cannot write the new files",
     );
   }
   try {

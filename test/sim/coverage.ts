@@ -1,7 +1,7 @@
 // test: what a large number of seeds must cover: every fault and invariant that they can reach, and enough
 // of the events that make runs hard.
 import { invariants } from "./invariants.ts";
-import { type Aim, aimedFaults, aimOf, allFaultKinds } from "./subjects.ts";
+import { type Aim, aimedFaults, aimOf, allFaultKinds, operatorKinds } from "./subjects.ts";
 
 /** With fewer general seeds, or fewer of one subject, nothing is required of them. */
 export const leastSeeds = { general: 100, ofSubject: 15 };
@@ -41,6 +41,7 @@ const neverZero = [
   "transaction programs crashed",
   "workers crashed with unwritten records",
   "leaders moved during an absence",
+  "logs salvaged",
 ];
 
 /** The faults, events and invariants that only one subject's seeds reach, by how their names begin. */
@@ -52,6 +53,9 @@ const ownedBy: Readonly<Record<string, Aim>> = {
   "streams:": "streams",
   "connect:": "connect",
   "security:": "security",
+  "operator:": "operator",
+  "logs salvaged": "operator",
+  ...Object.fromEntries(operatorKinds.map((kind) => [kind, "operator"])),
 };
 
 /** General seeds reach the invariants of these subjects too. */

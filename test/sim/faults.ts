@@ -30,6 +30,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   connect: transactionsTopic,
   security: null,
   machines: null,
+  operator: null,
   outages: null,
 };
 

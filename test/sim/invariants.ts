@@ -111,6 +111,11 @@ export const invariants = [
   "client: created topics exist, and deleted ones do not",
   "client: calls fail only because of faults",
 
+  // The operator's edits.
+  "operator: an acknowledged record that is intact on some disk is never deleted",
+  "operator: an acknowledged record that is intact on some disk can be read again",
+  "operator: intact logs come back by themselves",
+
   // The cluster as a whole.
   "progress: the cluster recovers after the faults",
   "progress: writes succeed within a bound while a majority and enough in-sync replicas are healthy",

@@ -67,7 +67,10 @@ export function outcomeOf(run: {
   };
 }
 
-function failureOf(error: unknown, { phase, cluster }: { phase: string; cluster: SimCluster }): Failure {
+export function failureOf(
+  error: unknown,
+  { phase, cluster }: { phase: string; cluster: SimCluster },
+): Failure {
   const { world } = cluster;
   const at = { phase, timeMs: world.scheduler.nowMs, log: world.logs.tail(60) };
   if (error instanceof Violation) {

@@ -79,6 +79,22 @@ const expirySettings: Readonly<Record<string, string>> = {
 };
 
 export function planOf(seed: string): Plan {
+  const plan = commonPlanOf(seed);
+  if (aimOf(seed) !== "operator") return plan;
+  const nodes = new SeededRandom(seed).fork("nodes").pick([1, 3, 3]);
+  const settings = { ...plan.settings, "ottla.flush.policy": "durable", "replica.lag.time.max.ms": "2000" };
+  return {
+    ...plan,
+    brokers: nodes,
+    machines: nodes,
+    voters: nodes,
+    directories: 2,
+    flushPolicy: "durable",
+    settings,
+  };
+}
+
+function commonPlanOf(seed: string): Plan {
   const random = new SeededRandom(seed).fork("plan");
   // Separate, so that draws for disks do not change the rest of a known seed.
   const disks = new SeededRandom(seed).fork("disks of the plan");

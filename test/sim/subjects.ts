@@ -114,6 +114,7 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
     lostDisk: 1,
   },
   outages: { closedPort: 4, hungDisk: 4, movedAddress: 1, fullDisk: 2, processCrash: 2, powerCut: 2 },
+  operator: {},
 };
 
 export const aims = [
@@ -131,6 +132,7 @@ export const aims = [
   "security",
   "machines",
   "outages",
+  "operator",
 ] as const;
 
 export type Aim = (typeof aims)[number];
@@ -194,7 +196,24 @@ const machineFaultKinds = ["machineLoss", "machineStop"] as const;
 /** Faults that a node survives, and that can last until an operator steps in (outages.ts). */
 export const outageKinds = ["closedPort", "hungDisk", "movedAddress"] as const;
 
+/** Edits between a stop and a start. Only `operator-` runs have them (operator/run.ts). */
+export const operatorKinds = [
+  "reorderedDirectories",
+  "addedDirectory",
+  "missingDirectory",
+  "swappedDirectories",
+  "newMetadataDirectory",
+  "changedId",
+  "restoredDirectory",
+  "restoredCluster",
+  "flippedBit",
+  "vanishedFiles",
+] as const;
+
+export type OperatorKind = (typeof operatorKinds)[number];
+
 export const allFaultKinds = [
+  ...operatorKinds,
   ...outageKinds,
   ...machineFaultKinds,
   ...faultKinds,

@@ -25,7 +25,8 @@ export async function salvageInBroker(
     return false;
   }
   const text =
-    "salvaged a log. Its partition stays offline until you accept the loss with `ottla cluster elect-leaders " +
+    "salvaged a log. Its partition stays offline until you accept the " +
+    "loss with `ottla cluster elect-leaders " +
     "--unclean`; `ottla cluster status` lists what is lost";
   log.warn({ log: name }, text);
   return true;

@@ -23,7 +23,8 @@ export function lossLines(repairs: readonly SegmentRepair[]): string[] {
           ? "its records before the damage count as aborted"
           : "it ends with that producer's next one"),
     );
-    const headers = `${corrected} intact ${corrected === 1 ? "batch has" : "batches have"} a wrong offset or epoch`;
+    const headers =
+      `${corrected} intact ` + `${corrected === 1 ? "batch has" : "batches have"} a wrong offset or epoch`;
     return [...lost, ...transactions, ...(corrected > 0 ? [`${headers} in ${file}; no record is lost`] : [])];
   });
 }
