@@ -42,7 +42,7 @@ export class Records {
       bootstrap: this.#bootstrap,
       deliveryTimeoutMs: 2_000,
       requestTimeoutMs: 1_000,
-      apiTimeoutMs: 2_000,
+      maxBlockMs: 2_000,
     };
     let isOver = false;
     let failures = 0;
