@@ -34,6 +34,32 @@ function post(port: number, headers: OutgoingHttpHeaders = {}) {
   return { sent, answer };
 }
 
+it("handles pipelined requests in turn, and closes a connection that sends too many", async () => {
+  const open = { now: 0, most: 0 };
+  const { port } = await start({
+    handle: async ({ url }, response) => {
+      open.most = Math.max(open.most, ++open.now);
+      if (url === "/never") return;
+      await new Promise(setImmediate);
+      open.now--;
+      response.end(`<${url}>`);
+    },
+  });
+  const get = (path: string, more = ""): string => `GET ${path} HTTP/1.1\r\nhost: localhost\r\n${more}\r\n`;
+  const pipeline = (): Promise<string> => {
+    const socket = connect(port, "127.0.0.1");
+    socket.write(get("/a") + get("/b") + get("/c", "connection: close\r\n"));
+    return text(socket);
+  };
+  expect((await pipeline()).match(/<.*?>/g)).toEqual(["</a>", "</b>", "</c>"]);
+  expect(open.most).toBe(1);
+
+  const flood = connect(port, "127.0.0.1").on("error", () => {});
+  flood.resume().write(get("/never").repeat(5_000));
+  await new Promise((resolve) => flood.once("close", resolve));
+  await expect.poll(() => pipeline().catch(() => "")).toContain("</c>");
+});
+
 it.each<[Partial<HttpListenerOptions>, OutgoingHttpHeaders, string]>([
   [{}, {}, "200 hi"],
   [{}, { host: "page.example" }, "403 The host page.example is not allowed."],

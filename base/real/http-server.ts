@@ -7,6 +7,7 @@ import { tooManyGuesses } from "../guess-gate.ts";
 import { isAllowedHost, isAllowedOrigin, isLoopback } from "../host-check.ts";
 import type { ClientTls, ServerTls } from "../ports/tls.ts";
 import type { HttpCaller, HttpLogins } from "./http-logins.ts";
+import { earlierResponsesSent, httpTurn } from "./http-turns.ts";
 
 /** A request that the server does not accept. `status` is the HTTP status to respond with. */
 export class HttpRefusal extends Error {
@@ -108,7 +109,10 @@ export async function listenHttp(options: HttpListenerOptions): Promise<HttpList
   let isLocal = true;
   const serve = async (request: IncomingMessage, response: ServerResponse, asksFirst: boolean) => {
     try {
+      if (!(await earlierResponsesSent(request, response))) return;
       const caller = await admit(request, options, isLocal);
+      // A health check must not wait behind expensive requests.
+      if (!isOpen(request, options)) await httpTurn();
       // A login can take seconds, and a handler would wait in vain for the end of a closed connection.
       if (request.socket.destroyed) return;
       if (caller instanceof HttpRefusal) {
@@ -157,6 +161,10 @@ function createLimitedServer(options: HttpListenerOptions): Server {
   return server;
 }
 
+function isOpen({ method, url = "" }: IncomingMessage, { openPaths = [] }: HttpListenerOptions): boolean {
+  return (method === "GET" || method === "HEAD") && openPaths.includes(url.split("?", 1)[0]!);
+}
+
 /** Returns the caller, which is null if no login is needed, or the reason to refuse the request. */
 async function admit(
   request: IncomingMessage,
@@ -165,10 +173,10 @@ async function admit(
 ): Promise<HttpCaller | HttpRefusal | null> {
   const foreign = foreignSiteRefusal(request, options, isLocal);
   if (foreign !== null) return foreign;
-  const { tls, logins, openPaths = [], isReadOnly = false } = options;
-  const { method, url = "", headers, socket } = request;
+  const { tls, logins, isReadOnly = false } = options;
+  const { method, headers, socket } = request;
   const reads = method === "GET" || method === "HEAD";
-  if (reads && openPaths.includes(url.split("?", 1)[0]!)) return null;
+  if (isOpen(request, options)) return null;
   if (tls && !("encrypted" in socket) && !options.allowsPlain)
     return new HttpRefusal(400, "This port requires TLS; use https://.");
   if (!logins) return null;
