@@ -6,8 +6,8 @@ import { hasRules } from "../client/schemas/registry-answers.ts";
 import type { SchemaSource, WriterRequest } from "../client/schemas/schema-source.ts";
 import { mentions } from "../client/schemas/writer-schemas.ts";
 import type { RegisteredSchema, SchemaKey, SchemaReference } from "../proto/schemas/types.ts";
+import { withImports } from "./core/job-steps.ts";
 import { MemoryRegistry } from "./core/memory-registry.ts";
-import { withImports } from "./core/parsed-schemas.ts";
 import { idKey, type StoredSchema, versionsOf } from "./core/state.ts";
 import { contextOf, defaultContext, qualified } from "./core/subject-names.ts";
 
@@ -63,7 +63,7 @@ export class MemorySource implements SchemaSource {
       ...withImports(this.registry.state, stored, stored.context),
       id: stored.id,
       version: null,
-      hasRules: hasRules(stored),
+      hasRules: hasStoredRules(stored),
     };
     this.#known.set(stored, schema);
     return schema;
@@ -80,7 +80,7 @@ export class MemorySource implements SchemaSource {
     if (stored === undefined) {
       throw new ClientError("SCHEMA_REFUSED", `the registry has no schema with the id ${id}`);
     }
-    if (hasRules(stored)) {
+    if (hasStoredRules(stored)) {
       throw new ClientError("SCHEMA_REFUSED", `schema ${id} has rules, which Ottla does not carry out`);
     }
     return { ...this.#resolved(stored), ...("schema" in request ? request.schema : {}), version };
@@ -112,4 +112,8 @@ export class MemorySource implements SchemaSource {
       answer.message,
     );
   }
+}
+
+function hasStoredRules({ ruleSet }: StoredSchema): boolean {
+  return ruleSet !== null && hasRules({ ruleSet: JSON.parse(ruleSet) });
 }

@@ -13,6 +13,7 @@ import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Network } from "./network.ts";
 import type { Random } from "./random.ts";
+import type { Threads } from "./threads.ts";
 import type { TokenSources } from "./token-sources.ts";
 
 export interface Host {
@@ -41,6 +42,8 @@ export interface Env {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly host: Host;
+  /** Missing in the simulation and in test clusters, which do everything on one thread. */
+  readonly threads?: Threads;
 }
 
 /** What a client uses: no disk and no store. */

@@ -12,6 +12,7 @@ import { type LogControl, type LogFormat, realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
 import { realRandom } from "./random.ts";
+import { realThreads } from "./threads.ts";
 
 interface RealEnvOptions {
   /** "info" by default. */
@@ -43,6 +44,7 @@ export function realEnv(options: RealEnvOptions = {}): RealEnv {
     network: realNetwork(),
     codecs: realCodecs,
     hashes: realHashes,
+    threads: realThreads,
     log,
     logControl: control,
     metrics: realMetrics({ withProcess: options.processMetrics ?? true }),

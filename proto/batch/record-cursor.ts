@@ -144,6 +144,27 @@ export class RecordCursor {
     this.#take(this.#varint(), "a header's value");
   }
 
+  /** A view of the value of the last header with this key; null if there is none, or its value is null. */
+  lastHeader(key: Uint8Array): Uint8Array | null {
+    const { bytes } = this;
+    let foundAt = 0;
+    let foundLength = -1;
+    this.#at = this.headersAt;
+    for (let count = this.headerCount; count > 0; count -= 1) {
+      const keyLength = this.#varint();
+      const keyAt = this.#take(keyLength, "a header's key");
+      const valueLength = this.#varint();
+      const valueAt = this.#take(valueLength, "a header's value");
+      if (keyLength !== key.length) continue;
+      let same = 0;
+      while (same < keyLength && bytes[keyAt + same] === key[same]) same += 1;
+      if (same < keyLength) continue;
+      foundAt = valueAt;
+      foundLength = valueLength;
+    }
+    return foundLength < 0 ? null : bytes.subarray(foundAt, foundAt + foundLength);
+  }
+
   /** A view. */
   key(): Uint8Array | null {
     return this.keyLength < 0 ? null : this.bytes.subarray(this.keyAt, this.keyAt + this.keyLength);

@@ -8,7 +8,7 @@ type Headers = readonly { readonly key: string; readonly value: Uint8Array | nul
 type Part = "key" | "value";
 
 export const idPrefixBytes = 5;
-const guidPrefixBytes = 17;
+export const guidPrefixBytes = 17;
 
 export const schemaIdHeaders = { key: "__key_schema_id", value: "__value_schema_id" } as const;
 

@@ -1,17 +1,17 @@
 // core: the schema in a request, and the search for it among a subject's versions.
 import { limits } from "../../base/limits.ts";
 import type { SchemaReference, SchemaText } from "../../proto/schemas/types.ts";
-import type { ParsedSchema } from "../formats/format.ts";
 import { SchemaError } from "../formats/schema-error.ts";
-import { formatOf, withImports } from "./parsed-schemas.ts";
+import { accepted } from "./bodies.ts";
+import { ask, batchOf, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { flag } from "./routes.ts";
 import type { Scene } from "./scene.ts";
-import { isSameJson, readContent } from "./schema-content.ts";
+import { isSameReferences } from "./schema-content.ts";
+import type { Bodies, JobResult, Steps } from "./schema-jobs.ts";
 import {
   effectiveConfig,
   effectiveMode,
-  type JsonObject,
   type SchemaContent,
   type StoredSchema,
   type Version,
@@ -22,15 +22,16 @@ import { contextOf, qualified } from "./subject-names.ts";
 
 export class Candidate {
   readonly #scene: Scene;
-  readonly #body: JsonObject;
+  readonly #mentions: Bodies["schema"]["mentions"];
   readonly #sent: SchemaContent;
   readonly #normalizes: boolean;
+  #examined: JobResult<"examine"> | null = null;
 
-  constructor(scene: Scene, body: JsonObject) {
+  constructor(scene: Scene, body: Bodies["schema"]) {
     const { state, call } = scene;
     this.#scene = scene;
-    this.#body = body;
-    const sent = readContent(body);
+    this.#mentions = body.mentions;
+    const sent = accepted(body.content);
     const size = Buffer.byteLength(sent.text);
     if (size > limits.schemaBytesMax) {
       throw new Refusal(
@@ -55,26 +56,16 @@ export class Candidate {
     return this.#sent.type;
   }
 
-  /** Throws SchemaError. */
-  parsed(): ParsedSchema {
-    const { state, call, progress } = this.#scene;
-    if (progress.candidate !== null) return progress.candidate.parsed;
-    const format = formatOf(this.type);
-    const source: SchemaText = withImports(state, this.#sent, contextOf(call.subject));
-    try {
-      progress.candidate = { parsed: format.parse(source, { isStrict: true }), flaw: null };
-    } catch (error) {
-      if (!(error instanceof SchemaError)) throw error;
-      progress.candidate = { parsed: format.parse(source, { isStrict: false }), flaw: error };
-    }
-    return progress.candidate.parsed;
+  /** With all that it refers to. Throws SchemaError. */
+  source(): SchemaText {
+    const { state, call } = this.#scene;
+    return withImports(state, this.#sent, contextOf(call.subject));
   }
 
   /** Applies the rules that old and imported schemas are exempt from. */
-  checkAsNew(): void {
-    this.parsed();
-    const { flaw } = this.#scene.progress.candidate!;
-    if (flaw !== null) throw flaw;
+  *checkAsNew(): Steps<void> {
+    const { flaw } = yield* this.#examine();
+    if (flaw !== null) throw new SchemaError(flaw);
     for (const reference of this.#sent.references) {
       const { name, subject, version } = reference;
       if (versionAt(this.#scene.state, this.#subjectOf(reference), version)?.isDeleted === false) continue;
@@ -85,19 +76,19 @@ export class Candidate {
   }
 
   /** What would be stored. Metadata and rules that the request does not mention come from `previous`. */
-  content(previous?: SchemaContent): SchemaContent {
-    const inherited = (name: "metadata" | "ruleSet"): JsonObject | null =>
-      this.#mentions(name) ? this.#sent[name] : (previous?.[name] ?? null);
-    const text = this.#normalizes ? this.parsed().normalizedText() : this.parsed().text;
+  *content(previous?: SchemaContent): Steps<SchemaContent> {
+    const inherited = (name: "metadata" | "ruleSet"): string | null =>
+      this.#mentions[name] ? this.#sent[name] : (previous?.[name] ?? null);
+    const { text } = yield* this.#examine();
     return { ...this.#sent, text, metadata: inherited("metadata"), ruleSet: inherited("ruleSet") };
   }
 
   /** The newest version with this schema. An identical text wins over an equivalent one. */
-  findIn(versions: readonly Version[]): Version | undefined {
+  *findIn(versions: readonly Version[]): Steps<Version | undefined> {
     const sent = this.#sent;
     const fits = (schema: StoredSchema, name: "metadata" | "ruleSet"): boolean =>
-      !this.#mentions(name) || isSameJson(schema[name], sent[name]);
-    const hasReferences = (schema: StoredSchema): boolean => isSameJson(schema.references, sent.references);
+      !this.#mentions[name] || schema[name] === sent[name];
+    const hasReferences = (schema: StoredSchema): boolean => isSameReferences(schema, sent);
     const possible = versions.filter(
       ({ schema }) => schema.type === sent.type && fits(schema, "metadata") && fits(schema, "ruleSet"),
     );
@@ -106,24 +97,35 @@ export class Candidate {
     // This needs no parser, so it also finds what another registry has printed differently.
     const asSent = withText(sent.text);
     if (asSent !== undefined && !this.#normalizes) return asSent;
-    const identical = withText(this.content().text) ?? asSent;
-    if (identical !== undefined || possible.length === 0) return identical;
-    const { state, parsed, progress } = this.#scene;
-    // Costly to make, and a resumed decision may not need it.
-    let test: ((schema: StoredSchema) => boolean) | undefined;
-    const isEquivalent = (each: Version): boolean =>
-      progress.once("lookup", each, () => {
-        test ??= parsed.equivalentTo(state, this.parsed());
-        return test(each.schema);
-      });
+    const identical = withText((yield* this.#examine()).text) ?? asSent;
+    if (identical !== undefined) return identical;
     // Java's serializers spell out what a schema refers to, and send no references.
-    return possible.findLast(
-      (each) => (sent.references.length === 0 || hasReferences(each.schema)) && isEquivalent(each),
+    return yield* this.#search(
+      possible.filter(({ schema }) => sent.references.length === 0 || hasReferences(schema)).reverse(),
     );
   }
 
-  #mentions(name: string): boolean {
-    return (this.#body[name] ?? null) !== null;
+  /** The first that a lookup treats as this schema. One that does not parse is no match. */
+  *#search(versions: readonly Version[]): Steps<Version | undefined> {
+    if (versions.length === 0) return undefined;
+    const { state, lookupHashes } = this.#scene;
+    const candidate = this.source();
+    const wanted = yield* ask("hash", { candidate });
+    const open = versions.filter(({ schema }) => (lookupHashes.get(schema) ?? wanted) === wanted);
+    for (let at = 0; at < open.length; ) {
+      for (const result of yield* ask("search", { candidate, olds: batchOf(state, open, at) })) {
+        const version = open[at++]!;
+        if ("invalid" in result) continue;
+        lookupHashes.set(version.schema, result.hash);
+        if (result.isEquivalent) return version;
+      }
+    }
+    return undefined;
+  }
+
+  *#examine(): Steps<JobResult<"examine">> {
+    this.#examined ??= yield* ask("examine", { candidate: this.source(), normalizes: this.#normalizes });
+    return this.#examined;
   }
 
   #subjectOf(reference: SchemaReference): string {

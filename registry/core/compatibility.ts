@@ -1,11 +1,12 @@
 // core: checks a new schema against a subject's versions, as its compatibility level demands.
-import type { Incompatibility, ParsedSchema } from "../formats/format.ts";
-import { SchemaError } from "../formats/schema-error.ts";
+import type { Incompatibility } from "../formats/format.ts";
+import { readBody } from "./bodies.ts";
 import { Candidate } from "./candidate.ts";
-import { formatOf } from "./parsed-schemas.ts";
+import { ask, batchOf } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
-import { flag, readBody } from "./routes.ts";
+import { flag } from "./routes.ts";
 import { chosenVersion, type Outcome, type Scene } from "./scene.ts";
+import type { Comparison, Invalid, Steps } from "./schema-jobs.ts";
 import { effectiveConfig, type Version, versionsOf } from "./state.ts";
 
 export const compatibilityLevels: readonly string[] = [
@@ -17,8 +18,6 @@ export const compatibilityLevels: readonly string[] = [
   "FULL",
   "FULL_TRANSITIVE",
 ];
-
-const conflictsMax = 20;
 
 export interface Conflict {
   readonly errorType: string;
@@ -35,69 +34,63 @@ export function levelOf({ state, call }: Scene): string {
   );
 }
 
-function parseOld({ state, parsed }: Scene, { subject, version, schema }: Version): ParsedSchema {
-  try {
-    return parsed.of(state, schema);
-  } catch (error) {
-    if (!(error instanceof SchemaError)) throw error;
+function conflictsIn(comparison: Comparison | Invalid, { subject, version }: Version): Conflict[] {
+  if ("invalid" in comparison) {
     throw new Refusal(
       "invalidSchema",
       `${subject}: the new schema cannot be compared with version ${version}, which is not valid ` +
-        `(${error.message}). Delete that version, or set the compatibility to NONE.`,
+        `(${comparison.invalid}). Delete that version, or set the compatibility to NONE.`,
     );
   }
-}
-
-function conflictsWith(scene: Scene, candidate: Candidate, old: Version, level: string): Conflict[] {
-  const { subject, version, schema } = old;
-  if (schema.type !== candidate.type) {
-    const description =
-      `${subject}: the new schema is ${candidate.type}, but version ${version} is ${schema.type}. ` +
-      "Use another subject, or set the compatibility to NONE.";
-    return [{ errorType: "SCHEMA_TYPE_CHANGED", description }];
-  }
-  const format = formatOf(schema.type);
-  const before = parseOld(scene, old);
-  const after = candidate.parsed();
-  const isLenient = effectiveConfig(scene.state, subject).compatibilityPolicy === "LENIENT";
-  const described = (direction: string, found: Incompatibility[]): Conflict[] =>
-    found.slice(0, conflictsMax).map(({ errorType, problem, remedy }) => ({
+  const described = (direction: string, found: readonly Incompatibility[]): Conflict[] =>
+    found.map(({ errorType, problem, remedy }) => ({
       errorType,
       description: `${subject}: ${direction}: ${problem}. ${remedy}`,
     }));
-  const backward = level.startsWith("FORWARD")
-    ? []
-    : format.problems(after, before, { candidate: "reader", isLenient });
-  const forward = level.startsWith("BACKWARD")
-    ? []
-    : format.problems(before, after, { candidate: "writer", isLenient });
   return [
-    ...described(`the new schema cannot read version ${version}`, backward),
-    ...described(`version ${version} cannot read the new schema`, forward),
+    ...described(`the new schema cannot read version ${version}`, comparison.backward),
+    ...described(`version ${version} cannot read the new schema`, comparison.forward),
   ];
 }
 
 /** The conflicts with the newest of `versions` that has any. */
-export function conflicts(scene: Scene, candidate: Candidate, versions: readonly Version[]): Conflict[] {
+export function* conflicts(
+  scene: Scene,
+  candidate: Candidate,
+  versions: readonly Version[],
+): Steps<Conflict[]> {
+  const { state, call } = scene;
   const level = levelOf(scene);
   if (level === "NONE") return [];
-  for (const old of level.endsWith("_TRANSITIVE") ? versions.toReversed() : versions.slice(-1)) {
-    const found = scene.progress.once("comparison", old, () => conflictsWith(scene, candidate, old, level));
-    if (found.length > 0) return found;
+  const chosen = level.endsWith("_TRANSITIVE") ? versions.toReversed() : versions.slice(-1);
+  const otherType = chosen.find(({ schema }) => schema.type !== candidate.type);
+  const olds = otherType === undefined ? chosen : chosen.slice(0, chosen.indexOf(otherType));
+  const isLenient = effectiveConfig(state, call.subject).compatibilityPolicy === "LENIENT";
+  const job = { candidate: candidate.source(), level, isLenient };
+  for (let at = 0; at < olds.length; ) {
+    for (const comparison of yield* ask("compare", { ...job, olds: batchOf(state, olds, at) })) {
+      const found = conflictsIn(comparison, olds[at++]!);
+      if (found.length > 0) return found;
+    }
   }
-  return [];
+  if (otherType === undefined) return [];
+  const { subject, version, schema } = otherType;
+  const description =
+    `${subject}: the new schema is ${candidate.type}, but version ${version} is ${schema.type}. ` +
+    "Use another subject, or set the compatibility to NONE.";
+  return [{ errorType: "SCHEMA_TYPE_CHANGED", description }];
 }
 
-export function checkCompatibility(scene: Scene): Outcome {
+export function* checkCompatibility(scene: Scene): Steps<Outcome> {
   const { state, call } = scene;
-  const candidate = new Candidate(scene, readBody(call));
+  const candidate = new Candidate(scene, yield* readBody(call, "schema"));
   const live = versionsOf(state, call.subject, false);
   const isAsRegistering = call.version === null || (call.version === "latest" && live.length === 0);
   const versions = isAsRegistering ? live : [chosenVersion(call, live)];
   let found: Conflict[] = [];
-  if (candidate.findIn(versions) === undefined) {
-    candidate.checkAsNew();
-    found = conflicts(scene, candidate, versions);
+  if ((yield* candidate.findIn(versions)) === undefined) {
+    yield* candidate.checkAsNew();
+    found = yield* conflicts(scene, candidate, versions);
   }
   // Tools parse this form, and an apostrophe would end the description.
   const messages = found.map(

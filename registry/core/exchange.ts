@@ -19,6 +19,8 @@ export interface RegistryResponse {
   /** Names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
+  /** The rest of a long list. Each piece is made when it is asked for, so the list is never in memory. */
+  readonly rest?: Iterable<string>;
 }
 
 export interface RequestClass {

@@ -1,17 +1,22 @@
 // core: the routes that read schemas, subjects and versions.
+import { ask, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { flag, page } from "./routes.ts";
 import { chosenVersion, existingVersions, type Outcome, type Scene, versionFields } from "./scene.ts";
 import { contentFields } from "./schema-content.ts";
+import type { Steps } from "./schema-jobs.ts";
 import { type IdEntry, idKey, referrersOf, type StoredSchema, type Version, versionAt } from "./state.ts";
 import { contextOf, defaultContext, hasPrefix } from "./subject-names.ts";
 
 /** Characters of schema text in one list. */
 const listTextMax = 128 * 1024 * 1024;
 
-function textOf({ state, call, parsed }: Scene, schema: StoredSchema): string {
-  const format = call.query.get("format");
-  return format ? (parsed.of(state, schema).formatted(format.toLowerCase()) ?? schema.text) : schema.text;
+function* textOf({ state, call }: Scene, schema: StoredSchema): Steps<string> {
+  const format = call.query.get("format")?.toLowerCase();
+  if (!format) return schema.text;
+  return (
+    (yield* ask("format", { schema: withImports(state, schema, schema.context), format })) ?? schema.text
+  );
 }
 
 /**
@@ -36,19 +41,20 @@ function compare(one: string, other: string): number {
   return one < other ? -1 : Number(one > other);
 }
 
-function schemaAnswer(scene: Scene, schema: StoredSchema): Outcome {
-  return { answer: { guid: schema.guid, ...contentFields(schema), schema: textOf(scene, schema) } };
+function* schemaAnswer(scene: Scene, schema: StoredSchema): Steps<Outcome> {
+  const text = yield* textOf(scene, schema);
+  return { answer: { guid: schema.guid, ...contentFields(schema), schema: text } };
 }
 
-export function schemaById(scene: Scene): Outcome {
+export function schemaById(scene: Scene): Steps<Outcome> {
   return schemaAnswer(scene, idEntry(scene).schema);
 }
 
-export function textById(scene: Scene): Outcome {
-  return { text: textOf(scene, idEntry(scene).schema) };
+export function* textById(scene: Scene): Steps<Outcome> {
+  return { text: yield* textOf(scene, idEntry(scene).schema) };
 }
 
-export function schemaByGuid(scene: Scene): Outcome {
+export function schemaByGuid(scene: Scene): Steps<Outcome> {
   return schemaAnswer(scene, withGuid(scene)[0]!);
 }
 
@@ -66,11 +72,11 @@ function usesOfId(scene: Scene): IdEntry["uses"] {
 }
 
 export function versionsOfId(scene: Scene): Outcome {
-  return { answer: page(scene.call, usesOfId(scene)) };
+  return { items: page(scene.call, usesOfId(scene)) };
 }
 
 export function subjectsOfId(scene: Scene): Outcome {
-  return { answer: page(scene.call, [...new Set(usesOfId(scene).map(({ subject }) => subject))]) };
+  return { items: page(scene.call, [...new Set(usesOfId(scene).map(({ subject }) => subject))]) };
 }
 
 /** The versions of each subject that the parameters select, sorted by subject. */
@@ -90,7 +96,7 @@ function selected({ state, call }: Scene): (readonly Version[])[] {
 }
 
 export function listSubjects(scene: Scene): Outcome {
-  return { answer: page(scene.call, selected(scene)).map((versions) => versions[0]!.subject) };
+  return { items: page(scene.call, selected(scene)).map((versions) => versions[0]!.subject) };
 }
 
 export function listSchemas(scene: Scene): Outcome {
@@ -103,7 +109,7 @@ export function listSchemas(scene: Scene): Outcome {
       "The list is too large for one response. Use the parameters offset and limit.",
     );
   }
-  return { answer: versions.map(versionFields) };
+  return { items: versions.values().map(versionFields) };
 }
 
 export function listContexts({ state, call }: Scene): Outcome {
@@ -123,13 +129,14 @@ function versionInPath(scene: Scene): Version {
   return chosenVersion(scene.call, existingVersions(scene, flag(scene.call, "deleted")));
 }
 
-export function showVersion(scene: Scene): Outcome {
+export function* showVersion(scene: Scene): Steps<Outcome> {
   const version = versionInPath(scene);
-  return { answer: { ...versionFields(version), schema: textOf(scene, version.schema) } };
+  const text = yield* textOf(scene, version.schema);
+  return { answer: { ...versionFields(version), schema: text } };
 }
 
-export function textOfVersion(scene: Scene): Outcome {
-  return { text: textOf(scene, versionInPath(scene).schema) };
+export function* textOfVersion(scene: Scene): Steps<Outcome> {
+  return { text: yield* textOf(scene, versionInPath(scene).schema) };
 }
 
 export function referencedBy(scene: Scene): Outcome {

@@ -2,6 +2,7 @@
 // order of their fields must never change.
 import { limits } from "../../base/limits.ts";
 import type { RegistryDecision } from "./exchange.ts";
+import { jsonOf } from "./kept-json.ts";
 import { Refusal } from "./responses.ts";
 import { contentFields } from "./schema-content.ts";
 import { idKey, type JsonObject, type RegistryState, type SchemaContent, type Spellings } from "./state.ts";
@@ -13,16 +14,18 @@ const recordBytesMax = limits.schemaBytesMax - 1024;
 
 function record(key: string | JsonObject, value: JsonObject): NewRecord {
   const keyBytes = Buffer.from(typeof key === "string" ? key : JSON.stringify(key));
-  const valueBytes = Buffer.from(JSON.stringify(value));
-  const size = keyBytes.length + valueBytes.length;
-  if (size > recordBytesMax) {
-    throw new Refusal(
-      "tooLarge",
-      `This would take ${size} bytes to store, and the limit is ${recordBytesMax}. ` +
-        "Split a large schema into several that refer to each other.",
-    );
-  }
+  const valueBytes = Buffer.from(jsonOf(value));
+  checkSize(keyBytes.length + valueBytes.length);
   return { key: keyBytes, value: valueBytes };
+}
+
+export function checkSize(size: number): void {
+  if (size <= recordBytesMax) return;
+  throw new Refusal(
+    "tooLarge",
+    `This would take at least ${size} bytes to store, and the limit is ${recordBytesMax}. ` +
+      "Split a large schema into several that refer to each other.",
+  );
 }
 
 export function tombstones(entries: readonly ({ readonly keys: Spellings } | undefined)[]): NewRecord[] {

@@ -1,10 +1,11 @@
 // core: registers, imports and looks up schemas.
+import { readBody } from "./bodies.ts";
 import { Candidate } from "./candidate.ts";
 import { conflicts, levelOf } from "./compatibility.ts";
 import { leftoverRecords } from "./deletes.ts";
-import { contextRecord, schemaRecord, tombstones } from "./records.ts";
+import { checkSize, contextRecord, schemaRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
-import { flag, readBody } from "./routes.ts";
+import { flag } from "./routes.ts";
 import {
   checkName,
   checkWritable,
@@ -14,13 +15,16 @@ import {
   versionFields,
 } from "./scene.ts";
 import { guidOf, isSameContent } from "./schema-content.ts";
+import type { Bodies, Steps } from "./schema-jobs.ts";
 import {
   effectiveMode,
   idKey,
   isIdOrVersion,
-  type JsonObject,
   numberMax,
+  placeOf,
+  referredPlaces,
   referrersOf,
+  type SchemaContent,
   type StoredSchema,
   type Version,
   versionAt,
@@ -31,16 +35,16 @@ import { contextOf, defaultContext, splitSubject } from "./subject-names.ts";
 /** One record holds the highest id of every context. */
 const contextsMax = 1000;
 
-export function lookUp(scene: Scene): Outcome {
-  const body = readBody(scene.call);
+export function* lookUp(scene: Scene): Steps<Outcome> {
+  const body = yield* readBody(scene.call, "schema");
   const versions = existingVersions(scene, flag(scene.call, "deleted"));
-  const found = new Candidate(scene, body).findIn(versions);
+  const found = yield* new Candidate(scene, body).findIn(versions);
   if (found !== undefined) return { answer: versionFields(found) };
   throw new Refusal("noSchema", `Schema not found in subject ${quoted(scene.call.subject)}.`);
 }
 
 /** Clients send 0 or -1 for none. */
-function givenNumber(body: JsonObject, name: "id" | "version"): number | null {
+function givenNumber(body: Bodies["schema"], name: "id" | "version"): number | null {
   const value = body[name] ?? 0;
   if (value === 0 || value === -1) return null;
   if (isIdOrVersion(value)) return value;
@@ -55,18 +59,24 @@ function after(highest: number | undefined, what: string): number {
   throw new Refusal("notPermitted", `No ${what} is left: ${numberMax}, the highest possible, has been used.`);
 }
 
+/** Working out the guid takes long for large metadata, so what cannot be stored is refused first. */
+function newGuid({ deps }: Scene, content: SchemaContent): string {
+  checkSize((content.metadata?.length ?? 0) + (content.ruleSet?.length ?? 0));
+  return guidOf(content, deps.md5);
+}
+
 function nextVersion({ state, call }: Scene): number {
   return after(versionsOf(state, call.subject, true).at(-1)?.version, "version");
 }
 
-export function register(scene: Scene): Outcome {
+export function* register(scene: Scene): Steps<Outcome> {
   const { state, call } = scene;
   const { subject } = call;
-  const body = readBody(call);
+  const body = yield* readBody(call, "schema");
   const id = givenNumber(body, "id");
   const version = givenNumber(body, "version");
   const candidate = new Candidate(scene, body);
-  const existing = candidate.findIn(
+  const existing = yield* candidate.findIn(
     versionsOf(state, subject, false).filter(
       (each) => (id ?? each.schema.id) === each.schema.id && (version ?? each.version) === each.version,
     ),
@@ -78,8 +88,8 @@ export function register(scene: Scene): Outcome {
   }
   checkWritable(state, subject);
   const isImport = effectiveMode(state, subject) === "IMPORT";
-  if (isImport && id !== null) return importSchema(scene, candidate, id, version);
-  if (!isImport && id === null) return addVersion(scene, candidate, version);
+  if (isImport && id !== null) return yield* importSchema(scene, candidate, id, version);
+  if (!isImport && id === null) return yield* addVersion(scene, candidate, version);
   throw new Refusal(
     "notPermitted",
     isImport
@@ -88,10 +98,10 @@ export function register(scene: Scene): Outcome {
   );
 }
 
-function addVersion(scene: Scene, candidate: Candidate, wanted: number | null): Outcome {
-  const { state, call, deps } = scene;
+function* addVersion(scene: Scene, candidate: Candidate, wanted: number | null): Steps<Outcome> {
+  const { state, call } = scene;
   const { subject } = call;
-  candidate.checkAsNew();
+  yield* candidate.checkAsNew();
   const version = nextVersion(scene);
   if (wanted !== null && wanted !== version) {
     throw new Refusal(
@@ -100,33 +110,38 @@ function addVersion(scene: Scene, candidate: Candidate, wanted: number | null): 
     );
   }
   const live = versionsOf(state, subject, false);
-  const found = conflicts(scene, candidate, live);
+  const found = yield* conflicts(scene, candidate, live);
   if (found.length > 0) {
     const reasons = found.map(({ description }) => description).join(" ");
     const verdict = `Version ${version} was refused as incompatible under the level ${levelOf(scene)}.`;
     throw new Refusal("incompatible", `${reasons} ${verdict}`);
   }
-  const content = candidate.content(live.at(-1)?.schema);
+  const content = yield* candidate.content(live.at(-1)?.schema);
   const context = contextOf(subject);
-  const guid = guidOf(content, deps.md5);
+  const guid = newGuid(scene, content);
   const same = (state.guids.get(guid) ?? []).filter(
     (each) => each.context === context && isSameContent(each, content),
   );
   // An import can give a schema several ids. The lowest does not depend on the order of the log.
   const id =
     same.sort((one, other) => one.id - other.id)[0]?.id ?? after(state.highestIds.get(context), "id");
-  const replaced = versionsOf(state, subject, true).filter(
-    (each) => each.isDeleted && each.schema.id === id && referrersOf(state, [each]).length === 0,
-  );
+  const deleted = versionsOf(state, subject, true).filter((each) => each.isDeleted && each.schema.id === id);
+  const referred = new Set(referrersOf(state, deleted).flatMap(({ schema }) => referredPlaces(schema)));
+  const replaced = deleted.filter((each) => !referred.has(placeOf(each)));
   return stored(scene, version, { ...content, context, id, guid }, replaced);
 }
 
-function importSchema(scene: Scene, candidate: Candidate, id: number, wanted: number | null): Outcome {
-  const { state, call, deps } = scene;
+function* importSchema(
+  scene: Scene,
+  candidate: Candidate,
+  id: number,
+  wanted: number | null,
+): Steps<Outcome> {
+  const { state, call } = scene;
   const { subject } = call;
   const context = contextOf(subject);
   const holder = state.ids.get(idKey(context, id))?.schema;
-  const content = candidate.content();
+  const content = yield* candidate.content();
   if (holder !== undefined && !isSameContent(holder, content)) {
     throw new Refusal("notPermitted", `Id ${id} belongs to another schema. Import into an empty context.`);
   }
@@ -139,7 +154,7 @@ function importSchema(scene: Scene, candidate: Candidate, id: number, wanted: nu
         "Delete it permanently, or import under another version.",
     );
   }
-  return stored(scene, version, { ...content, context, id, guid: guidOf(content, deps.md5) }, []);
+  return stored(scene, version, { ...content, context, id, guid: newGuid(scene, content) }, []);
 }
 
 function stored(scene: Scene, version: number, schema: StoredSchema, replaced: readonly Version[]): Outcome {

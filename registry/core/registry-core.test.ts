@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
 import { registryCases, storeCase } from "../../test/schemas/rest-cases.ts";
 import { md5, memorySource } from "../memory-source.ts";
-import type { RegistryRecord } from "./exchange.ts";
+import type { RegistryDecision, RegistryRecord } from "./exchange.ts";
 import { jsonRequest, MemoryRegistry } from "./memory-registry.ts";
 import { RegistryCore } from "./registry-core.ts";
 import { replay } from "./replay.ts";
@@ -165,6 +165,36 @@ describe("a log of another registry", () => {
 });
 
 describe("the registry", () => {
+  it("stores metadata and configs with sorted keys, without making objects of them", () => {
+    const sent = '{"z":[{"b":null,"a":1,"10":2,"9":3}],"empty":{},"__proto__":"p"}';
+    const kept = '"__proto__":"p","z":[{"9":3,"10":2,"a":1}]';
+    const body = { schema: '"int"', metadata: JSON.parse(sent) };
+    const core = new RegistryCore({ md5, clusterId: () => "" });
+    const first = core.decide(emptyState, jsonRequest("POST", "/subjects/a/versions", body));
+    const config = core.decide(emptyState, jsonRequest("PUT", "/config", { defaultMetadata: body.metadata }));
+    const state = replay(emptyState, [...first.records, ...config.records], md5);
+    expect(state.subjects.get("a")![0]!.schema.metadata).toBe(`{${kept}}`);
+    const get = (path: string): string => core.decide(state, jsonRequest("GET", path)).response.body;
+    expect(get("/subjects/a/versions/1")).toBe(first.response.body);
+    expect(get("/schemas")).toContain(`"metadata":{${kept}}`);
+    expect(get("/config")).toContain(
+      '"defaultMetadata":{"__proto__":"p","empty":{},"z":[{"9":3,"10":2,"a":1}]}',
+    );
+  });
+
+  it("makes a long list in pieces, and leaves earlier states as they were", () => {
+    const log = Array.from({ length: 3_000 }, (_, at) => stored("a", at + 1, 1, order()));
+    const earlier = replay(emptyState, log.slice(0, 100), md5);
+    const state = replay(earlier, log.slice(100), md5);
+    expect([earlier.subjects.get("a")!.length, earlier.ids.get("1.")!.uses.length]).toEqual([100, 100]);
+    const core = new RegistryCore({ md5, clusterId: () => "" });
+    const { response } = core.begin(state, jsonRequest("GET", "/schemas")).next().value as RegistryDecision;
+    const pieces = [response.body, ...response.rest!];
+    expect(pieces.length).toBeGreaterThan(1);
+    expect(JSON.parse(pieces.join(""))).toHaveLength(log.length);
+    expect(core.decide(state, jsonRequest("GET", "/schemas")).response.body).toBe(pieces.join(""));
+  });
+
   it("names the field, both versions and the remedy", () => {
     const registry = new MemoryRegistry(md5);
     register(registry, "orders-value", order());

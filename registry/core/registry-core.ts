@@ -4,23 +4,25 @@ import { SchemaError } from "../formats/schema-error.ts";
 import { checkCompatibility } from "./compatibility.ts";
 import { deleteSubject, deleteVersion } from "./deletes.ts";
 import type { RegistryDecision, RegistryDeps, RegistryRequest } from "./exchange.ts";
-import { ParsedSchemas } from "./parsed-schemas.ts";
-import { Paused, Progress } from "./progress.ts";
+import { jsonOf } from "./kept-json.ts";
+import { listResponse } from "./list-response.ts";
 import * as reads from "./reads.ts";
 import { takeOverRecords } from "./records.ts";
 import { lookUp, register } from "./register.ts";
 import { errorCodes, errorResponse, Refusal, textResponse } from "./responses.ts";
 import { type Route, readCall } from "./routes.ts";
 import type { Outcome, Scene } from "./scene.ts";
+import type { Steps } from "./schema-jobs.ts";
+import { SchemaParser } from "./schema-parser.ts";
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./settings.ts";
-import type { RegistryState } from "./state.ts";
+import type { RegistryState, StoredSchema } from "./state.ts";
 
 function describeCluster({ deps }: Scene): Outcome {
   const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
   return { answer: { scope: { path: [], clusters }, id: deps.clusterId() } };
 }
 
-const handlers: Readonly<Record<Route, (scene: Scene) => Outcome>> = {
+const handlers: Readonly<Record<Route, (scene: Scene) => Outcome | Steps<Outcome>>> = {
   "GET /": () => ({ answer: {} }),
   "POST /": () => ({ answer: {} }),
   "GET /schemas/types": () => ({ answer: Object.keys(schemaFormats) }),
@@ -59,52 +61,43 @@ const handlers: Readonly<Record<Route, (scene: Scene) => Outcome>> = {
   "DELETE /mode/S": deleteMode,
 };
 
-/** Holds only a cache, so one instance serves any generation of the state. */
+/** Holds only caches, so one instance serves any generation of the state. */
 export class RegistryCore {
   readonly #deps: RegistryDeps;
-  readonly #parsed: ParsedSchemas;
+  readonly #parser: SchemaParser;
+  readonly #lookupHashes = new WeakMap<StoredSchema, string>();
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;
-    this.#parsed = new ParsedSchemas(deps.md5);
+    this.#parser = new SchemaParser(deps.md5);
   }
 
-  /** How many stored schemas are kept parsed. */
+  /** How many stored schemas `decide` keeps parsed. */
   get parsedCount(): number {
-    return this.#parsed.count;
+    return this.#parser.count;
   }
 
   /** Changes nothing. Bad input is a response, not an exception. Only a successful write has records. */
   decide(state: RegistryState, request: RegistryRequest): RegistryDecision {
-    return this.#decide(state, request, new Progress());
+    const steps = this.begin(state, request);
+    let step = steps.next();
+    while (!step.done) step = steps.next(this.#parser.run(step.value, () => false));
+    const { rest = [], ...response } = step.value.response;
+    return { ...step.value, response: { ...response, body: [response.body, ...rest].join("") } };
   }
 
-  /** Like `decide`. Each call of the result works until `shouldPause`, and returns null if there is more. */
-  begin(
-    state: RegistryState,
-    request: RegistryRequest,
-  ): (shouldPause: () => boolean) => RegistryDecision | null {
-    const progress = new Progress();
-    return (shouldPause) => {
-      progress.beginSlice(shouldPause);
-      try {
-        return this.#decide(state, request, progress);
-      } catch (error) {
-        if (error instanceof Paused) return null;
-        throw error;
-      }
-    };
-  }
-
-  #decide(state: RegistryState, request: RegistryRequest, progress: Progress): RegistryDecision {
+  /** Like `decide`, but leaves all parsing to the caller, and a long list to be made piece by piece. */
+  *begin(state: RegistryState, request: RegistryRequest): Steps<RegistryDecision> {
     try {
       const call = readCall(request);
-      const outcome = handlers[call.route]({ state, call, parsed: this.#parsed, progress, deps: this.#deps });
+      const begun = handlers[call.route]({ state, call, lookupHashes: this.#lookupHashes, deps: this.#deps });
+      const outcome = "next" in begun ? yield* begun : begun;
       if ("text" in outcome) return { records: [], response: textResponse(200, outcome.text, request) };
+      if ("items" in outcome) return { records: [], response: listResponse(outcome.items, request) };
       const { answer, records = [] } = outcome;
       return {
         records: records.length === 0 ? [] : [...takeOverRecords(state), ...records],
-        response: textResponse(200, JSON.stringify(answer), request),
+        response: textResponse(200, jsonOf(answer), request),
       };
     } catch (error) {
       if (error instanceof Refusal) {

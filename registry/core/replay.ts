@@ -1,12 +1,15 @@
 // core: applies the records of `_schemas`, whichever registry wrote them. It parses no schemas.
 import type { RegistryDeps, RegistryRecord } from "./exchange.ts";
+import { canonicalFields, isObject } from "./kept-json.ts";
 import { Refusal } from "./responses.ts";
-import { canonical, guidOf, isObject, isSameContent, readContent } from "./schema-content.ts";
+import { guidOf, isSameContent, readContent } from "./schema-content.ts";
 import type { DraftMap } from "./shared-map.ts";
 import {
   idKey,
   isIdOrVersion,
   type JsonObject,
+  placeOf,
+  positionOf,
   type RegistryState,
   type Setting,
   type Spellings,
@@ -26,8 +29,16 @@ function draftOf(state: RegistryState) {
     contexts: new Set(state.contexts),
     highestIds: new Map(state.highestIds),
     recordedIds: new Map(state.recordedIds),
+    ownLists: new Set<readonly unknown[]>(),
     skipped: state.skipped,
   };
+}
+
+/** Copies a list once per draft. Copying it for each record would be quadratic in its length. */
+function changeable<Item>({ ownLists }: Draft, list: readonly Item[]): Item[] {
+  const own = ownLists.has(list) ? (list as Item[]) : [...list];
+  ownLists.add(own);
+  return own;
 }
 
 type Draft = ReturnType<typeof draftOf>;
@@ -55,9 +66,12 @@ export function replay(
       draft.skipped += 1;
     }
   }
-  return draft ?? state;
+  if (draft === null) return state;
+  const { ownLists: _, ...next } = draft;
+  return next;
 }
 
+const shortListMax = 64;
 const decoder = new TextDecoder();
 
 function readEntry(record: RegistryRecord): Entry | null {
@@ -117,14 +131,27 @@ function withSpelling(keys: Spellings | undefined, spelling: string): Spellings 
   return [...(keys ?? []).filter((each) => each !== spelling), spelling];
 }
 
-function orNone<Item>(items: readonly Item[]): readonly Item[] | undefined {
-  return items.length === 0 ? undefined : items;
+function added<Item>(draft: Draft, given: readonly Item[] | undefined, item: Item, at?: number): Item[] {
+  const list = given ?? [];
+  // Most lists have one item, and one that has grown in place has room for sixteen more.
+  if (list.length < shortListMax) return list.toSpliced(at ?? list.length, 0, item);
+  const own = changeable(draft, list);
+  own.splice(at ?? own.length, 0, item);
+  return own;
+}
+
+/** Undefined if nothing is left. */
+function without<Item>(draft: Draft, list: readonly Item[], at: number): Item[] | undefined {
+  if (list.length === 1) return undefined;
+  const own = changeable(draft, list);
+  own.splice(at, 1);
+  return own;
 }
 
 function setSetting(settings: DraftMap<Setting>, scope: string, { spelling, value }: Entry): boolean {
   if (value === null) settings.set(scope, undefined);
   else {
-    const { subject: _, ...fields } = canonical(value) as JsonObject;
+    const fields = Object.fromEntries(canonicalFields(value).filter(([name]) => name !== "subject"));
     settings.set(scope, { fields, keys: withSpelling(settings.get(scope)?.keys, spelling) });
   }
   return true;
@@ -137,7 +164,7 @@ function setVersion(
   { spelling, value }: Entry,
   md5: RegistryDeps["md5"],
 ): boolean {
-  const place = `${version} ${subject}`;
+  const place = placeOf({ subject, version });
   const old = versionAt(draft, subject, version);
   if (value === null) {
     if (old !== undefined) remove(draft, old);
@@ -160,25 +187,26 @@ function setVersion(
   }
   draft.leftovers.set(place, undefined);
   const schema = holder?.schema ?? { ...content, context, id, guid: guidOf(content, md5) };
-  if (holder === undefined) draft.guids.set(schema.guid, [...(draft.guids.get(schema.guid) ?? []), schema]);
-  draft.ids.set(idKey(context, id), { schema, uses: [...(holder?.uses ?? []), { subject, version }] });
+  if (holder === undefined) draft.guids.set(schema.guid, added(draft, draft.guids.get(schema.guid), schema));
+  draft.ids.set(idKey(context, id), { schema, uses: added(draft, holder?.uses, { subject, version }) });
   const versions = draft.subjects.get(subject) ?? [];
-  const at = versions.findLastIndex((each) => each.version < version) + 1;
-  const isDeleted = value.deleted === true;
-  draft.subjects.set(subject, versions.toSpliced(at, 0, { subject, version, schema, isDeleted, keys }));
+  const entry = { subject, version, schema, isDeleted: value.deleted === true, keys };
+  draft.subjects.set(subject, added(draft, versions, entry, positionOf(versions, version)));
   return true;
 }
 
+/** Deletes go from the newest version to the oldest, so lists are searched from their end. */
 function remove(draft: Draft, { subject, version, schema }: Version): void {
-  draft.subjects.set(
-    subject,
-    orNone(draft.subjects.get(subject)!.filter((each) => each.version !== version)),
-  );
+  const versions = draft.subjects.get(subject)!;
+  draft.subjects.set(subject, without(draft, versions, positionOf(versions, version)));
   const key = idKey(schema.context, schema.id);
-  const uses = draft.ids.get(key)!.uses.filter((use) => use.subject !== subject || use.version !== version);
-  draft.ids.set(key, uses.length === 0 ? undefined : { schema, uses });
-  if (uses.length > 0) return;
-  draft.guids.set(schema.guid, orNone(draft.guids.get(schema.guid)!.filter((each) => each !== schema)));
+  const before = draft.ids.get(key)!.uses;
+  const at = before.findLastIndex((use) => use.version === version && use.subject === subject);
+  const uses = without(draft, before, at);
+  draft.ids.set(key, uses && { schema, uses });
+  if (uses !== undefined) return;
+  const same = draft.guids.get(schema.guid)!;
+  draft.guids.set(schema.guid, without(draft, same, same.lastIndexOf(schema)));
 }
 
 function softDelete(draft: Draft, subject: string, upTo: unknown): boolean {
@@ -193,10 +221,10 @@ function softDelete(draft: Draft, subject: string, upTo: unknown): boolean {
 
 function clear(draft: Draft, scope: string): void {
   const subjects = [...draft.subjects.entries()].filter(([subject]) => isInScope(subject, scope));
-  for (const each of subjects.flatMap(([, versions]) => versions)) {
+  for (const each of subjects.flatMap(([, versions]) => versions).reverse()) {
     if (!each.isDeleted) continue;
     remove(draft, each);
-    const { subject, version, schema, keys } = each;
-    draft.leftovers.set(`${version} ${subject}`, { subject, id: schema.id, keys });
+    const { subject, schema, keys } = each;
+    draft.leftovers.set(placeOf(each), { subject, id: schema.id, keys });
   }
 }

@@ -45,11 +45,13 @@ export const errorCodes = {
 
 /** Ends a decision with an error response. It never leaves the core. */
 export class Refusal extends Error {
+  readonly kind: keyof typeof errorCodes;
   readonly code: number;
 
-  constructor(code: keyof typeof errorCodes, message: string) {
+  constructor(kind: keyof typeof errorCodes, message: string) {
     super(message);
-    this.code = errorCodes[code];
+    this.kind = kind;
+    this.code = errorCodes[kind];
   }
 }
 

@@ -1,8 +1,7 @@
 // core: the routes of the REST API, and what each needs from the node that serves it.
 import type { RegistryRequest, RequestClass } from "./exchange.ts";
-import { bareMediaType, mediaTypes, quoted, Refusal, requestBytesMax } from "./responses.ts";
-import { isObject } from "./schema-content.ts";
-import { isIdOrVersion, type JsonObject, numberMax } from "./state.ts";
+import { quoted, Refusal } from "./responses.ts";
+import { isIdOrVersion, numberMax } from "./state.ts";
 import { qualified } from "./subject-names.ts";
 
 /** S is a subject, V a version, and K an id, a guid or another key. */
@@ -46,6 +45,7 @@ const routes = {
 } as const satisfies Record<string, RequestClass["kind"]>;
 
 export type Route = keyof typeof routes;
+export const allRoutes: readonly Route[] = Object.keys(routes) as Route[];
 
 function segmentsOf(path: string): string[] {
   const segments = path.split("/");
@@ -53,7 +53,7 @@ function segmentsOf(path: string): string[] {
   return first === -1 ? [] : segments.slice(first, segments.findLastIndex((each) => each !== "") + 1);
 }
 
-const patterns = (Object.keys(routes) as Route[]).map((route) => {
+const patterns = allRoutes.map((route) => {
   const [method, path] = route.split(" ") as [string, string];
   return { route, method, parts: segmentsOf(path) };
 });
@@ -141,23 +141,4 @@ export function page<Item>(call: Call, items: readonly Item[]): Item[] {
   }) as [number, number];
   const start = Math.max(offset, 0);
   return items.slice(start, limit < 0 ? undefined : start + limit);
-}
-
-export function readBody({ request }: Call): JsonObject {
-  // A web page can send a request without a type to any address, so a missing type is refused too.
-  const type = bareMediaType(request.headers["content-type"] ?? "");
-  if (!mediaTypes.includes(type) && type !== "application/octet-stream") {
-    throw new Refusal("wrongMediaType", `The Content-Type is ${quoted(type)}. Use ${mediaTypes[0]}.`);
-  }
-  if (request.body.length > requestBytesMax) {
-    throw new Refusal("tooLarge", `The request is larger than the limit of ${requestBytesMax} bytes.`);
-  }
-  let body: unknown;
-  try {
-    body = JSON.parse(request.body);
-  } catch (error) {
-    throw new Refusal("badRequest", `The body is not JSON: ${(error as Error).message}`);
-  }
-  if (!isObject(body)) throw new Refusal("badRequest", `The body is ${quoted(body)}, not a JSON object.`);
-  return body;
 }

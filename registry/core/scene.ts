@@ -1,25 +1,31 @@
 // core: what the handler of a route gets and returns, and the checks that several handlers share.
 import type { RegistryDeps } from "./exchange.ts";
-import type { ParsedSchemas } from "./parsed-schemas.ts";
-import type { Progress } from "./progress.ts";
 import type { NewRecord } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
 import type { Call } from "./routes.ts";
 import { contentFields } from "./schema-content.ts";
-import { effectiveMode, type JsonObject, type RegistryState, type Version, versionsOf } from "./state.ts";
+import {
+  effectiveMode,
+  type JsonObject,
+  type RegistryState,
+  type StoredSchema,
+  type Version,
+  versionsOf,
+} from "./state.ts";
 import { splitSubject } from "./subject-names.ts";
 
 export interface Scene {
   readonly state: RegistryState;
   readonly call: Call;
-  readonly parsed: ParsedSchemas;
-  readonly progress: Progress;
+  /** Hashes of lookup keys, so that searching a long subject does not parse all its versions each time. */
+  readonly lookupHashes: WeakMap<StoredSchema, string>;
   readonly deps: RegistryDeps;
 }
 
-/** `answer` is sent as JSON, and `text` as it is. */
+/** `answer` is sent as JSON, `items` as a JSON array that may be very long, and `text` as it is. */
 export type Outcome =
   | { readonly answer: unknown; readonly records?: readonly NewRecord[] }
+  | { readonly items: Iterable<unknown> }
   | { readonly text: string };
 
 const subjectLengthMax = 1000;

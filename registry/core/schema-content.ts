@@ -1,33 +1,18 @@
 // core: reads a schema's fields from a request or a record, and says when two schemas are the same.
-import { limits } from "../../base/limits.ts";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import type { RegistryDeps } from "./exchange.ts";
+import { canonicalFields, isObject, jsonOfFields, KeptJson } from "./kept-json.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { isIdOrVersion, type JsonObject, type SchemaContent } from "./state.ts";
 
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-/** Sorts keys and drops null fields, so that equal values have equal JSON. Refuses deep nesting. */
-export function canonical(value: unknown, depth = 0): unknown {
-  if (depth > limits.schemaDepthMax) {
-    throw new Refusal("badRequest", `The request is nested more than ${limits.schemaDepthMax} levels deep.`);
-  }
-  if (Array.isArray(value)) return value.map((item) => canonical(item, depth + 1));
-  if (!isObject(value)) return value;
-  const names = Object.keys(value).filter((name) => value[name] !== null);
-  return Object.fromEntries(names.sort().map((name) => [name, canonical(value[name], depth + 1)]));
-}
-
 /** Metadata or a rule set, without its empty parts. Null if nothing is left. */
-function readAttachment(fields: JsonObject, name: string): JsonObject | null {
+function readAttachment(fields: JsonObject, name: string): string | null {
   const value = fields[name] ?? {};
   if (!isObject(value)) throw new Refusal("invalidSchema", `"${name}" is ${quoted(value)}, not an object.`);
-  const parts = Object.entries(canonical(value) as JsonObject).filter(
-    ([, part]) => typeof part !== "object" || Object.keys(part!).length > 0,
+  const parts = canonicalFields(value).filter(
+    ([, part]) => !(part instanceof KeptJson) || part.text.length > 2,
   );
-  return parts.length === 0 ? null : Object.fromEntries(parts);
+  return parts.length === 0 ? null : jsonOfFields(parts);
 }
 
 function readReference(value: unknown, index: number): SchemaReference {
@@ -63,29 +48,34 @@ export function readContent(fields: JsonObject): SchemaContent {
   };
 }
 
-/** As responses and records have them, in this order. */
+/** As responses and records have them, in this order. For `jsonOf`. */
 export function contentFields(content: SchemaContent): JsonObject {
   return {
     schemaType: content.type,
     references: content.references.length === 0 ? undefined : content.references,
-    metadata: content.metadata ?? undefined,
-    ruleSet: content.ruleSet ?? undefined,
+    metadata: content.metadata === null ? undefined : new KeptJson(content.metadata),
+    ruleSet: content.ruleSet === null ? undefined : new KeptJson(content.ruleSet),
     schema: content.text,
   };
 }
 
-/** For references, metadata and rule sets, whose fields `readContent` puts in a fixed order. */
-export function isSameJson(one: unknown, other: unknown): boolean {
-  return one === other || JSON.stringify(one) === JSON.stringify(other);
+export function isSameReferences({ references }: SchemaContent, other: SchemaContent): boolean {
+  return (
+    references.length === other.references.length &&
+    other.references.every(({ name, subject, version }, at) => {
+      const own = references[at]!;
+      return own.version === version && own.name === name && own.subject === subject;
+    })
+  );
 }
 
 export function isSameContent(one: SchemaContent, other: SchemaContent): boolean {
   return (
     one.type === other.type &&
     one.text === other.text &&
-    isSameJson(one.references, other.references) &&
-    isSameJson(one.metadata, other.metadata) &&
-    isSameJson(one.ruleSet, other.ruleSet)
+    isSameReferences(one, other) &&
+    one.metadata === other.metadata &&
+    one.ruleSet === other.ruleSet
   );
 }
 
@@ -104,7 +94,8 @@ export function guidOf(content: SchemaContent, md5: RegistryDeps["md5"]): string
     number.writeInt32BE(version);
     parts.push(Buffer.from(name), Buffer.from(subject), number);
   }
-  const { metadata, ruleSet } = content;
+  const metadata: JsonObject | null = JSON.parse(content.metadata ?? "null");
+  const ruleSet: unknown = JSON.parse(content.ruleSet ?? "null");
   parts.push(Buffer.from(flattened([metadata?.tags, metadata?.properties, metadata?.sensitive, ruleSet])));
   const hex = Buffer.from(md5(Buffer.concat(parts))).toString("hex");
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");

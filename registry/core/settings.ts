@@ -1,12 +1,15 @@
 // core: the config and the mode of a subject, a context or the whole registry.
+
+import { readBody } from "./bodies.ts";
 import { compatibilityLevels } from "./compatibility.ts";
 import { permanently } from "./deletes.ts";
+import { KeptJson } from "./kept-json.ts";
 import { highestIdsRecords, type NewRecord, scopeRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
-import { flag, readBody } from "./routes.ts";
+import { flag } from "./routes.ts";
 import { checkName, checkWritable, type Outcome, type Scene, scopeName } from "./scene.ts";
-import { canonical } from "./schema-content.ts";
-import { effectiveConfig, effectiveMode, type JsonObject } from "./state.ts";
+import type { Steps } from "./schema-jobs.ts";
+import { effectiveConfig, effectiveMode } from "./state.ts";
 import { isInScope } from "./subject-names.ts";
 
 const modes = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"];
@@ -32,9 +35,14 @@ export function getConfig({ state, call }: Scene): Outcome {
   throw new Refusal("noConfig", `${scopeName(subject)} has no config of its own.`);
 }
 
-export function putConfig({ state, call }: Scene): Outcome {
+export function* putConfig({ state, call }: Scene): Steps<Outcome> {
   const { subject } = call;
-  const body = canonical(readBody(call)) as JsonObject;
+  const body = Object.fromEntries(
+    (yield* readBody(call, "config")).fields.map(([name, field]) => [
+      name,
+      typeof field === "object" ? new KeptJson((field as KeptJson).text) : field,
+    ]),
+  );
   const { compatibility, compatibilityLevel, subject: _, ...others } = body;
   checkName(subject);
   // GET calls it compatibilityLevel, so accept what a tool has read.
@@ -105,10 +113,10 @@ function clearForImport({ state, call }: Scene): NewRecord[] {
   ];
 }
 
-export function putMode(scene: Scene): Outcome {
+export function* putMode(scene: Scene): Steps<Outcome> {
   const { state, call } = scene;
   const { subject } = call;
-  const mode = oneOf("invalidMode", "mode", readBody(call).mode, modes);
+  const mode = oneOf("invalidMode", "mode", (yield* readBody(call, "mode")).mode, modes);
   checkName(subject);
   const clears = mode === "IMPORT" && effectiveMode(state, subject) !== "IMPORT" && !flag(call, "force");
   const record = scopeRecord("MODE", subject, { mode }, state.modes.get(subject)?.keys);

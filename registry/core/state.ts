@@ -2,7 +2,7 @@
 //
 // How the folder works: `routes` reads a request, `RegistryCore.decide` turns it into a response and records
 // for the topic `_schemas`, and only `replay` of those records changes the state. The state holds schemas as
-// text; `ParsedSchemas` parses them when a decision needs it.
+// text; a decision that needs them parsed yields a job for `SchemaParser`.
 import type { SchemaKey, SchemaReference } from "../../proto/schemas/types.ts";
 import { SharedMap } from "./shared-map.ts";
 import { contextOf, defaultContext, qualified } from "./subject-names.ts";
@@ -15,8 +15,9 @@ export interface SchemaContent {
   readonly type: string;
   readonly text: string;
   readonly references: readonly SchemaReference[];
-  readonly metadata: JsonObject | null;
-  readonly ruleSet: JsonObject | null;
+  /** This and `ruleSet` are canonical JSON, which is cheap to keep and to compare. */
+  readonly metadata: string | null;
+  readonly ruleSet: string | null;
 }
 
 export interface StoredSchema extends SchemaContent {
@@ -56,7 +57,7 @@ export interface IdEntry {
 }
 
 export interface Setting {
-  /** The record's value without `subject`. */
+  /** The record's value without `subject`. Its objects and lists are KeptJson. */
   readonly fields: JsonObject;
   readonly keys: Spellings;
 }
@@ -110,22 +111,47 @@ export function versionsOf(state: RegistryState, subject: string, withDeleted: b
   return withDeleted ? versions : versions.filter(({ isDeleted }) => !isDeleted);
 }
 
+/** The position of the first of a subject's versions whose number is at least `version`. */
+export function positionOf(versions: readonly Version[], version: number): number {
+  let low = 0;
+  for (let high = versions.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (versions[middle]!.version < version) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 /** Also finds a soft-deleted one. */
 export function versionAt(state: RegistryState, subject: string, version: number): Version | undefined {
-  return state.subjects.get(subject)?.findLast((each) => each.version === version);
+  const versions = state.subjects.get(subject) ?? [];
+  const found = versions[positionOf(versions, version)];
+  return found?.version === version ? found : undefined;
+}
+
+/** Identifies a version in the whole registry. */
+export function placeOf({ subject, version }: Pick<Version, "subject" | "version">): string {
+  return `${version} ${subject}`;
+}
+
+export function referredPlaces({ references, context }: StoredSchema): string[] {
+  return references.map(({ subject, version }) => placeOf({ subject: qualified(subject, context), version }));
 }
 
 /** The versions that refer to any of `targets`, soft-deleted ones included. Reads the whole registry. */
 export function referrersOf(state: RegistryState, targets: readonly Version[]): Version[] {
   if (targets.length === 0) return [];
-  const wanted = new Set(targets.map(({ subject, version }) => `${version} ${subject}`));
+  const wanted = new Set(targets.map(placeOf));
   const found: Version[] = [];
+  // Many versions can share a schema, and with it a hundred references.
+  const refers = new Map<StoredSchema, boolean>();
   for (const [, versions] of state.subjects.entries()) {
     for (const each of versions) {
-      const { references, context } = each.schema;
-      if (references.some((to) => wanted.has(`${to.version} ${qualified(to.subject, context)}`))) {
-        found.push(each);
-      }
+      const { schema } = each;
+      if (schema.references.length === 0) continue;
+      const isReferrer = refers.get(schema) ?? referredPlaces(schema).some((place) => wanted.has(place));
+      refers.set(schema, isReferrer);
+      if (isReferrer) found.push(each);
     }
   }
   return found;

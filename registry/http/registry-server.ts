@@ -14,6 +14,7 @@ import {
   peerSubjectOf,
   readBody,
 } from "../../base/real/http-server.ts";
+import { httpTurn } from "../../base/real/http-turns.ts";
 import type { RegistryRequest, RegistryResponse } from "../core/exchange.ts";
 
 /** What is known of a request's sender before its body is read. */
@@ -59,8 +60,18 @@ const connectionsMax = (): number => Math.min(1_024, Math.ceil(openFilesLimit() 
 const requestsMax = 4_096;
 /** A schema of the largest size still fits if every character of it is escaped with a backslash. */
 const bodyBytesMax = 2 * limits.schemaBytesMax + 64 * 1024;
-/** For all requests in progress. */
-const heldBytesMax = 32 * bodyBytesMax;
+/** For all requests in progress. As strings, a body and its schema can take four times their bytes. */
+function heldBytesMax(): number {
+  const heapBytes = process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit;
+  return Math.min(32 * bodyBytesMax, Math.max(bodyBytesMax, heapBytes / 32));
+}
+/** For the large responses that callers have not read yet. */
+const unsentBytesMax = 64 * 1024 * 1024;
+const smallResponseBytes = 64 * 1024;
+/** What a long list counts as, since it keeps its items until it is sent. */
+const listBytes = 4 * 1024 * 1024;
+/** How long a caller may leave a large response unread. */
+const stallMs = 30_000;
 
 /** An error in the registry's format, for failures outside its core. `code` begins with the HTTP status. */
 export function refusalResponse(code: number, message: string): RegistryResponse {
@@ -73,7 +84,8 @@ export function refusalResponse(code: number, message: string): RegistryResponse
 
 /** If it cannot listen, it rejects with Node's error, whose `code` is EADDRINUSE or similar. */
 export function listenRegistry(options: RegistryServerOptions): Promise<HttpListener> {
-  const held = { requests: 0, bytes: 0 };
+  const held = { requests: 0, bytes: 0, unsentBytes: 0 };
+  let bytesMax: number | undefined;
   const busy = (): HttpRefusal => new HttpRefusal(503, "Too many requests are in progress; try again.");
   const refuse = (refusal: HttpRefusal, response: ServerResponse): void => {
     const advice = refusal instanceof ForeignSiteRefusal ? ` Add it to ${options.allowedHostsName}.` : "";
@@ -87,16 +99,30 @@ export function listenRegistry(options: RegistryServerOptions): Promise<HttpList
       const admitted = await options.admit(originOf(request, caller));
       if (typeof admitted !== "function") return send(response, admitted);
       const body = await readBody(request, bodyBytesMax, (more) => {
-        if (held.bytes + more > heldBytesMax) throw busy();
+        bytesMax ??= heldBytesMax();
+        if (held.bytes + more > bytesMax) throw busy();
         bytes += more;
         held.bytes += more;
       });
-      send(response, await admitted(plainRequest(request, body)));
+      const answer = await admitted(plainRequest(request, body));
+      const size = answer.body.length + (answer.rest === undefined ? 0 : listBytes);
+      // The sender of a change has to learn its outcome. Repeating a POST is safe.
+      const mayRefuse = request.method === "GET" || request.method === "POST";
+      if (size > smallResponseBytes && !request.socket.destroyed) {
+        if (mayRefuse && held.unsentBytes + size > unsentBytesMax && held.unsentBytes > 0) throw busy();
+        held.unsentBytes += size;
+        response.setTimeout(stallMs).once("close", () => {
+          held.unsentBytes -= size;
+        });
+      }
+      if (answer.rest === undefined) send(response, answer);
+      else await sendList(response, answer, answer.rest);
     } catch (error) {
       if (error instanceof HttpRefusal) return refuse(error, response);
       if (request.socket.destroyed) return;
       options.onError(error);
-      send(response, refusalResponse(500, "The registry failed; its log has the reason."));
+      if (response.headersSent) response.destroy();
+      else send(response, refusalResponse(500, "The registry failed; its log has the reason."));
     } finally {
       held.requests--;
       held.bytes -= bytes;
@@ -136,6 +162,26 @@ function plainRequest(
     headers: { "content-type": headers["content-type"], accept: headers.accept },
     body: body.toString(),
   };
+}
+
+async function sendList(
+  response: ServerResponse,
+  { status, headers, body }: RegistryResponse,
+  rest: Iterable<string>,
+): Promise<void> {
+  response.writeHead(status, { ...headers, "x-content-type-options": "nosniff" }).write(body);
+  for (const piece of rest) {
+    if (response.destroyed || response.req.socket.destroyed) return;
+    await new Promise<void>((resolve) => {
+      const done = (): void => {
+        response.off("close", done);
+        resolve();
+      };
+      response.once("close", done).write(Buffer.from(piece), done);
+    });
+    await httpTurn();
+  }
+  response.end();
 }
 
 function send(response: ServerResponse, { status, headers, body }: RegistryResponse): void {

@@ -6,16 +6,16 @@ import { InvariantError } from "../../base/assert.ts";
 import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { SchemaWriteRequest } from "../../proto/peer/peer-api.ts";
-import type { RegistryDecision, RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
-import { RegistryCore } from "../../registry/core/registry-core.ts";
+import { referredSubjects } from "../../registry/core/bodies.ts";
+import type { RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
 import { errorCodes, errorResponse } from "../../registry/core/responses.ts";
 import { classify, readCall } from "../../registry/core/routes.ts";
-import { emptyState } from "../../registry/core/state.ts";
+import { emptyState, type RegistryState } from "../../registry/core/state.ts";
 import { expectedError } from "../broker/lookups.ts";
 import { registryListenerName } from "../config/schema-settings.ts";
 import { Decisions } from "../security/gate/decisions.ts";
 import { denialRecorder } from "../security/gate/gate.ts";
-import { checkBatch, type Verdict } from "./record-check.ts";
+import { RecordCheck, type Verdict } from "./record-check.ts";
 import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
@@ -33,24 +33,24 @@ const forbidden = 40301;
 export class RegistryService {
   readonly view: SchemaView;
   readonly leader: SchemaLeader;
+  readonly decisions: SlicedDecisions;
   readonly #deps: SchemaDeps;
-  readonly #core: RegistryCore;
-  readonly #sliced: SlicedDecisions;
+  readonly #recordCheck: RecordCheck;
   /** Null without an authorizer. */
   readonly #acls: RegistryAcls | null;
 
   constructor(deps: SchemaDeps) {
     const { env, config, metadata, directories } = deps;
     this.#deps = deps;
-    const core = new RegistryCore({
+    this.#recordCheck = new RecordCheck(env.codecs);
+    const decisions = new SlicedDecisions(env, {
       md5: (data) => env.hashes.hash("md5", data),
       clusterId: () => directories.clusterId,
     });
-    this.#core = core;
-    this.#sliced = new SlicedDecisions(core, env.clock);
-    const view = new SchemaView(deps, (request) => this.leader.read(request));
+    this.decisions = decisions;
+    const view = new SchemaView({ ...deps, decisions }, (request) => this.leader.read(request));
     this.view = view;
-    this.leader = new SchemaLeader({ ...deps, view, decisions: this.#sliced });
+    this.leader = new SchemaLeader({ ...deps, view, decisions });
     this.#acls = config.values.need("authorizer.class.name")
       ? { decisions: new Decisions(config, metadata), record: denialRecorder(deps) }
       : null;
@@ -74,40 +74,49 @@ export class RegistryService {
   }
 
   /** Against what this broker knows now. Null if the batch is acceptable. */
-  checkBatch(bytes: Uint8Array, rules: readonly PartRule[]): Verdict | null {
-    return checkBatch(bytes, rules, { state: this.view.state, codecs: this.#deps.env.codecs });
+  checkBatch(bytes: Uint8Array, rules: readonly PartRule[], isBrief: boolean): Verdict | null {
+    return this.#recordCheck.checkBatch(bytes, rules, this.view.state, isBrief);
   }
 
   stop(): void {
     this.view.stop();
+    this.decisions.stop();
   }
 
   async #handle(request: RegistryRequest, caller: RegistryCaller): Promise<RegistryResponse> {
     const { view } = this;
+    const sliced = this.decisions;
     const { kind } = classify(request);
-    if (kind === "fixed") return this.#core.decide(emptyState, request).response;
     const deadlineMs = this.#deps.env.clock.monotonicMs() + requestTimeoutMs;
+    if (kind === "fixed") return (await sliced.decide(() => emptyState, request, deadlineMs)).response;
     const rights = await this.#rightsOf(request, caller);
     const denied = (reason: string) => errorResponse(forbidden, `${reason}.`, request);
-    const decide = async (): Promise<RegistryDecision> => {
-      const state = rights?.visible(view.state) ?? view.state;
-      // Only a POST compares a schema with others.
-      if (request.method !== "POST") return this.#core.decide(state, request);
-      return await this.#sliced.decide(state, request, deadlineMs);
-    };
-    const denial = rights?.denial() ?? null;
+    /** Checking rights can take as long as a decision, since it goes through a schema's subjects. */
+    const checked = async <Result>(check: (rights: SubjectRights) => Result): Promise<Result | null> =>
+      rights === null ? null : await sliced.inTurn(() => check(rights));
+    const decide = (state: RegistryState) =>
+      sliced.decide(() => rights?.visible(state) ?? state, request, deadlineMs);
+    const denial =
+      rights === null
+        ? null
+        : (rights.denial() ??
+          rights.referenceDenial(await sliced.run(() => referredSubjects(readCall(request)), deadlineMs)));
     if (denial !== null) return denied(denial);
-    if (kind === "memory" && rights?.isHidden(view.state) !== true) {
+    const known = view.state;
+    if (kind === "memory" && (await checked((own) => own.isHidden(known))) !== true) {
       // Only audit mode has something to record here.
-      rights?.schemaDenial(view.state);
-      const { response } = await decide();
+      await checked((own) => own.schemaDenial(known));
+      const startMs = this.#deps.env.clock.monotonicMs();
+      const { response } = await decide(known);
       if (response.status === 200) return response;
-    }
-    await view.catchUp(deadlineMs);
+      await view.catchUp(deadlineMs + this.#deps.env.clock.monotonicMs() - startMs);
+      if (view.state === known) return response;
+    } else await view.catchUp(deadlineMs);
     const caughtUpMs = this.#deps.env.clock.monotonicMs();
-    const schemaDenial = rights?.schemaDenial(view.state) ?? null;
+    const latest = view.state;
+    const schemaDenial = await checked((own) => own.schemaDenial(latest));
     if (schemaDenial !== null) return denied(schemaDenial);
-    const { records, response } = await decide();
+    const { records, response } = await decide(latest);
     if (records.length === 0) return response;
     // The leader has to do the same work again.
     const decidingMs = this.#deps.env.clock.monotonicMs() - caughtUpMs;

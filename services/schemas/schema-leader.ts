@@ -112,7 +112,8 @@ export class SchemaLeader {
     await withTimeout(env.clock, leftMs(), view.catchUpOnce(), tooLate);
 
     const { topicId, offset } = view.position;
-    const { records, response } = await this.#deps.decisions.decide(view.state, request, deadlineMs);
+    const { state } = view;
+    const { records, response } = await this.#deps.decisions.decide(() => state, request, deadlineMs);
     const isSame = this.#ledPartition() === partition && partition.leaderEpoch === leaderEpoch;
     if (!isSame || topicId !== partition.id.topicId || offset !== partition.logEndOffset)
       throw this.#notLeader();

@@ -9,12 +9,14 @@ import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { schemasTopic } from "../../cluster/metadata/schema-registry.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { SchemaReadRequest, SchemaReadResponse } from "../../proto/peer/peer-api.ts";
+import type { SchemaReadRequest, SchemaReadResponse, SchemaRecord } from "../../proto/peer/peer-api.ts";
+import type { RegistryRecord } from "../../registry/core/exchange.ts";
 import { replay } from "../../registry/core/replay.ts";
 import { emptyState, type RegistryState } from "../../registry/core/state.ts";
 import { expectedError } from "../broker/lookups.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 import { askLeader, leaderOf, usableTopic } from "./schemas-topic.ts";
+import type { SlicedDecisions } from "./sliced-decisions.ts";
 
 const followMs = 1_000;
 const readTimeoutMs = 2_000;
@@ -31,8 +33,12 @@ const nothingRead: Progress = {
   next: { topicId: "", offset: 0, lastEpoch: -1, purgedEnd: 0 },
 };
 
+interface ViewDeps extends SchemaDeps {
+  readonly decisions: Pick<SlicedDecisions, "inTurn">;
+}
+
 export class SchemaView {
-  readonly #deps: SchemaDeps;
+  readonly #deps: ViewDeps;
   readonly #readLocally: (request: SchemaReadRequest) => Promise<SchemaReadResponse>;
   readonly #rounds = new SharedRounds(() => this.#readToEnd());
   #read = nothingRead;
@@ -40,7 +46,7 @@ export class SchemaView {
   #timer: Timer | null = null;
   #isStopped = false;
 
-  constructor(deps: SchemaDeps, readLocally: (request: SchemaReadRequest) => Promise<SchemaReadResponse>) {
+  constructor(deps: ViewDeps, readLocally: (request: SchemaReadRequest) => Promise<SchemaReadResponse>) {
     this.#deps = deps;
     this.#readLocally = readLocally;
   }
@@ -88,7 +94,6 @@ export class SchemaView {
 
   async #readToEnd(): Promise<void> {
     const { config, env, connect } = this.#deps;
-    const md5 = (data: Uint8Array): Uint8Array => env.hashes.hash("md5", data);
     for (;;) {
       const topic = await this.#confirmedTopic();
       if (topic === null) return this.forget();
@@ -102,15 +107,10 @@ export class SchemaView {
           ? this.#readLocally(request)
           : connect(leader).readSchemas(request, { timeoutMs: readTimeoutMs }),
       );
+      const state = await this.#replayed(isFromStart ? emptyState : before.state, records);
       if (this.#isStopped) throw new BrokerError("BROKER_NOT_AVAILABLE", "this broker is stopping");
       // The registry was turned off meanwhile.
       if (this.#read !== before) continue;
-      const base = isFromStart ? emptyState : before.state;
-      const plain = records.map(({ key, value, isTombstone }) => ({
-        key,
-        value: isTombstone ? null : value,
-      }));
-      const state = plain.length === 0 ? base : replay(base, plain, md5);
       this.#read = { state, next: { topicId, offset, lastEpoch, purgedEnd } };
       if (isAtEnd) {
         this.#published = this.#read;
@@ -119,6 +119,23 @@ export class SchemaView {
       // A long log must not keep this thread from its other work.
       await new Promise<void>((resolve) => env.clock.endOfTurn(resolve));
     }
+  }
+
+  /** In slices, because the time that a record takes also depends on the size of the state. */
+  async #replayed(base: RegistryState, records: readonly SchemaRecord[]): Promise<RegistryState> {
+    const { env, decisions } = this.#deps;
+    const md5 = (data: Uint8Array): Uint8Array => env.hashes.hash("md5", data);
+    let at = 0;
+    function* slice(isTimeUp: () => boolean): Generator<RegistryRecord> {
+      do {
+        const { key, value, isTombstone } = records[at++]!;
+        yield { key, value: isTombstone ? null : value };
+      } while (at < records.length && !isTimeUp());
+    }
+    let state = base;
+    while (at < records.length)
+      state = await decisions.inTurn((isTimeUp) => replay(state, slice(isTimeUp), md5));
+    return state;
   }
 
   /** Null only if the controller confirms that there is none: another broker may just have created it. */

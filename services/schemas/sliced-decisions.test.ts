@@ -1,6 +1,7 @@
 // test: a request that goes through many versions lets other work run, and ends at its deadline.
 import { expect, it } from "vitest";
 import type { Clock } from "../../base/ports/clock.ts";
+import type { Log } from "../../base/ports/log.ts";
 import { jsonRequest } from "../../registry/core/memory-registry.ts";
 import { RegistryCore } from "../../registry/core/registry-core.ts";
 import { replay } from "../../registry/core/replay.ts";
@@ -28,19 +29,22 @@ it("decides in slices as it would at once, and gives up at the deadline", async 
       setImmediate(callback);
     },
   };
-  const sliced = new SlicedDecisions(core, clock as Clock);
+  const sliced = new SlicedDecisions(
+    { clock: clock as Clock, log: {} as Log },
+    { md5, clusterId: () => "c" },
+  );
   for (const [symbols, status] of [
     ["ABCDE", 200],
     ["BCDE", 409],
   ] as const) {
     const request = register([...symbols]);
     turns = 0;
-    const decision = await sliced.decide(state, request, Number.POSITIVE_INFINITY);
+    const decision = await sliced.decide(() => state, request, Number.POSITIVE_INFINITY);
     expect(decision).toEqual(core.decide(state, request));
     expect(decision.response.status).toBe(status);
     expect(turns).toBeGreaterThanOrEqual(9);
   }
-  await expect(sliced.decide(state, register([..."ABCDE"]), nowMs + 500)).rejects.toThrow(
+  await expect(sliced.decide(() => state, register([..."ABCDE"]), nowMs + 2_000)).rejects.toThrow(
     "not decided in time",
   );
 });

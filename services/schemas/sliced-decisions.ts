@@ -1,54 +1,104 @@
-// shell: decides requests in short slices, so that large schemas with many versions do not keep the broker's
-// one thread from its heartbeats. Requests take turns, and share the time of a slice.
+// shell: decides requests without keeping the broker's one thread from its heartbeats. The steps of all
+// requests take turns on it, and share the time of a slice. Between steps, a request waits for the parser.
 import type { Clock } from "../../base/ports/clock.ts";
+import type { Env } from "../../base/ports/env.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { RegistryDecision, RegistryRequest } from "../../registry/core/exchange.ts";
-import type { RegistryCore } from "../../registry/core/registry-core.ts";
+import type { RegistryDecision, RegistryDeps, RegistryRequest } from "../../registry/core/exchange.ts";
+import { RegistryCore } from "../../registry/core/registry-core.ts";
+import type { JobKind, JobOutcome, SchemaJob, Steps } from "../../registry/core/schema-jobs.ts";
+import { SchemaParser } from "../../registry/core/schema-parser.ts";
 import type { RegistryState } from "../../registry/core/state.ts";
+import { ParserThread } from "./parser-thread.ts";
 
-/** A slice also finishes the version that it is working on. */
+/** A slice also finishes the step that it is working on. */
 const sliceMs = 50;
 
 export class SlicedDecisions {
   readonly #core: RegistryCore;
   readonly #clock: Clock;
-  #lastSlice: Promise<unknown> = Promise.resolve();
+  /** Without threads, as in a test cluster, its jobs are steps like any other. */
+  readonly #parser: ParserThread | SchemaParser;
+  #lastStep: Promise<unknown> = Promise.resolve();
+  #lastJob: Promise<unknown> = Promise.resolve();
   /** Since other work last had its turn. */
   #spentMs = 0;
 
-  constructor(core: RegistryCore, clock: Clock) {
-    this.#core = core;
-    this.#clock = clock;
+  constructor(env: Pick<Env, "clock" | "log" | "threads">, deps: RegistryDeps) {
+    this.#core = new RegistryCore(deps);
+    this.#clock = env.clock;
+    this.#parser =
+      env.threads === undefined ? new SchemaParser(deps.md5) : new ParserThread(env, env.threads);
   }
 
-  /** Rejects with BrokerError at the deadline, which is a monotonic time. */
-  async decide(
-    state: RegistryState,
+  /** `stateOf` is called in the first step. See `run` for the deadline. */
+  decide(
+    stateOf: () => RegistryState,
     request: RegistryRequest,
     deadlineMs: number,
   ): Promise<RegistryDecision> {
+    return this.run(() => this.#core.begin(stateOf(), request), deadlineMs);
+  }
+
+  /**
+   * Rejects with BrokerError at the deadline, a monotonic time. A schema whose parsing has begun still gets
+   * one job of each later kind, or a large one could never be registered on a slow machine.
+   */
+  async run<Result>(begin: () => Steps<Result>, deadlineMs: number): Promise<Result> {
+    const owed = new Set<JobKind>(["hash", "search", "compare"]);
+    const { steps, first } = await this.inTurn(() => {
+      this.#check(deadlineMs);
+      const all = begin();
+      return { steps: all, first: all.next() };
+    });
+    let step = first;
+    while (!step.done) {
+      const job = step.value;
+      const outcome = await this.#runJob(job, owed.delete(job.kind) ? Number.POSITIVE_INFINITY : deadlineMs);
+      step = await this.inTurn(() => steps.next(outcome));
+    }
+    return step.value;
+  }
+
+  /** Runs other work of the registry as a step. If that has parts, it should stop once its time is up. */
+  inTurn<Result>(work: (isTimeUp: () => boolean) => Result): Promise<Result> {
     const clock = this.#clock;
-    const resume = this.#core.begin(state, request);
     let startMs = 0;
+    const step = this.#lastStep.then(() => {
+      startMs = clock.monotonicMs();
+      return work(() => clock.monotonicMs() > startMs + sliceMs);
+    });
     const rest = async (): Promise<void> => {
       this.#spentMs += clock.monotonicMs() - startMs;
       if (this.#spentMs < sliceMs) return;
       this.#spentMs = 0;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     };
-    for (;;) {
-      const slice = this.#lastSlice.then(() => {
-        startMs = clock.monotonicMs();
-        if (startMs < deadlineMs) return resume(() => clock.monotonicMs() > startMs + sliceMs);
-        throw new BrokerError(
-          "BROKER_NOT_AVAILABLE",
-          "the request was not decided in time (if its subject has many large versions, delete old ones or " +
-            "choose a level that is not transitive)",
-        );
-      });
-      this.#lastSlice = slice.then(rest, rest);
-      const decision = await slice;
-      if (decision !== null) return decision;
-    }
+    this.#lastStep = step.then(rest, rest);
+    return step;
+  }
+
+  stop(): void {
+    if (this.#parser instanceof ParserThread) this.#parser.stop();
+  }
+
+  #runJob(job: SchemaJob, deadlineMs: number): Promise<JobOutcome> {
+    const parser = this.#parser;
+    const outcome = this.#lastJob.then(() => {
+      this.#check(deadlineMs);
+      if (parser instanceof ParserThread) return parser.run(job);
+      return this.inTurn((isTimeUp) => parser.run(job, isTimeUp));
+    });
+    const forget = (): void => {};
+    this.#lastJob = outcome.then(forget, forget);
+    return outcome;
+  }
+
+  #check(deadlineMs: number): void {
+    if (this.#clock.monotonicMs() < deadlineMs) return;
+    throw new BrokerError(
+      "BROKER_NOT_AVAILABLE",
+      "the request was not decided in time (if its subject has many large versions, delete old ones or " +
+        "choose a level that is not transitive)",
+    );
   }
 }

@@ -104,9 +104,14 @@ export class SubjectRights {
     if (need === "nothing" || need === "id" || need === "guid" || need === "list") return null;
     if (need === "cluster")
       return this.#rights.denial("ALTER_CONFIGS", "CLUSTER", clusterResourceName)?.message ?? null;
-    let denial = this.#subjectDenial(need, this.#call.subject);
-    // A schema that refers to another reveals it, in compatibility errors for example.
-    for (const subject of referredSubjects(this.#call)) denial ??= this.#subjectDenial("DESCRIBE", subject);
+    return this.#subjectDenial(need, this.#call.subject);
+  }
+
+  /** A schema that refers to another reveals it, in compatibility errors for example. */
+  referenceDenial(subjects: readonly string[]): string | null {
+    const context = contextOf(this.#call.subject);
+    let denial: string | null = null;
+    for (const subject of subjects) denial ??= this.#subjectDenial("DESCRIBE", qualified(subject, context));
     return denial;
   }
 
@@ -205,18 +210,4 @@ export class SubjectRights {
     if (denial === null) return null;
     return `${denial.message}, which the subject ${JSON.stringify(subject.slice(0, 300))} belongs to`;
   }
-}
-
-/** The core refuses a body that cannot be read here. */
-function referredSubjects({ request, subject }: Call): string[] {
-  let references: unknown;
-  try {
-    references = request.method === "POST" ? JSON.parse(request.body)?.references : null;
-  } catch {
-    return [];
-  }
-  if (!Array.isArray(references)) return [];
-  return references.flatMap((reference) =>
-    typeof reference?.subject === "string" ? [qualified(reference.subject, contextOf(subject))] : [],
-  );
 }

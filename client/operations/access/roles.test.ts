@@ -54,7 +54,7 @@ it.each([
 ])("expands %s", (role, rules) => {
   const acls = roleAcls("User:bob", role);
   expect(aclLines(acls)).toEqual(rules.map((rule) => `User:bob allow ${rule}`));
-  expect(acls.filter(whyNeverMatches)).toEqual([]);
+  expect(acls.filter((acl) => whyNeverMatches(acl))).toEqual([]);
 });
 
 it.each([

@@ -1,0 +1,20 @@
+// entry: the thread in which a broker parses, prints and compares schemas.
+import { hash } from "node:crypto";
+import { getHeapStatistics } from "node:v8";
+import { parentPort } from "node:worker_threads";
+import type { SchemaJob } from "../../registry/core/schema-jobs.ts";
+import { SchemaParser } from "../../registry/core/schema-parser.ts";
+
+/** After this, the jobs of other requests get their turn. */
+const jobMs = 50;
+/** A parsed schema can take 150 times the memory of its text, and the cache may have half the heap. */
+const heapPerCharacter = 300;
+
+const port = parentPort!;
+const cachedTextMax = getHeapStatistics().heap_size_limit / heapPerCharacter;
+const parser = new SchemaParser((data) => hash("md5", data, "buffer"), cachedTextMax);
+
+port.on("message", (job: SchemaJob) => {
+  const endMs = performance.now() + jobMs;
+  port.postMessage(parser.run(job, () => performance.now() > endMs));
+});
