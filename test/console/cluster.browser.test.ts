@@ -54,7 +54,7 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     await admin.createTopics([{ name: "scratch", partitions: 3, replicationFactor: 1 }]);
     await admin.waitForTopic("scratch");
     dev.signal(1, "SIGKILL");
-    await text("Broker 1 is down.");
+    await text(/^Broker 1 \(.*\) does not answer: /);
     await text(/\d+ out of sync/);
     await text(/^1 partition is without a leader/);
     await tab.screenshot("cluster-failing");
