@@ -23,8 +23,9 @@ async function nodesOf(count: number) {
   const bootstrap = ids.map((id) => `127.0.0.1:${portOf(id)}`).join(",");
   const admin = new Admin({ bootstrap });
   const started: RunningCommand[] = [];
-  const start = (id: number, brokers: number): RunningCommand => {
+  const start = (id: number, brokers: number, ...more: string[]): RunningCommand => {
     const settings = [
+      ...more,
       `node.id=${id}`,
       `ottla.brokers.per.node=${brokers}`,
       `listeners=PLAINTEXT://:${portOf(id)}`,
@@ -136,6 +137,15 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
     nodes.start(1, 2);
     const reason = /broker 1001: .*run `ottla cluster upgrade`/;
     await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), patience);
+  });
+
+  it("report the problems of both in /healthz of the first", async () => {
+    await using nodes = await nodesOf(1);
+    nodes.start(1, 2, `ottla.log.dir.reserve.bytes=${2 ** 52}`);
+    await nodes.ready(1);
+    const response = await fetch(`http://127.0.0.1:${nodes.portOf(1) + 2}/healthz`);
+    expect(response.status).toBe(503);
+    expect(await response.text()).toMatch(/^the disk .* is full .*\nbroker 1001: the disk .* is full/m);
   });
 
   it("are drained together to empty a node", async () => {
