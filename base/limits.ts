@@ -205,7 +205,7 @@ export const limits = {
   /** A subscription by regular expression: its length, and its instructions once compiled. */
   regexCharactersMax: 4_096,
   regexProgramSizeMax: 10_000,
-  /** Compiled regular expressions that are cached with their topics. */
+  /** Regular expressions that are cached with their topics. */
   regexesCachedMax: 1_000,
   /** Steps to improve the balance of one assignment. After them the best one so far is used. */
   assignmentSearchStepsMax: 5_000_000,

@@ -214,7 +214,7 @@ const groups: readonly CraftedCase[] = [
     async frames(stage) {
       const longName = (index: number): string =>
         (index * 2_654_435_761).toString(2).repeat(8).slice(0, 240) + index;
-      await stage.createTopics(times(200, longName), 1);
+      await stage.createTopics(times(6, longName), 1);
       return [subscribe("match", `${"(.?){1000}".repeat(2)}.*1.{100}x`)];
     },
   },

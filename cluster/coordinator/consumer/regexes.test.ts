@@ -145,6 +145,11 @@ describe("expensive expressions", () => {
     expect(expandedSize(`(${names.join("|")})[a-z.{}]{1,200}\\x{1000}`)).toBeLessThan(3_200);
   });
 
+  it("match whole names, however large they are", () => {
+    const topics = new Map(["large-1", "large-1.", "xlarge-1"].map((name) => [name, name]));
+    expect(matchTopicNames("large-[0-9]{1,900}", topics)).toEqual(["large-1"]);
+  });
+
   it("can be matched one topic at a time, with the same result", () => {
     const topics = new Map(["step-1", "other", "step-2"].map((name) => [name, name]));
     const steps = pendingMatches("step-.", topics);

@@ -3,7 +3,7 @@
 // topics match only an expression that spells out their name. In Kafka they match any, so that a subscription
 // to ".*" reads its own commits.
 //
-// Compiled expressions are cached with their matches, so only newly created topics need to be matched. The
+// Expressions are cached with their matches, so only newly created topics need to be matched. The
 // cache never changes a result.
 import { RE2JS, RE2JSException } from "re2js";
 import { limits } from "../../../base/limits.ts";
@@ -18,7 +18,8 @@ import { equalNames } from "./subscriptions.ts";
 type TopicIdsByName = MetadataImage["topicIdsByName"];
 
 interface CachedRegex {
-  readonly expression: RE2JS;
+  /** Null between uses: with the states of its automaton, a compiled expression can take megabytes. */
+  expression: RE2JS | null;
   /** The topics that `matched` was computed from. */
   topics: TopicIdsByName;
   /** Sorted. */
@@ -44,9 +45,10 @@ export function matchTopicNames(regex: string, topics: TopicIdsByName): readonly
   const added: string[] = [];
   for (const name of topics.keys()) {
     if (cached.topics.has(name) || (isInternalTopic(name) && !regex.includes(name))) continue;
-    if (cached.early.get(name) ?? cached.expression.testExact(name)) added.push(name);
+    if (cached.early.get(name) ?? matches(cached, regex, name)) added.push(name);
   }
   cached.early.clear();
+  cached.expression = null;
   cached.topics = topics;
   if (added.length > 0) cached.matched = [...existing, ...added].sort();
   else if (existing.length < cached.matched.length) cached.matched = existing;
@@ -54,7 +56,7 @@ export function matchTopicNames(regex: string, topics: TopicIdsByName): readonly
 }
 
 /**
- * The work that `matchTopicNames` has yet to do, one step per topic. An expression can take milliseconds for
+ * The work that `matchTopicNames` has yet to do, one step per topic. An expression can take a while for
  * each name, so a caller that may wait runs these first. None if the expression is invalid.
  */
 export function pendingMatches(regex: string, topics: TopicIdsByName): (() => void)[] {
@@ -68,8 +70,17 @@ export function pendingMatches(regex: string, topics: TopicIdsByName): (() => vo
   if (cached.topics === topics) return [];
   const steps = [...topics.keys()]
     .filter((name) => !cached.topics.has(name) && !cached.early.has(name))
-    .map((name) => () => void cached.early.set(name, cached.expression.testExact(name)));
+    .map((name) => () => void cached.early.set(name, matches(cached, regex, name)));
   return [...steps, () => void matchTopicNames(regex, topics)];
+}
+
+/** Above this size, building the states of an automaton can take longer than matching without one. */
+const automatonProgramSizeMax = 1_000;
+
+function matches(cached: CachedRegex, regex: string, name: string): boolean {
+  const expression = (cached.expression ??= compileRegex(regex));
+  const isLarge = expression.programSize() > automatonProgramSizeMax;
+  return isLarge ? expression.matcher(name).matches() : expression.testExact(name);
 }
 
 function cachedRegex(regex: string): CachedRegex {
