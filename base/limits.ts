@@ -125,7 +125,7 @@ export const limits = {
   /** Partitions that one CreateTopics request can create. */
   partitionsPerRequestMax: 10_000,
   /** Topics whose settings a CreateTopics response lists. Each has about 35. */
-  describedNewTopicsMax: 2_000,
+  describedNewTopicsMax: 1_000,
   partitionsPerTopicMax: 10_000,
   /** Leaderships that move back to preferred replicas in one batch. */
   leadersMovedPerRoundMax: 1_000,

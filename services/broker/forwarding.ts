@@ -4,7 +4,7 @@
 import { waitForChange } from "../../base/with-timeout.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { metadataVersionFeature } from "../../cluster/metadata/metadata-version.ts";
-import type { RequestContext } from "../../proto/broker-api.ts";
+import type { RequestContext, RequestTurns } from "../../proto/broker-api.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { type ApiDefinition, apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
@@ -35,21 +35,29 @@ export async function forwardToController<Req, Res>(
   api: ApiDefinition<Req, Res>,
   call: {
     request: Input<Req>;
-    context: Pick<RequestContext, "apiVersion" | "clientId"> & { readonly principal?: string };
+    context: Pick<RequestContext, "apiVersion" | "clientId" | "turns"> & { readonly principal?: string };
     timeoutMs: number;
   },
 ): Promise<Res> {
-  const { apiVersion, clientId, principal } = call.context;
+  const { apiVersion, clientId, principal, turns } = call.context;
   const isCounted = principal !== undefined && ports.metadata.image.quotas.size > 0;
+  const request = encodeMessage(api.request, apiVersion, call.request);
+  // If this node is the controller, the decision would otherwise share a turn with the encoding and decoding.
+  if (turns?.isOver) await nextTurn(turns);
   const body = await ports.controller.forward({
     apiKey: api.key,
     apiVersion,
     clientId,
     ...(isCounted ? { principal } : {}),
-    body: encodeMessage(api.request, apiVersion, call.request),
+    body: request,
     timeoutMs: call.timeoutMs,
   });
+  if (turns?.isOver) await nextTurn(turns);
   return decodeMessage(api.response, apiVersion, body);
+}
+
+function nextTurn(turns: RequestTurns): Promise<unknown> {
+  return turns.mapLater([], () => null);
 }
 
 /**

@@ -151,7 +151,7 @@ export function screenItems(api: string, request: unknown): BrokerError | null {
       const listed = repeatsMax === 0 ? new Set((items as never[]).map(keyOf)).size : items.length;
       if (listed > limits.requestTopicsMax) return tooMany(listed, "topics", limits.requestTopicsMax);
     }
-    if (count > repeatsMax + 1) {
+    if (count > repeatsMax + 1 && !isInOrder(items, list)) {
       const distinct = withoutRepeats(items, list, new Map());
       const repeats = count - countItems(distinct, list);
       if (repeats > repeatsMax) {
@@ -190,6 +190,20 @@ function checkNames(items: readonly unknown[], { keyOf, inner }: ItemList): void
   if (length <= limits.requestPartitionNamesMax) return;
   const max = limits.requestPartitionNamesMax;
   throw new RequestTooLarge(`the names of its partitions have ${length} characters; ${max} are allowed`);
+}
+
+/** A cheap proof that nothing is repeated: distinct topics with ascending partitions, as in most requests. */
+function isInOrder(items: readonly unknown[], { keyOf, inner }: ItemList): boolean {
+  if (inner === undefined || inner.inner !== undefined) return false;
+  for (const item of items) {
+    let last = -1;
+    for (const partition of itemsOf(item, inner)) {
+      const index = inner.keyOf(partition as never) as number;
+      if (index <= last) return false;
+      last = index;
+    }
+  }
+  return items.length === 1 || new Set((items as never[]).map(keyOf)).size === items.length;
 }
 
 /** By key: for an item with a list, what was seen in that list; otherwise where the item was put. */

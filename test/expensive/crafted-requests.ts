@@ -5,8 +5,9 @@ import { realCodecs } from "../../base/real/codecs.ts";
 import { buildBatch, type RecordToWrite } from "../../proto/batch/build.ts";
 import { batchHeaderBytes, batchOverheadBytes, writeInt32 } from "../../proto/batch/header.ts";
 import { renewCrc } from "../../proto/batch/walk.ts";
-import type { ApiName } from "../../proto/kafka/apis.ts";
+import { type ApiName, apis } from "../../proto/kafka/apis.ts";
 import { encodeSubscription } from "../../proto/kafka/consumer-protocol.ts";
+import { decodeResponse } from "../../proto/kafka/frames.ts";
 import { frameOf, knownGroup, type RequestStage, smallBatch, type User, wideTopic } from "./request-stage.ts";
 
 export interface CraftedCase {
@@ -71,9 +72,22 @@ function filledFrame(api: ApiName, version: number, item: readonly number[]): Ui
   return [frame];
 }
 
-function join(groupId: string, groupInstanceId: string, protocols: readonly object[]): Uint8Array {
-  const timeouts = { sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 1 };
-  return frameOf("JoinGroup", { groupId, groupInstanceId, protocolType: "consumer", protocols, ...timeouts });
+function join(
+  groupId: string,
+  groupInstanceId: string,
+  protocols: readonly object[],
+  memberId = "",
+): Uint8Array {
+  const rebalanceTimeoutMs = 60_000;
+  const timeouts = { sessionTimeoutMs: 60_000, rebalanceTimeoutMs };
+  return frameOf("JoinGroup", {
+    groupId,
+    memberId,
+    groupInstanceId,
+    protocolType: "consumer",
+    protocols,
+    ...timeouts,
+  });
 }
 
 function subscribe(groupId: string, subscribedTopicRegex: string): Uint8Array {
@@ -195,12 +209,40 @@ const groups: readonly CraftedCase[] = [
   },
   {
     api: "JoinGroup",
+    name: "the same metadata of the largest size twice",
+    async frames(stage) {
+      using coordinator = await stage.connect("groups");
+      const protocols = [{ name: "range", metadata: Buffer.alloc(limits.frameBytesMax - 1_000) }];
+      const joined = await coordinator.send(join("large", "one", protocols));
+      const { memberId } = decodeResponse(apis.JoinGroup, apis.JoinGroup.offered.max, joined!).body;
+      return [join("large", "one", protocols, memberId)];
+    },
+  },
+  {
+    api: "JoinGroup",
     name: "subscriptions of the largest size",
     frames: () =>
       ["a", "b"].map((name) => {
         const metadata = encodeSubscription({ topics: new Array(3_900_000).fill(name) });
         return join("subscribers", "one", [{ name: "range", metadata }]);
       }),
+  },
+  {
+    api: "SyncGroup",
+    name: "an assignment of the largest size",
+    succeeds: true,
+    async frames(stage) {
+      using coordinator = await stage.connect("groups");
+      const groupId = "assigned";
+      const joined = await coordinator.send(join(groupId, "one", [{ name: "range" }]));
+      const { memberId, generationId } = decodeResponse(
+        apis.JoinGroup,
+        apis.JoinGroup.offered.max,
+        joined!,
+      ).body;
+      const assignments = [{ memberId, assignment: Buffer.alloc(limits.frameBytesMax - 1_000) }];
+      return [frameOf("SyncGroup", { groupId, groupInstanceId: "one", memberId, generationId, assignments })];
+    },
   },
   {
     api: "ConsumerGroupHeartbeat",
