@@ -45,6 +45,8 @@ export const limits = {
   slicedResponseBytesMax: 256 * MiB,
   /** Assignors that a member of a classic group can offer. */
   groupProtocolsMax: 100,
+  /** The metadata in one JoinGroup, or the assignments in one SyncGroup. They are copied and stored. */
+  groupRequestBytesMax: 16 * MiB,
   /** The text of one schema, in bytes. */
   schemaBytesMax: 1 * MiB,
   /** Nesting of a schema, and of a value that it describes. */

@@ -105,6 +105,7 @@ function limitsSection(): string {
       "The others are created too; use DescribeConfigs.",
     ],
     ["Assignors in JoinGroup", count(limits.groupProtocolsMax), policy],
+    ["Metadata in JoinGroup; assignments in SyncGroup", mebibytes(limits.groupRequestBytesMax), policy],
     [
       "Response that describes settings, groups or transactions",
       mebibytes(limits.slicedResponseBytesMax),

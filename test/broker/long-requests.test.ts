@@ -1,6 +1,7 @@
 // test: requests that take longer than a turn, through a listener. The clock of the listener jumps while a
 // handler works, as a real one does.
 import { describe, expect, it } from "vitest";
+import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { BrokerApi, GatedBroker } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -9,7 +10,7 @@ import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { turnMs } from "../../services/kafka/turns.ts";
 import { topicId } from "../support/replication/virtual-cluster.ts";
-import { type BatchOptions, clientBatch, fetchRequest, stage, values } from "./broker-stage.ts";
+import { ask, type BatchOptions, clientBatch, fetchRequest, stage, values } from "./broker-stage.ts";
 import { FrameClient } from "./fake-broker.ts";
 
 async function slowStage(change: (work: () => void, broker: BrokerApi) => Partial<BrokerApi> = () => ({})) {
@@ -104,6 +105,16 @@ describe("Produce", () => {
     await world.runFor(1_000);
     expect(await stored()).toEqual([..."0123"]);
   });
+});
+
+it("refuses more bytes of group metadata or assignments than a coordinator stores", async () => {
+  const made = await stage();
+  const bytes = new Uint8Array(limits.groupRequestBytesMax + 1);
+  const protocols = [{ name: "range", metadata: bytes }];
+  const join = ask("JoinGroup", { groupId: "g", sessionTimeoutMs: 10_000, protocols });
+  await expect(made.leader.joinGroup(join, made.context())).rejects.toThrow("bytes of metadata");
+  const sync = ask("SyncGroup", { groupId: "g", assignments: [{ memberId: "m", assignment: bytes }] });
+  await expect(made.leader.syncGroup(sync, made.context())).rejects.toThrow("bytes of assignments");
 });
 
 describe("a request with a long list", () => {

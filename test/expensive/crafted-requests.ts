@@ -212,7 +212,7 @@ const groups: readonly CraftedCase[] = [
     name: "the same metadata of the largest size twice",
     async frames(stage) {
       using coordinator = await stage.connect("groups");
-      const protocols = [{ name: "range", metadata: Buffer.alloc(limits.frameBytesMax - 1_000) }];
+      const protocols = [{ name: "range", metadata: Buffer.alloc(limits.groupRequestBytesMax) }];
       const joined = await coordinator.send(join("large", "one", protocols));
       const { memberId } = decodeResponse(apis.JoinGroup, apis.JoinGroup.offered.max, joined!).body;
       return [join("large", "one", protocols, memberId)];
@@ -240,7 +240,7 @@ const groups: readonly CraftedCase[] = [
         apis.JoinGroup.offered.max,
         joined!,
       ).body;
-      const assignments = [{ memberId, assignment: Buffer.alloc(limits.frameBytesMax - 1_000) }];
+      const assignments = [{ memberId, assignment: Buffer.alloc(limits.groupRequestBytesMax) }];
       return [frameOf("SyncGroup", { groupId, groupInstanceId: "one", memberId, generationId, assignments })];
     },
   },

@@ -1,6 +1,6 @@
 // test: the most expensive requests of every API that brokers serve, from a user with all rights and from one
 // without any. Each is answered or refused, no broker's heap of 256 MB fills up, no thread is held for long,
-// and no leader moves. OTTLA_EXPENSIVE=all fills every list in every way, which takes about ten minutes.
+// and no leader moves. OTTLA_EXPENSIVE=all fills every list in every way; any value prints the holds.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type ApiDefinition, type ApiName, apis } from "../../proto/kafka/apis.ts";
 import { decodeResponse } from "../../proto/kafka/frames.ts";
@@ -22,6 +22,7 @@ beforeAll(async () => {
     "broker.session.timeout.ms": "30000",
     "ottla.session.disconnect.grace.ms": "30000",
     "controller.quorum.election.timeout.ms": "20000",
+    "offsets.commit.timeout.ms": "30000",
     "replica.lag.time.max.ms": "30000",
   };
   stage = await RequestStage.start({ settings: timeouts });

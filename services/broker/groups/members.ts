@@ -1,6 +1,7 @@
 // shell: the requests of group members: JoinGroup, SyncGroup, Heartbeat, LeaveGroup and
 // ConsumerGroupHeartbeat. An error of the whole request is thrown; services/kafka builds the response from
 // it.
+import { limits } from "../../../base/limits.ts";
 import { randomUuid } from "../../../base/uuid.ts";
 import type { RequestSender } from "../../../cluster/coordinator/consumer/consumer-draft.ts";
 import { consumerProtocolDisabled } from "../../../cluster/coordinator/consumer/heartbeat.ts";
@@ -25,6 +26,10 @@ export async function handleJoinGroup(
   const { groupId, sessionTimeoutMs, groupInstanceId, rebalanceTimeoutMs } = request;
   validateGroupId(groupId);
   checkSessionTimeout(ports, sessionTimeoutMs);
+  checkSize(
+    "metadata",
+    request.protocols.map(({ metadata }) => metadata),
+  );
   const { clientId, clientHost, apiVersion } = context;
   const shard = ports.groups.shardFor(groupId);
   const newMemberId = `${groupInstanceId ?? clientId}-${randomUuid(ports.random)}`;
@@ -57,6 +62,13 @@ function checkSessionTimeout({ groupSettings }: BrokerPorts, sessionTimeoutMs: n
   throw new BrokerError("INVALID_SESSION_TIMEOUT", text);
 }
 
+function checkSize(what: string, parts: readonly Uint8Array[]): void {
+  const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+  if (bytes <= limits.groupRequestBytesMax) return;
+  const text = `the request has ${bytes} bytes of ${what}; at most ${limits.groupRequestBytesMax} are allowed`;
+  throw new BrokerError("POLICY_VIOLATION", text);
+}
+
 export async function handleSyncGroup(
   ports: BrokerPorts,
   request: RequestOf<"SyncGroup">,
@@ -64,6 +76,10 @@ export async function handleSyncGroup(
 ): Promise<ResponseOf<"SyncGroup">> {
   const { groupId } = request;
   validateGroupId(groupId);
+  checkSize(
+    "assignments",
+    request.assignments.map(({ assignment }) => assignment),
+  );
   const shard = ports.groups.shardFor(groupId);
   if (shard.consumer.hasGroup(groupId)) return await shard.consumer.classicSync(request, senderOf(context));
   const reply = await shard.classic.sync(groupId, {
