@@ -259,7 +259,8 @@ class RequestBuilder {
     const { filling, version, itemsMax } = this.#case;
     const item = this.#item(list, given, -1);
     const room = Math.floor((limits.requestItemsMax - 20) / itemsIn([item]));
-    const hasText = list.type === "string" || keyFieldOf(list, version)?.type === "string";
+    const key = keyFieldOf(list, version);
+    const hasText = list.type === "string" || key?.type === "string" || key?.name === "entity";
     const length = Math.min(room, filling === "long" && hasText ? longTextsMax : itemsMax, itemsMax);
     return Array.from({ length }, (_, index) =>
       filling === "repeated" ? item : this.#varied(list, item, index),

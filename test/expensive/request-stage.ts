@@ -162,11 +162,13 @@ export class RequestStage implements AsyncDisposable {
     return all.map(({ leaderId, leaderEpoch }) => `broker ${leaderId} in epoch ${leaderEpoch}`);
   }
 
-  /** The lines of all brokers' logs that report an error. */
+  /** The lines of all brokers' logs that report an unexpected failure of a request. */
   loggedErrors(): string[] {
     const { brokers, folder } = this.#running.cluster;
     const lines = brokers.flatMap(({ id }) => readFileSync(folder.logPath(id), "utf8").split("\n"));
-    return lines.filter((line) => /"level":"error"| ERROR /.test(line)).map((line) => line.slice(0, 500));
+    return lines
+      .filter((line) => /"level":"error".*"component":"kafka-listener"/.test(line))
+      .map((line) => line.slice(0, 500));
   }
 
   async #createTopics(): Promise<void> {

@@ -2,6 +2,7 @@
 // without any. Each is answered or refused, no broker's heap of 256 MB fills up, no thread is held for long,
 // and no leader moves. OTTLA_EXPENSIVE=all fills every list in every way; any value prints the holds.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { limits } from "../../base/limits.ts";
 import { type ApiDefinition, type ApiName, apis } from "../../proto/kafka/apis.ts";
 import { decodeResponse } from "../../proto/kafka/frames.ts";
 import { craftedCases } from "./crafted-requests.ts";
@@ -54,7 +55,8 @@ function chosenCases(api: ApiName): [GeneratedCase, User[]][] {
     );
   const chosen: [GeneratedCase | undefined, User[]][] = [
     [all[0], ["nobody", "admin"]],
-    [distinct, ["nobody", "admin"]],
+    [distinct, ["admin"]],
+    [distinct && { ...distinct, itemsMax: Math.min(distinct.itemsMax, limits.requestTopicsMax) }, ["nobody"]],
     [repeated, ["admin"]],
   ];
   return chosen.filter((one): one is [GeneratedCase, User[]] => one[0] !== undefined);

@@ -65,7 +65,7 @@ function checkSessionTimeout({ groupSettings }: BrokerPorts, sessionTimeoutMs: n
 function checkSize(what: string, parts: readonly Uint8Array[]): void {
   const bytes = parts.reduce((sum, { length }) => sum + length, 0);
   if (bytes <= limits.groupRequestBytesMax) return;
-  const text = `the request has ${bytes} bytes of ${what}; at most ${limits.groupRequestBytesMax} are allowed`;
+  const text = `the request has ${bytes} bytes of ${what}; the limit is ${limits.groupRequestBytesMax}`;
   throw new BrokerError("POLICY_VIOLATION", text);
 }
 
