@@ -13,12 +13,12 @@
 // process that crashes before that reports the same again. A process is in the history before it registers.
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import type { Host } from "../../base/ports/env.ts";
-import type { Uuid } from "../../base/uuid.ts";
+import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { readWholeFile, replaceFile } from "./atomic-file.ts";
-import { damagedSuffix, folderName, setAsideSuffix } from "./file-names.ts";
+import { damagedSuffix, setAsideSuffix } from "./file-names.ts";
 import type { LogEnv } from "./log-folder.ts";
 import { type OffsetCheckpoints, verifiedText, withChecksum } from "./offset-checkpoints.ts";
-import { type FoundFolders, hasSegments } from "./partition-folders.ts";
+import type { FoundFolders } from "./partition-folders.ts";
 import type { SetAside } from "./set-aside.ts";
 
 const shutdownFile = ".clean-shutdown";
@@ -84,11 +84,10 @@ export class DirectoryIntegrity {
     this.#mark = mark ?? { state: "open", bootId: "", history: null };
     this.wasClean = mark?.state === "clean";
     this.isSameBoot = mark?.bootId === env.host.bootId;
-    this.#hasLostFiles =
-      !this.wasClean &&
-      offsets.lacksRecoveryPoints &&
-      mark?.history !== null &&
-      folders.logs.some((log) => hasSegments(env.disk, `${path}/${folderName(log)}`));
+    // An earlier release wrote no checkpoint while there was nothing to store. Zero is the metadata log's id.
+    const hadCheckpoint =
+      mark === null ? folders.logs.some(({ topicId }) => topicId !== zeroUuid) : mark.history !== null;
+    this.#hasLostFiles = !this.wasClean && offsets.lacksRecoveryPoints && hadCheckpoint;
   }
 
   /** Null if it is unknown. */

@@ -165,7 +165,7 @@ export const brokerSettings = [
     "metadata.log.dir",
     string,
     null,
-    "The directory of the metadata log. Defaults to the first of log.dirs.",
+    "Where a new node puts its metadata log. Defaults to the first of log.dirs.",
   ),
   setting(
     "ottla.flush.policy",

@@ -6,6 +6,8 @@
 //   await work.finish();
 //
 // The brokers must serve a schema registry, as with `runCluster({ schemas: true })`.
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { expect } from "vitest";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import type { ConnectionConfig } from "../../client/options/connection-options.ts";
@@ -98,6 +100,12 @@ export class EverythingAtWork implements AsyncDisposable {
     this.#stop.abort();
     await Promise.all([this.#writers, this.#others]);
     expect(this.#failures).toEqual([]);
+  }
+
+  /** Only after `pause`. */
+  deleteStreamsState(): void {
+    for (const name of readdirSync(this.#folder.path))
+      rmSync(join(this.#folder.path, name), { recursive: true });
   }
 
   /** Starts the applications after `pause`, perhaps with other addresses or another login. */

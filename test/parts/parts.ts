@@ -98,6 +98,28 @@ export const parts: readonly Part[] = [
     covers: ["cluster/log/", "base/real/", "test/process/"],
   },
   {
+    name: "operator",
+    about:
+      "closed ports, hung and full disks, moved nodes, damaged logs, and a backup with every part at work",
+    files: ["test/operator/*.test.ts", "test/sim/operator/scenarios.test.ts"],
+    needs: [],
+    covers: ["cluster/", "services/", "test/operator/", "test/sim/operator/"],
+  },
+  {
+    name: "expensive-requests",
+    about: "the most expensive requests of every API and HTTP route, which must not hold a broker's thread",
+    files: ["test/expensive/*.test.ts"],
+    needs: [],
+    covers: [
+      "services/",
+      "proto/",
+      "registry/",
+      "cluster/controller/",
+      "cluster/coordinator/",
+      "test/expensive/",
+    ],
+  },
+  {
     name: "load",
     about: "a heavy load for a minute, which must not fence a broker or move a leadership",
     files: ["test/process/heavy-load.test.ts"],

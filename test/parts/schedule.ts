@@ -14,6 +14,7 @@ export const fixedList: readonly string[] = [
   "slow",
   "kills",
   "disks",
+  "operator",
   "groups",
   "transactions",
   "streams",
@@ -41,7 +42,15 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "delivery",
-    parts: ["commands", "package", "deploy", "containers", "console-browser", "schemas-processes"],
+    parts: [
+      "commands",
+      "package",
+      "deploy",
+      "containers",
+      "console-browser",
+      "schemas-processes",
+      "expensive-requests",
+    ],
   },
 ];
 

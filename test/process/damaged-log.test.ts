@@ -135,7 +135,7 @@ describe("damaged bytes", () => {
     await until("the broker that has lost the folder ends", async () => !cluster.running.has(1));
     cluster.startBroker(1);
     await cluster.ready({ timeoutMs: 60_000 });
-    expect(setAside(running, 1)).toHaveLength(2);
+    await until("both logs are salvaged", () => setAside(running, 1).length === 2);
   });
 
   it("of a single broker takes no other partition offline", { timeout: 120_000 }, async () => {
@@ -199,7 +199,9 @@ describe("damaged bytes", () => {
     running.cluster.startBroker(2);
     await running.cluster.ready({ timeoutMs: 60_000, only: 2 });
     await inSync(running.admin, topic, 3);
-    expect(setAside(running, 2)).toHaveLength(1);
+    // The checkpoint has the id too.
+    expect(setAside(running, 2)).toEqual([]);
+    expect(readFileSync(file, "utf8")).toMatch(/^version: 0\ntopic_id: /);
     expect(await load.verdict()).toMatchObject(intact);
   });
 });

@@ -70,6 +70,7 @@ it("a lost log directory: its replicas move to the other one", { timeout: 180_00
     { isSecond: false, works: true, count: 8 },
     { isSecond: true, works: true, count: 0 },
   ]);
+  await expect.poll(() => readdirSync(second(2)).filter((name) => name.endsWith("-aside"))).toHaveLength(4);
 });
 
 it("a folder that was moved to the other log directory is kept, and no empty log leads", async () => {

@@ -247,8 +247,9 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
       leaderless,
       "without a leader",
       `Start or repair broker ${idsIn(leaderless.flatMap(({ replicas }) => replicas))}. If its data is ` +
-        "gone or damaged for good, you can continue with what another replica has, or with an empty log if " +
-        `there is none. The broker keeps a damaged log in a folder named *-aside. ` +
+        "gone or damaged for good, you can continue with the intact " +
+        "records that are left; `ottla log check` " +
+        "lists the damage on a stopped node. " +
         `Accept the loss with: ${command("cluster elect-leaders --unclean --topic NAME")}`,
     ),
   ];

@@ -1,0 +1,197 @@
+// test: an operator's mistakes on simulated clusters, one by one, where the outcome is known in advance.
+import { expect, it } from "vitest";
+import { AdminClient } from "../../../client/admin/admin.ts";
+import { ConsumerClient } from "../../../client/consumer/consumer.ts";
+import { ProducerClient } from "../../../client/producer/producer.ts";
+import { findTopic } from "../../../cluster/metadata/image.ts";
+import { type Plan, planOf } from "../plan.ts";
+import { SimCluster } from "../sim-cluster.ts";
+import { dataPath, type SimNode, secondPath } from "../sim-node.ts";
+import { copyOf, intactRecords, put } from "./disks.ts";
+import { backUp, harmlessEdits, restore } from "./edits.ts";
+
+const within = { withinMs: 60_000 };
+const threeNodes = { brokers: 3, machines: 3, voters: 3 };
+const withoutMinimum = { subject: { type: "topic", name: "t" }, set: { "min.insync.replicas": 1 } } as const;
+
+/** Topic t has one partition, on these brokers, in the second directory of each. */
+async function stage(replicas: number[], change: Partial<Plan> = {}) {
+  const brokers = Math.max(...replicas);
+  const drawn = planOf("operator-scenarios");
+  const snapshots = {
+    "metadata.log.max.record.bytes.between.snapshots": "2000",
+    "ottla.metadata.log.trailing.records": "0",
+  };
+  const plan = {
+    ...drawn,
+    settings: { ...drawn.settings, ...snapshots },
+    brokers,
+    machines: brokers,
+    voters: brokers,
+    ...change,
+  };
+  const refusals: string[] = [];
+  const cluster = new SimCluster({
+    plan,
+    tap: () => {},
+    onNodeFailure: ({ error }) => void refusals.push(String(error)),
+  });
+  const { world, nodes, bootstrap } = cluster;
+  const env = world.addNode("client").start();
+  const until = async (holds: () => boolean): Promise<void> =>
+    expect(await world.runUntil(holds, within)).toBe("done");
+  const start = async (...some: SimNode[]): Promise<void> => {
+    for (const node of some) node.start();
+    await world.runFor(4_000);
+  };
+  const stop = async (...some: SimNode[]): Promise<void> => {
+    for (const node of some) {
+      node.stop();
+      await until(() => !node.isUp);
+    }
+  };
+  const admin = <T>(call: (client: AdminClient) => Promise<T>): Promise<T> => {
+    const client = new AdminClient(env, { bootstrap });
+    return world.run(
+      call(client).finally(() => client.close()),
+      within,
+    );
+  };
+  const write = async (...values: string[]): Promise<void> => {
+    const producer = new ProducerClient(env, { bootstrap });
+    for (const value of values) await world.run(producer.send({ topic: "t", value }), within);
+    await world.run(producer.close(), within);
+    // Until the checkpoints have them.
+    await world.runFor(7_000);
+  };
+  const read = async (): Promise<string[]> => {
+    const consumer = new ConsumerClient(env, { bootstrap });
+    await world.run(consumer.assign([{ topic: "t", from: "earliest" }]), within);
+    const records = await world.run(Array.fromAsync(consumer.readToEnd()), within);
+    await world.run(consumer.close(), within);
+    return records.map(({ value }) => String(Buffer.from(value as Uint8Array)));
+  };
+  const partition = () =>
+    findTopic(nodes.find(({ running }) => running !== null)!.running!.image, "t")!.partitions[0]!;
+  const folders = (node: SimNode): string[] =>
+    [dataPath, secondPath]
+      .flatMap((path) => [...(copyOf(node, path)?.entries.keys() ?? [])])
+      .filter((name) => name.startsWith("t-"));
+  await start(...nodes);
+  for (const name of ["first", "t"])
+    await admin((one) => one.createTopics([{ name, replicaAssignments: [replicas] }]));
+  await write("a");
+  expect(copyOf(cluster.node(replicas[0]!), `${secondPath}/t-0`)).not.toBeNull();
+  const intact = (): string[] => [...intactRecords(nodes, env.codecs)];
+  return { cluster, nodes, world, refusals, start, stop, admin, write, read, partition, folders, intact };
+}
+
+it("finds its metadata after log.dirs was reordered", async () => {
+  const { nodes, stop, start, read } = await stage([1]);
+  await stop(nodes[0]!);
+  harmlessEdits.reorderedDirectories(nodes[0]!);
+  await start(nodes[0]!);
+  expect(await read()).toEqual(["a"]);
+});
+
+it("does not start as the only voter without its metadata", async () => {
+  const { nodes, stop, start, refusals, folders } = await stage([1]);
+  await stop(nodes[0]!);
+  put(nodes[0]!, dataPath, null);
+  await start(nodes[0]!);
+  expect([refusals, folders(nodes[0]!)]).toEqual([[expect.stringContaining("no other voter")], ["t-0"]]);
+});
+
+it("is refused by a controller that has lost its disk, and keeps its logs", async () => {
+  const { nodes, stop, start, folders, read } = await stage([1], { hasDedicatedControllers: true });
+  const [broker, controller] = nodes as [SimNode, SimNode];
+  await stop(broker, controller);
+  const backups = nodes.map((node) => backUp(node, [dataPath]));
+  for (const node of nodes) put(node, `${dataPath}/__cluster_metadata-0`, null);
+  for (const node of nodes) put(node, `${dataPath}/recovery-point-offset-checkpoint`, null);
+  await start(controller, broker);
+  expect(broker.running?.notReady().join()).toContain("metadata is older than the logs");
+  expect(folders(broker)).toEqual(["t-0"]);
+  await stop(broker, controller);
+  for (const [index, node] of nodes.entries()) restore(node, backups[index]!);
+  await start(controller, broker);
+  expect(await read()).toEqual(["a"]);
+});
+
+it("deletes the log of a topic that was deleted meanwhile, and sets aside one that nothing explains", async () => {
+  const { cluster, stop, start, admin, folders, world } = await stage([3, 1, 2]);
+  const node = cluster.node(3);
+  await stop(node);
+  const unknown = copyOf(node, `${secondPath}/t-0`)!;
+  const file = unknown.files.find(({ name }) => name === "partition.metadata")!.file;
+  file.write(0, Buffer.from(`version: 0\ntopic_id: ${"A".repeat(21)}Q\n`));
+  put(node, `${secondPath}/t-7`, unknown);
+  await admin((one) => one.deleteTopics(["t"]));
+  // So many changes that the broker catches up from a snapshot.
+  for (let count = 0; count < 40; count++)
+    await admin((one) => one.createTopics([{ name: `other-${count}`, replicationFactor: 1 }]));
+  await world.runFor(2_000);
+  await start(node);
+  expect(folders(node)).toEqual([expect.stringMatching(/^t-7\..*-aside$/)]);
+  expect(node.running!.problems.list()).toContainEqual(expect.objectContaining({ kind: "logs-set-aside" }));
+});
+
+it.each([
+  { next: "returns", records: ["a", "b"] },
+  { next: "is given up", records: ["b"] },
+])(
+  "keeps the only replica offline while its directory is missing, which then $next",
+  async ({ next, records }) => {
+    const { nodes, stop, start, partition, admin, write, read } = await stage([1]);
+    const node = nodes[0]!;
+    await stop(node);
+    node.machine.disk.faults.brokenPaths.add(secondPath);
+    await start(node);
+    expect(partition().leader).toBe(-1);
+    if (next === "returns") {
+      await stop(node);
+      node.machine.disk.faults.brokenPaths.clear();
+      await start(node);
+    } else await admin((one) => one.electLeaders({ election: "unclean" }));
+    await write("b");
+    expect(await read()).toEqual(records);
+  },
+);
+
+it.each([
+  { loss: "was restored from a backup" },
+  { loss: "has lost its checkpoints and its last segment in a crash" },
+])("does not elect a replica that $loss, and an unclean election takes the longest log", async ({ loss }) => {
+  const { nodes, stop, start, write, read, partition, admin } = await stage([1, 2], threeNodes);
+  const [victim, other] = nodes as [SimNode, SimNode];
+  await admin((one) => one.alterConfigs([withoutMinimum]));
+  await stop(victim);
+  const backup = backUp(victim, [secondPath]);
+  await start(victim);
+  await write("b");
+  await stop(other);
+  victim.crash({ kind: "process" });
+  if (loss.includes("backup")) restore(victim, backup);
+  else
+    for (const file of ["recovery-point-offset-checkpoint", `t-0/${"0".repeat(20)}.log`])
+      put(victim, `${secondPath}/${file}`, null);
+  await start(victim, other);
+  expect(partition().leader).toBe(-1);
+  await admin((one) => one.electLeaders({ election: "unclean" }));
+  expect(await read()).toEqual(["a", "b"]);
+});
+
+it("sets aside the committed records that a leader from a snapshot of its last process lacks", async () => {
+  const { nodes, stop, start, write, read, intact, folders, admin } = await stage([1, 2], threeNodes);
+  const [leader, follower] = nodes as [SimNode, SimNode];
+  await admin((one) => one.alterConfigs([withoutMinimum]));
+  const snapshot = backUp(leader, [secondPath]);
+  await write("b", "c");
+  await stop(follower);
+  leader.crash({ kind: "process" });
+  restore(leader, snapshot);
+  await start(leader, follower);
+  expect(await read()).toEqual(["a"]);
+  expect(folders(follower)).toEqual(["t-0", expect.stringMatching(/-aside$/)]);
+  expect(intact()).toEqual(expect.arrayContaining(["1 b", "2 c"]));
+});
