@@ -134,7 +134,8 @@ export class BrokerServer implements MetadataFollower {
     const image = (): MetadataImage => metadata.image;
     const { nodeId } = broker;
     const connect = (id: number) => connections.connect(id);
-    this.groups = createGroupCoordinator({ env, nodeId, settings, replicas, image });
+    const isBehind = (): boolean => !metadata.isCurrent;
+    this.groups = createGroupCoordinator({ env, nodeId, settings, replicas, image, isBehind });
     const producerIds = new ProducerIds(controller);
     const partition: ReplicaSet["partition"] = (topicId, index) => replicas.partition(topicId, index);
     const markerWriter = new MarkerWriter({ nodeId, groups: this.groups, image, partition, connect });

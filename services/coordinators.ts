@@ -49,8 +49,10 @@ export function createGroupCoordinator(options: {
   readonly settings: CoordinatorSettings;
   readonly replicas: ReplicaSet;
   image(): MetadataImage;
+  /** True if this broker is fenced, and its metadata does not show that yet. */
+  isBehind(): boolean;
 }): GroupCoordinator {
-  const { env, nodeId, settings, replicas, image } = options;
+  const { env, nodeId, settings, replicas, image, isBehind } = options;
   const { clock, codecs, log, metrics } = env;
   return new GroupCoordinator({
     nodeId,
@@ -66,7 +68,7 @@ export function createGroupCoordinator(options: {
       const partition = topicId === undefined ? undefined : replicas.partition(topicId, index);
       return partition === undefined || partition.role === "offline" ? null : partition;
     },
-    ledLog: (topicId, index) => ledLogOf(replicas, topicId, index),
+    ledLog: (topicId, index) => ledLogOf(replicas, topicId, index, isBehind),
   });
 }
 
@@ -101,9 +103,14 @@ export function createTransactionCoordinator(options: {
   });
 }
 
-function ledLogOf(replicas: ReplicaSet, topicId: Uuid, index: number): LedLog | null {
+function ledLogOf(
+  replicas: ReplicaSet,
+  topicId: Uuid,
+  index: number,
+  isBehind: () => boolean = () => false,
+): LedLog | null {
   const partition = replicas.partition(topicId, index);
-  return partition?.isLeader ? new LedPartition(partition) : null;
+  return partition?.isLeader ? new LedPartition(partition, isBehind) : null;
 }
 
 /** A partition that this broker leads, for the length of one leadership. */
@@ -111,9 +118,11 @@ class LedPartition implements LedLog {
   readonly name: string;
   readonly leaderEpoch: number;
   readonly #partition: Partition;
+  readonly #isBehind: () => boolean;
 
-  constructor(partition: Partition) {
+  constructor(partition: Partition, isBehind: () => boolean) {
     this.#partition = partition;
+    this.#isBehind = isBehind;
     this.leaderEpoch = partition.leaderEpoch;
     this.name = `${partition.id.topicName}-${partition.id.partition}`;
   }
@@ -140,6 +149,8 @@ class LedPartition implements LedLog {
       return this.#partition.append({ batch, acks: -1, origin: "internal", currentLeaderEpoch });
     } catch (error) {
       if (!(error instanceof DiskFullError)) throw error;
+      // A full disk can keep this broker from learning who has taken over.
+      if (this.#isBehind()) throw new BrokerError("NOT_LEADER_OR_FOLLOWER", error.message);
       const isOfTransaction =
         this.#partition.id.topicName === transactionsTopic || header.isTransactional(batch, 0);
       // Transactional producers treat a storage error from a coordinator as fatal, but retry after this one.

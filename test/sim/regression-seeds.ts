@@ -56,6 +56,7 @@ const bugs: Readonly<Record<string, string>> = {
   "absences-1798235448-104": "a check took the return of an absent broker for a time without faults",
   "absences-1798237643-4": "a member failed for good because its empty group had expired while it was away",
   "outages-s1-5": "a broker that does not vote looked for the new controller only after it was fenced",
+  "outages-h2-11": "a coordinator that was fenced for its full disk did not send clients to its successor",
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
 };
 

@@ -134,8 +134,8 @@ export class ShardStore<State, Rec, Change, Written> {
 }
 
 /**
- * The coordinator's disk is full. Clients get this error unchanged. A full disk, unlike a failed one, does
- * not move the leadership, so NOT_COORDINATOR would silently send them back to the same broker forever.
+ * The coordinator's disk is full. Clients get this error unchanged. The leadership moves only if another
+ * replica has room, so NOT_COORDINATOR could silently send them back to the same broker forever.
  */
 export class CoordinatorFullError extends BrokerError {
   constructor(message: string) {
