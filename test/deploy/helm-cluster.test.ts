@@ -1,35 +1,41 @@
 // test: runs the nodes of the rendered chart as four processes on this machine, each with the environment
 // and the settings file of its pod; only the addresses are changed. Three are controllers, and the fourth
-// is a broker only. Ids start with 0. It runs once without and once with security.
+// is a broker only. Ids start with 0. One cluster is installed with security, and one is secured
+// step by step while everything is at work.
 import { spawn } from "node:child_process";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { isPortFree } from "../../base/real/free-ports.ts";
 import { connectionOf } from "../../cli/commands/connection.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
+import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { skipWhen } from "../parts/missing.ts";
+import { ottlaJson } from "../process/command.ts";
 import { createTopic, inSync, temporaryFolder } from "../process/running-cluster.ts";
-import { chart, initSecrets, missingHelm, Pod, rendered, runToEnd } from "./chart.ts";
+import { chart, initSecrets, missingHelm, Pod, rendered, runToEnd, type Values } from "./chart.ts";
 import { expectWorkingConsole } from "./console-checks.ts";
 import type { Manifest, Manifests } from "./manifests.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const replicas = 4;
+const ordinals = Array.from({ length: replicas }, (_, ordinal) => ordinal);
 
 /**
  * Replaces the pods' names and ports with addresses of this machine: node N has the ports from `first` + 10
  * N on.
  */
 function localized(text: string, ordinal: number, first: number): string {
-  const offsets: Record<string, number> = { 9092: 0, 9093: 1, 8080: 2 };
+  const offsets: Record<string, number> = { 9092: 0, 9093: 1, 8080: 2, 8081: 4, 9292: 5 };
   const at = (node: number, port: string): string => `127.0.0.1:${first + 10 * node + offsets[port]!}`;
   return text
     .replace(/events-ottla-(\d+)\.events-ottla-nodes\.[a-z.]+:(\d+)/g, (_, node, port) =>
       at(Number(node), port),
     )
+    .replace(/events-ottla\.streams\.[a-z.]+:(\d+)/g, (_, port) => at(0, port))
     .replace(/0\.0\.0\.0:(\d+)/g, (_, port) => at(ordinal, port));
 }
 
@@ -37,10 +43,16 @@ class RunningPod {
   output = "";
   readonly http: string;
   readonly environment: Record<string, string>;
+  readonly #hook: readonly string[];
   readonly #child;
   readonly #exited: Promise<number | null>;
 
-  constructor(pod: Pod, ordinal: number, first: number) {
+  constructor(manifests: Manifests, pod: Pod, ordinal: number, first: number) {
+    // The headless service's name stands for all nodes.
+    const [, , seconds, ...places] = manifests.node.lifecycle.preStop.exec.command as string[];
+    const ofNode = (place: string, node: number) =>
+      localized(place.replace(/\/\/[^:]+/, "//0.0.0.0"), node, first);
+    this.#hook = [seconds!, ...places.flatMap((place) => ordinals.map((node) => ofNode(place, node)))];
     this.http = localized("0.0.0.0:8080", ordinal, first);
     const given = pod.environment();
     const env: Record<string, string> = { PATH: process.env.PATH!, KAFKA_CLUSTER_ID: given.CLUSTER_ID! };
@@ -58,6 +70,13 @@ class RunningPod {
     this.#exited = new Promise((resolve) => this.#child.once("exit", (code) => resolve(code)));
   }
 
+  async runHook(): Promise<void> {
+    expect(await script("before-stop.mjs", this.#hook, this.environment)).toMatchObject({
+      status: 0,
+      stdout: "",
+    });
+  }
+
   /** Sends SIGTERM, like Kubernetes after the preStop hook, and returns the exit code. */
   async stop(): Promise<number | null> {
     this.#child.kill("SIGTERM");
@@ -71,96 +90,147 @@ class RunningPod {
 const script = (name: string, args: readonly string[], env: Record<string, string> = {}) =>
   runToEnd(process.execPath, [join(chart, "files", name), ...args], env);
 
-describe("the cluster that the chart describes", skipWhen(missingHelm), () => {
-  it("forms, serves, and loses nothing in a rolling restart", { timeout: 240_000 }, () => roll(false));
-  it("does the same with security, and its hook reads the metrics", { timeout: 240_000 }, () => roll(true));
-});
+/** An installed chart. */
+class Release implements AsyncDisposable {
+  readonly scratch = temporaryFolder("ottla-pods-");
+  readonly nodes: RunningPod[] = [];
+  readonly #first: number;
+  #secrets!: Manifests;
+  #manifests!: Manifests;
 
-/** `pod` only lends its folder. */
-async function checkConsole(at: { manifests: Manifests; secrets: Manifests; pod: Pod; first: number }) {
-  const { manifests, secrets, pod, first } = at;
-  const { containers, volumes } = manifests.one("Deployment").spec.template.spec;
-  const token = "token-of-the-visitors";
-  for (const { name, mountPath } of containers[0].volumeMounts) {
-    const { secret } = volumes.find((one: Manifest) => one.name === name);
-    for (const { key, path } of secret?.items ?? []) {
-      const text = key === "token" ? token : atob(secrets.one("Secret", secret.secretName).data[key]);
-      pod.write(`${mountPath}/${path}`, text);
+  constructor(first: number) {
+    this.#first = first;
+  }
+
+  async install(security: Values): Promise<void> {
+    this.#secrets = await initSecrets(join(this.scratch.path, "secrets"), ["127.0.0.1"]);
+    this.#render(security);
+    for (const ordinal of ordinals) await this.#start(ordinal);
+    await this.#untilReady(this.nodes);
+  }
+
+  /** Like a rolling update: from the highest ordinal down, the preStop hook, the signal, and a new pod. */
+  async upgrade(security: Values): Promise<void> {
+    this.#render(security);
+    for (const ordinal of ordinals.toReversed()) {
+      await this.nodes[ordinal]!.runHook();
+      expect(await this.nodes[ordinal]!.stop()).toBe(0);
+      await this.#untilReady([await this.#start(ordinal)]);
     }
   }
-  const args = containers[0].args.map((word: string) =>
-    word.startsWith("--listen")
-      ? word
-      : localized(word, 0, first)
-          .replace("events-ottla.streams.svc.cluster.local:9092", `127.0.0.1:${first}`)
-          .replace(/\/var\/run\/.*/, (path) => pod.at(path)),
-  );
-  await expectWorkingConsole(args, { token, topic: "orders" });
-}
 
-async function roll(enabled: boolean): Promise<void> {
-  using scratch = temporaryFolder("ottla-pods-");
-  const first = await freeFirstPort("127.0.0.1", replicas);
-  const manifests = rendered({
-    replicas,
-    rack: { source: "none" },
-    security: { enabled },
-    console: { enabled: true },
-  });
-  const pods = Array.from({ length: replicas }, (_, at) => new Pod(manifests, at, { folder: scratch.path }));
-  const secrets = await initSecrets(join(scratch.path, "secrets"), ["127.0.0.1"]);
-  for (const pod of pods) pod.mountSecrets(secrets);
-  for (const pod of pods) expect((await pod.prepare()).status).toBe(0);
-  const nodes = pods.map((pod, ordinal) => new RunningPod(pod, ordinal, first));
-  try {
+  /** The flags of the command line in a pod, with the addresses of all nodes in place of the service's. */
+  get flags(): { bootstrap: string; commandConfig: string | undefined } {
+    const { KAFKA_BOOTSTRAP, OTTLA_COMMAND_CONFIG } = this.nodes[0]!.environment;
+    const port = Number(KAFKA_BOOTSTRAP!.split(":")[1]);
+    const bootstrap = ordinals.map((ordinal) => `127.0.0.1:${port + 10 * ordinal}`).join(",");
+    return { bootstrap, commandConfig: OTTLA_COMMAND_CONFIG };
+  }
+
+  async checkConsole(topic: string): Promise<void> {
+    // It only lends its folder.
+    const pod = new Pod(this.#manifests, replicas, { folder: this.scratch.path });
+    const { containers, volumes } = this.#manifests.one("Deployment").spec.template.spec;
+    const token = "token-of-the-visitors";
+    for (const { name, mountPath } of containers[0].volumeMounts) {
+      const { secret } = volumes.find((one: Manifest) => one.name === name);
+      for (const { key, path } of secret?.items ?? []) {
+        const text = key === "token" ? token : atob(this.#secrets.one("Secret", secret.secretName).data[key]);
+        pod.write(`${mountPath}/${path}`, text);
+      }
+    }
+    const args = containers[0].args.map((word: string) =>
+      word.startsWith("--listen")
+        ? word
+        : localized(word, 0, this.#first).replace(/\/var\/run\/.*/, (path) => pod.at(path)),
+    );
+    await expectWorkingConsole(args, { token, topic });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.stop()));
+    this.scratch[Symbol.dispose]();
+  }
+
+  #render(security: Values): void {
+    const parts = { console: { enabled: true }, schemaRegistry: { enabled: true } };
+    const fixed = { clusterId: "AAAAAAAAAAAAAAAAAAAAAg", config: fewPartitions };
+    this.#manifests = rendered({ replicas, rack: { source: "none" }, ...parts, ...fixed, security });
+  }
+
+  async #start(ordinal: number): Promise<RunningPod> {
+    const pod = new Pod(this.#manifests, ordinal, { folder: this.scratch.path });
+    pod.mountSecrets(this.#secrets);
+    expect((await pod.prepare()).status).toBe(0);
+    this.nodes[ordinal] = new RunningPod(this.#manifests, pod, ordinal, this.#first);
+    return this.nodes[ordinal];
+  }
+
+  async #untilReady(nodes: readonly RunningPod[]): Promise<void> {
     const ready = await script(
       "all-ready.mjs",
       nodes.map(({ http }) => `http://${http}/readyz`),
     );
-    expect(ready, nodes.map(({ output }) => output.slice(-500)).join("\n")).toMatchObject({ status: 0 });
-    const bootstrap = nodes.map((_, at) => `127.0.0.1:${first + 10 * at}`).join(",");
-    // The login of the command line in a pod.
-    const connection = connectionOf({ bootstrap, commandConfig: nodes[0]!.environment.OTTLA_COMMAND_CONFIG });
-    expect(connection.sasl !== undefined).toBe(enabled);
+    const details = [ready.stderr, ...nodes.map(({ output }) => output.slice(-500))];
+    expect(ready, details.join("\n")).toMatchObject({ status: 0 });
+  }
+}
+
+describe("the cluster that the chart describes", skipWhen(missingHelm), () => {
+  it("forms with security, serves, and loses nothing in a rolling restart", {
+    timeout: 480_000,
+  }, async () => {
+    await using release = new Release(await freeFirstPort("127.0.0.1", replicas));
+    await release.install({ enabled: true });
+    const connection = connectionOf(release.flags);
+    expect(connection.sasl).toBeDefined();
     await using admin = new Admin(connection);
     const { voters } = await admin.describeQuorum();
     expect(voters.map(({ id }) => id).sort()).toEqual([0, 1, 2]);
     const { brokers } = await admin.describeCluster();
-    expect(brokers.map(({ id }) => id).sort()).toEqual([0, 1, 2, 3]);
+    expect(brokers.map(({ id }) => id).sort()).toEqual(ordinals);
     await createTopic(admin, "orders", 4, 3);
-    await checkConsole({
-      manifests,
-      secrets,
-      pod: new Pod(manifests, replicas, { folder: scratch.path }),
-      first,
-    });
+    await release.checkConsole("orders");
     const load = new SteadyLoad({ ...connection, topic: "orders", perSecond: 300, keys: 20 });
     await load.progress(200);
-    expect((await fetch(`http://${nodes[0]!.http}/metrics`)).ok).toBe(!enabled);
-    // Like a rolling update: from the highest ordinal down, first the preStop hook, then the signal, then
-    // a new pod.
-    for (let ordinal = replicas - 1; ordinal >= 0; ordinal--) {
-      const metrics = nodes.map(({ http }) => `${enabled ? "https" : "http"}://${http}/metrics`);
-      expect(await script("before-stop.mjs", ["60", ...metrics], nodes[ordinal]!.environment)).toMatchObject({
-        status: 0,
-        stdout: "",
-      });
-      expect(await nodes[ordinal]!.stop()).toBe(0);
-      nodes[ordinal] = new RunningPod(pods[ordinal]!, ordinal, first);
-      const again = await script("all-ready.mjs", [`http://${nodes[ordinal]!.http}/readyz`]);
-      expect(again).toMatchObject({ status: 0 });
-    }
+    expect((await fetch(`http://${release.nodes[0]!.http}/metrics`)).ok).toBe(false);
+    await release.upgrade({ enabled: true });
     await load.progress(200);
     await inSync(admin, "orders", 3);
     await load.stop();
     expect(load.failures).toEqual([]);
-    expect(await load.verdict()).toMatchObject({
-      missing: [],
-      duplicated: [],
-      outOfOrder: [],
-      holds: true,
-    });
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
-  }
-}
+    expect(await load.verdict()).toMatchObject({ missing: [], duplicated: [], outOfOrder: [], holds: true });
+  });
+
+  it("is secured step by step without a failed call", { timeout: 1_200_000 }, async () => {
+    await using release = new Release(await freeFirstPort("127.0.0.1", replicas));
+    await release.install({ enabled: false });
+    const open = release.flags.bootstrap;
+    await using work = await EverythingAtWork.start({ bootstrap: open });
+    for (const step of ["listener", "peers"]) {
+      await release.upgrade({ enabled: true, portOffset: 200, step });
+      await work.progress();
+      await release.checkConsole("shop.orders");
+    }
+
+    const { bootstrap, commandConfig } = release.flags;
+    const asAdmin = <T>(...words: string[]) =>
+      ottlaJson<T>([...words, "--bootstrap", bootstrap, "--command-config", commandConfig!]);
+    const saved = join(release.scratch.path, "shop.properties");
+    await asAdmin("user", "add", "shop", "--save", saved);
+    await work.pause();
+    await work.resume(connectionOf({ bootstrap, commandConfig: saved }));
+    // As from `kubectl logs`.
+    const log = join(release.scratch.path, "nodes.log");
+    writeFileSync(log, release.nodes.map(({ output }) => output).join("\n"));
+    await asAdmin("acl", "learn", "shop", "--execute", "--log", log);
+    await asAdmin("config", "set", "--all-brokers", "ottla.authorizer.mode=enforce");
+
+    await release.upgrade({ enabled: true, portOffset: 200 });
+    await work.finish();
+    await release.checkConsole("shop.orders");
+    expect(await asAdmin("security", "check", "--expiry-days=0")).toMatchObject({ problems: [], notes: [] });
+    for (const address of open.split(","))
+      expect(await isPortFree("127.0.0.1", Number(address.split(":")[1]))).toBe(true);
+  });
+});

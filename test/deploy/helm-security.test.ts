@@ -12,11 +12,13 @@ import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { chart, helm, initSecrets, installed, missingHelm, Pod, rendered, template } from "./chart.ts";
 import { fakeKubernetes } from "./fake-kubernetes.ts";
-import { Manifests } from "./manifests.ts";
+import { type Manifest, Manifests } from "./manifests.ts";
 import { run } from "./tools.ts";
 
 const security = { enabled: true };
 const rack = { source: "none" };
+/** From an open cluster to a secured one. */
+const stages = [{}, ...["listener", "peers", ""].map((step) => ({ enabled: true, portOffset: 200, step }))];
 
 function settingsIn(manifests: Manifests): Record<string, string> {
   const text = manifests.one("ConfigMap", "events-ottla-config").data["server.properties"];
@@ -109,19 +111,76 @@ describe("the secured chart", { ...skipWhen(missingHelm), timeout: 60_000 }, () 
     [{ security, external: { enabled: true } }, "external.hosts is empty"],
     [{ security, config: { "authorizer.class.name": "" } }, "authorizer.class.name is set by the chart"],
     [{ security: { enabled: true, issuerRef: { kind: "Issuer" } } }, "name"],
+    [{ security: { step: "listener", portOffset: 200 } }, "nothing would be protected"],
+    [{ security: { enabled: true, step: "listener" } }, "set security.portOffset"],
+    [{ security: { enabled: true, portOffset: 1 } }, "the port 9093; that is taken"],
+    [{ security: { enabled: true, portOffset: 10 }, brokersPerNode: 2 }, "the port 9102; that is taken"],
+    [
+      { security: { enabled: true, portOffset: 3 }, replicas: 4, external: { enabled: true, hosts: ["a"] } },
+      "open node ports",
+    ],
+    [{ security: stages[1], config: { "ottla.peer.tls.mode": "prefer" } }, "is set by the chart"],
   ])("refuses %j", (values, message) => {
     expect(template(values)).toMatchObject({ status: 1, stderr: expect.stringContaining(message) });
   });
 
-  it.each([true, false])("does not switch security to %s under running nodes", async (enabled) => {
+  it("keeps each listener's addresses, ports and protocol from one step to the next", async () => {
+    using scratch = temporaryFolder("ottla-chart-");
+    const secrets = await initSecrets(join(scratch.path, "secrets"), ["kafka.example.org"]);
+    const external = { enabled: true, hosts: ["kafka.example.org"] };
+    const seen = [];
+    for (const security of stages) {
+      const manifests = rendered({ security, rack, external, networkPolicy: { enabled: true } });
+      const pod = new Pod(manifests, 1, { folder: scratch.path, fields: { "status.hostIP": "10.0.0.1" } });
+      pod.mountSecrets(secrets);
+      expect(await pod.prepare()).toMatchObject({ status: 0, stderr: "" });
+      const portOf = (name: string): number =>
+        manifests.node.ports.find((one: Manifest) => one.name === name).containerPort;
+      const routes = ["events-ottla", "events-ottla-external-1"]
+        .flatMap((name) => manifests.one("Service", name).spec.ports)
+        .map(({ port, nodePort, targetPort }) => [nodePort ?? port, portOf(targetPort)]);
+      const { listeners } = pod.config();
+      expect(routes).toEqual(listeners.map(({ advertisedPort, port }) => [advertisedPort, port]));
+      const allowed = manifests
+        .one("NetworkPolicy")
+        .spec.ingress[0].ports.map(({ port }: Manifest) => portOf(port));
+      expect(new Set(allowed)).toEqual(new Set([8080, ...listeners.map(({ port }) => port)]));
+      seen.push(
+        listeners.map(({ name, protocol, advertisedPort }) => `${name} ${protocol} ${advertisedPort}`).sort(),
+      );
+      // A pod that is recreated before its turn gets the next step's ConfigMap.
+      expect(settingsIn(manifests)).toEqual(settingsIn(rendered()));
+    }
+    const open = ["EXTERNAL PLAINTEXT 32093", "PLAINTEXT PLAINTEXT 9092"];
+    const secured = ["INSIDE SASL_SSL 9292", "OUTSIDE SASL_SSL 32293"];
+    const both = [...open, ...secured].sort();
+    expect(seen).toEqual([open, both, both, secured]);
+  });
+
+  it.each<[object, object, string | null, object?]>([
+    [stages[0]!, stages[1]!, null],
+    [stages[1]!, stages[2]!, null],
+    [stages[2]!, stages[3]!, null],
+    [stages[3]!, stages[2]!, null],
+    [security, security, null],
+    [{}, security, "go to security.step=listener next"],
+    [security, {}, "--replicas=0"],
+    [stages[1]!, stages[3]!, "go to security.step=peers next"],
+    [stages[2]!, security, "portOffset=200"],
+    [stages[1]!, stages[2]!, "rollout status", { status: { updatedReplicas: 2 } }],
+    [stages[1]!, stages[0]!, null, { status: { updatedReplicas: 1 } }],
+    [{}, security, null, { spec: { replicas: 0 } }],
+  ])("upgrades running nodes from %j to %j, or refuses with: %s", async (from, to, refusal, state) => {
     await using kubernetes = await fakeKubernetes();
-    const running = rendered({ security: { enabled: !enabled } }).one("StatefulSet");
+    const running = {
+      ...rendered({ security: from }).one("StatefulSet"),
+      status: { updatedReplicas: 3 },
+      ...state,
+    };
     const owner = { "meta.helm.sh/release-name": "events", "meta.helm.sh/release-namespace": "streams" };
     running.metadata.annotations = { ...running.metadata.annotations, ...owner };
     kubernetes.objects.set("/apis/apps/v1/namespaces/streams/statefulsets/events-ottla", running);
-    expect((await installed(kubernetes, { security: { enabled } })).stderr).toContain("--replicas=0");
-    expect((await installed(kubernetes, { security: { enabled: !enabled } })).status).toBe(0);
-    running.spec.replicas = 0;
-    expect((await installed(kubernetes, { security: { enabled } })).status).toBe(0);
+    const expected = refusal === null ? { status: 0 } : { stderr: expect.stringContaining(refusal) };
+    expect(await installed(kubernetes, { security: to })).toMatchObject(expected);
   });
 });

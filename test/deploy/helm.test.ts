@@ -57,6 +57,7 @@ const several: Readonly<Record<string, Values>> = {
   "outside by node ports": outside,
   "outside by load balancers": balancers,
   everything,
+  "while it is secured": { ...everything, security: { enabled: true, step: "peers", portOffset: 200 } },
   small,
   "five nodes, three voters": { replicas: 5 },
   "a broker per core": { ...everything, brokersPerNode: "auto" },

@@ -198,6 +198,7 @@ export class EverythingAtWork implements AsyncDisposable {
       return behind().length === 0;
     };
     await until("every application makes progress", isThere, {
+      timeoutMs: 180_000,
       intervalMs: 50,
       state: () => behind().join("; "),
     });

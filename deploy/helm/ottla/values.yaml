@@ -39,6 +39,12 @@ security:
   issuerRef: {}
   # A secret with `password`, for the user admin, and `metrics-token`, for /metrics. Defaults to FULLNAME-admin.
   adminSecret: ""
+  # To secure a running cluster without an outage, set this to `listener`, then to `peers`, and then to "" again. See
+  # docs/operate/security/enable.md.
+  step: ""
+  # Added to every port for Kafka clients, including the external ones, to get the secured port. The steps need it,
+  # because they keep the open ports; leave it set afterwards.
+  portOffset: 0
 
 # Extra environment variables for the nodes, as in a pod spec: name with value or valueFrom.
 extraEnv: []

@@ -52,8 +52,13 @@ function advertised() {
   const number = Number(env.NODE_NUMBER);
   const hosts = (env.EXTERNAL_HOSTS ?? "").split(",").filter((host) => host !== "");
   const host = (hosts.length > 1 ? hosts[number] : hosts[0]) ?? env.MACHINE_ADDRESS;
-  const port = env.EXTERNAL_PORT ?? String(Number(env.EXTERNAL_FIRST_PORT) + number);
-  return `${env.INSIDE_LISTENER},EXTERNAL://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const port = Number(env.EXTERNAL_PORT ?? Number(env.EXTERNAL_FIRST_PORT) + number);
+  // Each is a name and what it adds to the port. A pod of an earlier chart has no such variable.
+  const external = (env.EXTERNAL_LISTENERS ?? "EXTERNAL+0").split(",").map((listener) => {
+    const [name, offset] = listener.split("+");
+    return `${name}://${host.includes(":") ? `[${host}]` : host}:${port + Number(offset)}`;
+  });
+  return [env.INSIDE_LISTENER, ...external].join(",");
 }
 
 function readSecret(key) {
@@ -97,6 +102,7 @@ async function main() {
     else console.log(`machine ${env.MACHINE} has no label ${env.RACK_LABEL}: the broker has no rack`);
   }
   if (env.INSIDE_LISTENER) own.push(`advertised.listeners=${escaped(advertised())}`);
+  if (env.SECURITY_SETTINGS) own.push(env.SECURITY_SETTINGS);
   if (env.ADMIN_SECRET) writeLogins();
   const ofAll = readFileSync(env.SETTINGS_OF_ALL, "utf8");
   const file = `${env.SETTINGS}.new`;

@@ -20,6 +20,7 @@
 {{- fail "config: set brokersPerNode instead of ottla.brokers.per.node, so that the chart opens the ports of all brokers" -}}
 {{- end -}}
 {{- $brokers := int (include "ottla.brokersMax" .) -}}
+{{- $offset := ternary (int .Values.security.portOffset) 0 .Values.security.enabled -}}
 {{- if .Values.external.enabled -}}
 {{- $hosts := len .Values.external.hosts -}}
 {{- $isNodePort := eq .Values.external.type "NodePort" -}}
@@ -31,6 +32,10 @@
 {{- fail "brokersPerNode: each extra broker adds 10 to its node port, which leaves room for 10 replicas; use external.type LoadBalancer" -}}
 {{- end -}}
 {{- $last := add (int .Values.external.firstNodePort) (int .Values.replicas) -1 (mul 10 (sub $brokers 1)) -}}
+{{- if and $isNodePort $offset (le (add .Values.external.firstNodePort $offset) $last) -}}
+{{- fail (printf "security.portOffset is %d, but the open node ports reach up to %d; choose a larger one" $offset $last) -}}
+{{- end -}}
+{{- $last = add $last $offset -}}
 {{- if and $isNodePort (gt $last 32767) -}}
 {{- fail (printf "external.firstNodePort is %d: the last of %d brokers would need port %d, but node ports end at 32767" (int .Values.external.firstNodePort) (int .Values.replicas) $last) -}}
 {{- end -}}
@@ -53,6 +58,14 @@
 {{- end -}}
 {{- if ne (len (uniq $all)) (len $all) -}}
 {{- fail "ports: each extra broker (brokersPerNode) adds 10 to every port, so two would collide; choose ports that end in different digits" -}}
+{{- end -}}
+{{- range $extra := until (ternary $brokers 0 (gt $offset 0)) -}}
+{{- range $port := list $.Values.ports.kafka $.Values.ports.external -}}
+{{- $secured := add $port $offset (mul 10 $extra) -}}
+{{- if or (has $secured $all) (eq $secured (int64 ($.Values.schemaRegistry).port)) (gt $secured 65535) -}}
+{{- fail (printf "security.portOffset is %d, which gives a secured listener the port %d; that is taken or too high, so choose another offset" $offset $secured) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- if le (int .Values.shutdown.graceSeconds) (add (int .Values.shutdown.waitSeconds) 20) -}}
 {{- fail (printf "shutdown.graceSeconds is %d: it must exceed shutdown.waitSeconds (%d) by more than 20 s, or nodes are killed while they hand over leadership" (int .Values.shutdown.graceSeconds) (int .Values.shutdown.waitSeconds)) -}}

@@ -74,8 +74,10 @@ $(POD_NAME).{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Va
 
 {{- define "ottla.listeners" -}}
 {{- $host := include "ottla.listenHost" . -}}
-{{ include "ottla.insideListener" . }}://{{ $host }}:{{ .Values.ports.kafka }},CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
-{{- if .Values.external.enabled }},EXTERNAL://{{ $host }}:{{ .Values.ports.external }}{{ end -}}
+{{- $listeners := include "ottla.clientListeners" . | fromJsonArray -}}
+{{- range $listeners }}{{ .inside }}://{{ $host }}:{{ add $.Values.ports.kafka .offset }},{{ end -}}
+CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
+{{- if .Values.external.enabled }}{{ range $listeners }},{{ .external }}://{{ $host }}:{{ add $.Values.ports.external .offset }}{{ end }}{{ end -}}
 {{- end -}}
 
 {{- define "ottla.clusterConfigMap" -}}

@@ -48,7 +48,7 @@ spec:
           args:
             - console
             - --listen={{ include "ottla.listenHost" . }}:9095
-            - --bootstrap={{ include "ottla.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.kafka }}
+            - --bootstrap={{ include "ottla.bootstrap" . }}
             - --http={{ join "," $http }}
             - --console-token-file=/var/run/ottla/console/token
             {{- if $console.readOnly }}
@@ -60,10 +60,12 @@ spec:
             {{- with $console.connectUrl }}
             - {{ printf "--connect=%s" . | quote }}
             {{- end }}
-            {{- if .Values.security.enabled }}
+            {{- if include "ottla.logsIn" . }}
             - --tls-ca=/var/run/ottla/tls/ca.crt
             - {{ printf "--user=%s" (default "admin" $console.user) | quote }}
             - --password-file=/var/run/ottla/login/password
+            {{- end }}
+            {{- if include "ottla.securesHttp" . }}
             - --http-ca=/var/run/ottla/tls/ca.crt
             - --http-token-file=/var/run/ottla/metrics/metrics-token
             {{- end }}

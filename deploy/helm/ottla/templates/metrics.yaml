@@ -19,7 +19,7 @@ spec:
     - port: http{{ if $extra }}-{{ $extra }}{{ end }}
       path: /metrics
       interval: {{ $.Values.metrics.serviceMonitor.interval }}
-      {{- if $.Values.security.enabled }}
+      {{- if include "ottla.securesHttp" $ }}
       scheme: https
       tlsConfig:
         ca:

@@ -12,20 +12,18 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports:
-        - { port: kafka }
-        - { port: http }
         {{- if (.Values.schemaRegistry).enabled }}
         - { port: schemas }
         {{- end }}
-        {{- if .Values.external.enabled }}
-        - { port: external }
-        {{- end }}
-        {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
-        - { port: kafka-{{ $extra }} }
-        - { port: http-{{ $extra }} }
+        {{- range $extra := until (int (include "ottla.brokersMax" $)) }}
+        {{- $suffix := ternary (printf "-%d" $extra) "" (gt $extra 0) }}
+        {{- range include "ottla.clientListeners" $ | fromJsonArray }}
+        - { port: {{ .insidePort }}{{ $suffix }} }
         {{- if $.Values.external.enabled }}
-        - { port: external-{{ $extra }} }
+        - { port: {{ .externalPort }}{{ $suffix }} }
         {{- end }}
+        {{- end }}
+        - { port: http{{ $suffix }} }
         {{- end }}
     - from:
         - podSelector:

@@ -1,4 +1,5 @@
 {{- $selector := include "ottla.selector" . }}
+{{- $listeners := include "ottla.clientListeners" . | fromJsonArray }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,8 +9,9 @@ metadata:
     app.kubernetes.io/component: node
   {{- if .Values.security.enabled }}
   annotations:
-    # Lets an upgrade notice that security.enabled has changed.
-    ottla/security: "true"
+    # Lets an upgrade notice a change that running nodes cannot follow.
+    ottla/security: {{ include "ottla.stage" . | quote }}
+    ottla/security-port-offset: {{ int .Values.security.portOffset | quote }}
   {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -46,7 +48,7 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: {{ .Values.ports.http | quote }}
         prometheus.io/path: /metrics
-        {{- if .Values.security.enabled }}
+        {{- if include "ottla.securesHttp" . }}
         prometheus.io/scheme: https
         {{- end }}
         {{- end }}
@@ -128,6 +130,11 @@ spec:
               value: /var/run/ottla/admin
             - name: CA_FILE
               value: /var/run/ottla/tls/ca.crt
+            {{- if .Values.security.portOffset }}
+            # Not in the ConfigMap: a pod that is recreated before its turn must keep the settings of its own step.
+            - name: SECURITY_SETTINGS
+              value: {{ include "ottla.securityLines" . | trim | quote }}
+            {{- end }}
             {{- end }}
             {{- if eq .Values.rack.source "node" }}
             - name: RACK_LABEL
@@ -146,7 +153,9 @@ spec:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: INSIDE_LISTENER
-              value: {{ include "ottla.insideListener" . }}://{{ include "ottla.ownHost" . }}:{{ .Values.ports.kafka }}
+              value: {{ include "ottla.insideAdvertised" . }}
+            - name: EXTERNAL_LISTENERS
+              value: {{ range $index, $_ := $listeners }}{{ if $index }},{{ end }}{{ .external }}+{{ int .offset }}{{ end }}
             - name: EXTERNAL_HOSTS
               value: {{ join "," .Values.external.hosts | quote }}
             - name: MACHINE_ADDRESS
@@ -178,21 +187,29 @@ spec:
           image: {{ include "ottla.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           ports:
-            - { name: kafka, containerPort: {{ .Values.ports.kafka }} }
+            {{- range $listeners }}
+            - { name: {{ .insidePort }}, containerPort: {{ add $.Values.ports.kafka .offset }} }
+            {{- end }}
             - { name: peer, containerPort: {{ .Values.ports.peer }} }
             - { name: http, containerPort: {{ .Values.ports.http }} }
             {{- if (.Values.schemaRegistry).enabled }}
             - { name: schemas, containerPort: {{ .Values.schemaRegistry.port }} }
             {{- end }}
             {{- if .Values.external.enabled }}
-            - { name: external, containerPort: {{ .Values.ports.external }} }
+            {{- range $listeners }}
+            - { name: {{ .externalPort }}, containerPort: {{ add $.Values.ports.external .offset }} }
+            {{- end }}
             {{- end }}
             {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
-            - { name: kafka-{{ $extra }}, containerPort: {{ add $.Values.ports.kafka (mul 10 $extra) }} }
+            {{- range $listeners }}
+            - { name: {{ .insidePort }}-{{ $extra }}, containerPort: {{ add $.Values.ports.kafka .offset (mul 10 $extra) }} }
+            {{- end }}
             - { name: peer-{{ $extra }}, containerPort: {{ add $.Values.ports.peer (mul 10 $extra) }} }
             - { name: http-{{ $extra }}, containerPort: {{ add $.Values.ports.http (mul 10 $extra) }} }
             {{- if $.Values.external.enabled }}
-            - { name: external-{{ $extra }}, containerPort: {{ add $.Values.ports.external (mul 10 $extra) }} }
+            {{- range $listeners }}
+            - { name: {{ .externalPort }}-{{ $extra }}, containerPort: {{ add $.Values.ports.external .offset (mul 10 $extra) }} }
+            {{- end }}
             {{- end }}
             {{- end }}
           env:
@@ -208,7 +225,7 @@ spec:
               value: {{ include "ottla.listeners" . }}
             {{- if not .Values.external.enabled }}
             - name: KAFKA_ADVERTISED_LISTENERS
-              value: {{ include "ottla.insideListener" . }}://{{ include "ottla.ownHost" . }}:{{ .Values.ports.kafka }}
+              value: {{ include "ottla.insideAdvertised" . }}
             {{- end }}
             - name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP
               value: {{ include "ottla.protocols" . }}
@@ -237,10 +254,12 @@ spec:
             {{- end }}
             # For the command line in the pod: kubectl exec ... -- ottla cluster status
             - name: KAFKA_BOOTSTRAP
-              value: {{ include "ottla.fullname" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.kafka }}
-            {{- if .Values.security.enabled }}
+              value: {{ include "ottla.bootstrap" . }}
+            {{- if include "ottla.logsIn" . }}
             - name: OTTLA_COMMAND_CONFIG
               value: /mnt/shared/config/client.properties
+            {{- end }}
+            {{- if .Values.security.enabled }}
             # For the preStop hook. All nodes have the same certificate, so one name verifies any of them.
             - name: METRICS_TOKEN_FILE
               value: /mnt/shared/config/metrics-token
@@ -269,10 +288,16 @@ spec:
                   - node
                   - /etc/ottla/before-stop.mjs
                   - {{ .Values.shutdown.waitSeconds | quote }}
+                  {{- $schemes := list (ternary "https" "http" .Values.security.enabled) }}
+                  {{- if and .Values.security.enabled .Values.security.portOffset }}
+                  {{- /* While the last step rolls out, each node answers only one of the two. */}}
+                  {{- $schemes = list "https" "http" }}
+                  {{- end }}
                   # This name resolves to all nodes.
-                  - {{ ternary "https" "http" .Values.security.enabled }}://{{ include "ottla.headless" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.http }}/metrics
-                  {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
-                  - {{ ternary "https" "http" $.Values.security.enabled }}://{{ include "ottla.headless" $ }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ add $.Values.ports.http (mul 10 $extra) }}/metrics
+                  {{- range $scheme := $schemes }}
+                  {{- range $extra := until (int (include "ottla.brokersMax" $)) }}
+                  - {{ $scheme }}://{{ include "ottla.headless" $ }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:{{ add $.Values.ports.http (mul 10 $extra) }}/metrics
+                  {{- end }}
                   {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}

@@ -1,3 +1,4 @@
+{{- $listeners := include "ottla.clientListeners" . | fromJsonArray -}}
 # DNS names for the nodes. They must resolve before any node is ready, because readiness requires a quorum.
 apiVersion: v1
 kind: Service
@@ -12,7 +13,9 @@ spec:
   selector:
     {{- include "ottla.selector" . | nindent 4 }}
   ports:
-    - { name: kafka, port: {{ .Values.ports.kafka }}, targetPort: kafka }
+    {{- range $listeners }}
+    - { name: {{ .insidePort }}, port: {{ add $.Values.ports.kafka .offset }}, targetPort: {{ .insidePort }} }
+    {{- end }}
     - { name: peer, port: {{ .Values.ports.peer }}, targetPort: peer }
     - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
     {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
@@ -36,7 +39,9 @@ spec:
   selector:
     {{- include "ottla.selector" . | nindent 4 }}
   ports:
-    - { name: kafka, port: {{ .Values.ports.kafka }}, targetPort: kafka }
+    {{- range $listeners }}
+    - { name: {{ .insidePort }}, port: {{ add $.Values.ports.kafka .offset }}, targetPort: {{ .insidePort }} }
+    {{- end }}
     {{- if (.Values.schemaRegistry).enabled }}
     - { name: schemas, port: {{ .Values.schemaRegistry.port }}, targetPort: schemas }
     {{- end }}
@@ -72,23 +77,18 @@ spec:
     {{- include "ottla.selector" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ include "ottla.fullname" $ }}-{{ $node }}
   ports:
-    - name: external
-      targetPort: external
+    {{- range $listener := $listeners }}
+    {{- range $extra := until (int (include "ottla.brokersMax" $)) }}
+    {{- $added := add $listener.offset (mul 10 $extra) }}
+    - name: {{ $listener.externalPort }}{{ if $extra }}-{{ $extra }}{{ end }}
+      targetPort: {{ $listener.externalPort }}{{ if $extra }}-{{ $extra }}{{ end }}
       {{- if eq $external.type "NodePort" }}
-      port: {{ $.Values.ports.external }}
-      nodePort: {{ add (int $external.firstNodePort) $node }}
+      port: {{ add $.Values.ports.external $added }}
+      nodePort: {{ add (int $external.firstNodePort) $node $added }}
       {{- else }}
-      port: {{ $external.port }}
+      port: {{ add $external.port $added }}
       {{- end }}
-    {{- range $extra := untilStep 1 (int (include "ottla.brokersMax" $)) 1 }}
-    - name: external-{{ $extra }}
-      targetPort: external-{{ $extra }}
-      {{- if eq $external.type "NodePort" }}
-      port: {{ add $.Values.ports.external (mul 10 $extra) }}
-      nodePort: {{ add (int $external.firstNodePort) $node (mul 10 $extra) }}
-      {{- else }}
-      port: {{ add $external.port (mul 10 $extra) }}
-      {{- end }}
+    {{- end }}
     {{- end }}
 {{- end }}
 {{- end }}
