@@ -6,6 +6,7 @@ import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
 import type { Admin } from "../../client/index.ts";
 import { type BalancePlan, planBalance } from "../../client/operations/balance/plan.ts";
 import { type ClusterPicture, pictureOf } from "../../client/operations/balance/reassignment.ts";
+import { warn } from "../access/acl-changes.ts";
 import { portsOf } from "../launch/ports.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson } from "../output/print.ts";
@@ -46,6 +47,11 @@ async function drain(ids: readonly number[], options: DrainOptions): Promise<voi
   await withAdmin(options, async (admin) => {
     const picture = await pictureOf(admin);
     const plan = emptied(picture, ids);
+    if (await areLastWithRegistry(admin, picture, ids)) {
+      const remedy =
+        "set ottla.schemas.listener on brokers that stay, and restart those, before you stop these";
+      warn(`no other running broker serves the schema registry; ${remedy}`);
+    }
     if (options.dryRun && options.json) return printJson(plan);
     if (!options.json) showPlan(plan);
     if (options.dryRun) return;
@@ -55,6 +61,28 @@ async function drain(ids: readonly number[], options: DrainOptions): Promise<voi
     if (!json)
       for (const id of ids) print(`broker ${id} has no replicas left; ${nextStep(picture, ids, id)}`);
   });
+}
+
+/** New brokers do not inherit the registry, so replacing all brokers would end it. False if in doubt. */
+async function areLastWithRegistry(
+  admin: Admin,
+  { brokers }: ClusterPicture,
+  ids: readonly number[],
+): Promise<boolean> {
+  const serves = async (id: number): Promise<boolean> => {
+    const [own] = await admin.describeConfigs([{ type: "broker", id }]);
+    return own!.configs.some(({ name, value }) => name === "ottla.schemas.listener" && Boolean(value));
+  };
+  // An extra broker inherits the setting, but only the first of its node listens.
+  const firsts = brokers.filter(({ id, parentId }) => (parentId ?? id) === id).map(({ id }) => id);
+  const anyServes = async (some: number[]): Promise<boolean> =>
+    (await Promise.all(some.map(serves))).includes(true);
+  try {
+    const leaving = firsts.filter((id) => ids.includes(id));
+    return (await anyServes(leaving)) && !(await anyServes(firsts.filter((id) => !ids.includes(id))));
+  } catch {
+    return false;
+  }
 }
 
 /** A node stops as a whole, so it must not be stopped for good while another of its brokers has replicas. */

@@ -64,6 +64,12 @@ describe("scaling out and in", () => {
     expect(await ottlaJson(["cluster", "rebalance", ...at])).toMatchObject({ moves: [] });
     await work.progress();
 
+    // The new brokers do not serve the schema registry.
+    const warningsOf = async (...ids: string[]) =>
+      (await ottla(["broker", "drain", ...ids, "--dry-run", ...at])).err;
+    expect(await warningsOf("1", "2", "3")).toContain("no other running broker serves the schema registry");
+    expect(await warningsOf("1")).toBe("");
+
     process.kill(five.pid, "SIGKILL");
     await work.progress();
     await ottlaJson(["broker", "drain", "5", ...at]);
