@@ -1,16 +1,19 @@
 // core: reads what a route needs from the body of a request. Two megabytes of JSON can take half a second and
 // a hundred megabytes, so a large body is a job for the parser. What is left of it is small, or text.
 import { limits } from "../../base/limits.ts";
+import type { RegistryRequest } from "./exchange.ts";
 import { ask } from "./job-steps.ts";
 import { canonicalFields, isObject, jsonOfFields } from "./kept-json.ts";
 import { checkSize } from "./records.ts";
 import { bareMediaType, mediaTypes, quoted, Refusal, requestBytesMax } from "./responses.ts";
 import type { Call } from "./routes.ts";
 import { readContent } from "./schema-content.ts";
-import type { Bodies, Refused, Steps } from "./schema-jobs.ts";
+import type { Bodies, JobResult, Refused, Steps } from "./schema-jobs.ts";
 import type { JsonObject } from "./state.ts";
 
 const smallBodyMax = 32 * 1024;
+/** The check of a request's references and its decision read the same body. */
+const largeBodies = new WeakMap<RegistryRequest, JobResult<"read">>();
 
 /** For a field that must be neither an object nor a list. It is enough for the message. */
 const shallow = (value: unknown): unknown => (Array.isArray(value) ? [] : isObject(value) ? {} : value);
@@ -73,7 +76,9 @@ export function* readBody<Kind extends keyof Bodies>({ request }: Call, kind: Ki
     throw new Refusal("tooLarge", `The request is larger than the limit of ${requestBytesMax} bytes.`);
   }
   if (body.length <= smallBodyMax) return accepted(readBodyText(kind, body));
-  return accepted((yield* ask("read", { as: kind, body })) as Bodies[Kind] | Refused);
+  const read = largeBodies.get(request) ?? (yield* ask("read", { as: kind, body }));
+  largeBodies.set(request, read);
+  return accepted(read as Bodies[Kind] | Refused);
 }
 
 /** The subjects, as they are spelt, that a request's schema refers to. None if it will be refused anyway. */

@@ -2,9 +2,13 @@
 import { expect, it } from "vitest";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
+import type { Threads } from "../../base/ports/threads.ts";
+import { realClock } from "../../base/real/clock.ts";
 import { jsonRequest } from "../../registry/core/memory-registry.ts";
 import { RegistryCore } from "../../registry/core/registry-core.ts";
 import { replay } from "../../registry/core/replay.ts";
+import type { SchemaJob } from "../../registry/core/schema-jobs.ts";
+import { SchemaParser } from "../../registry/core/schema-parser.ts";
 import { emptyState } from "../../registry/core/state.ts";
 import { md5 } from "../../registry/memory-source.ts";
 import { SlicedDecisions } from "./sliced-decisions.ts";
@@ -47,4 +51,24 @@ it("decides in slices as it would at once, and gives up at the deadline", async 
   await expect(sliced.decide(() => state, register([..."ABCDE"]), nowMs + 2_000)).rejects.toThrow(
     "not decided in time",
   );
+});
+
+it("finishes the oldest requests when there are more than it can decide in time", async () => {
+  let nowMs = 0;
+  const parser = new SchemaParser(md5);
+  const call = async (job: unknown): Promise<never> => {
+    await new Promise(setImmediate);
+    nowMs += 1_000;
+    return parser.run(job as SchemaJob, () => false) as never;
+  };
+  const threads: Threads = { start: () => ({ call, stop() {} }) };
+  const clock = { ...realClock(), monotonicMs: () => nowMs };
+  const sliced = new SlicedDecisions({ clock, log: {} as Log, threads }, { md5, clusterId: () => "c" });
+  const body = { schema: `"int"${" ".repeat(100_000)}` };
+  const decisions = Array.from({ length: 10 }, (_, at) =>
+    sliced.decide(() => emptyState, jsonRequest("POST", "/subjects/s/versions", body), 5_000 + at),
+  );
+  const outcomes = (await Promise.allSettled(decisions)).map(({ status }) => status);
+  sliced.stop();
+  expect([outcomes[0], outcomes.at(-1)]).toEqual(["fulfilled", "rejected"]);
 });

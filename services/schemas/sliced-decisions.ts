@@ -19,7 +19,9 @@ export class SlicedDecisions {
   /** Without threads, as in a test cluster, its jobs are steps like any other. */
   readonly #parser: ParserThread | SchemaParser;
   #lastStep: Promise<unknown> = Promise.resolve();
-  #lastJob: Promise<unknown> = Promise.resolve();
+  /** The oldest request comes first, or under overload all would be half decided at their deadlines. */
+  readonly #waiting: { readonly deadlineMs: number; start(): void }[] = [];
+  #isParsing = false;
   /** Since other work last had its turn. */
   #spentMs = 0;
 
@@ -53,7 +55,7 @@ export class SlicedDecisions {
     let step = first;
     while (!step.done) {
       const job = step.value;
-      const outcome = await this.#runJob(job, owed.delete(job.kind) ? Number.POSITIVE_INFINITY : deadlineMs);
+      const outcome = await this.#runJob(job, deadlineMs, owed.delete(job.kind));
       step = await this.inTurn(() => steps.next(outcome));
     }
     return step.value;
@@ -81,16 +83,22 @@ export class SlicedDecisions {
     if (this.#parser instanceof ParserThread) this.#parser.stop();
   }
 
-  #runJob(job: SchemaJob, deadlineMs: number): Promise<JobOutcome> {
+  async #runJob(job: SchemaJob, deadlineMs: number, isOwed: boolean): Promise<JobOutcome> {
     const parser = this.#parser;
-    const outcome = this.#lastJob.then(() => {
-      this.#check(deadlineMs);
-      if (parser instanceof ParserThread) return parser.run(job);
-      return this.inTurn((isTimeUp) => parser.run(job, isTimeUp));
-    });
-    const forget = (): void => {};
-    this.#lastJob = outcome.then(forget, forget);
-    return outcome;
+    if (this.#isParsing) {
+      const at = this.#waiting.findLastIndex((other) => other.deadlineMs <= deadlineMs) + 1;
+      await new Promise<void>((start) => this.#waiting.splice(at, 0, { deadlineMs, start }));
+    }
+    this.#isParsing = true;
+    try {
+      if (!isOwed) this.#check(deadlineMs);
+      if (parser instanceof ParserThread) return await parser.run(job);
+      return await this.inTurn((isTimeUp) => parser.run(job, isTimeUp));
+    } finally {
+      const next = this.#waiting.shift();
+      this.#isParsing = next !== undefined;
+      next?.start();
+    }
   }
 
   #check(deadlineMs: number): void {
