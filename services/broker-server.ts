@@ -38,7 +38,7 @@ import { connectionError } from "./peer/probe.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { PeerReachability } from "./peer-reachability.ts";
 import type { ProblemSource } from "./problems/node-problem.ts";
-import { BrokerLogs } from "./replica-logs.ts";
+import { BrokerLogs, metadataTopic } from "./replica-logs.ts";
 import { RetentionRounds } from "./retention-rounds.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
 import { ProduceValidation } from "./schemas/produce-validation.ts";
@@ -227,6 +227,7 @@ export class BrokerServer implements MetadataFollower {
     return new ReplicaSet(env, {
       nodeId: broker.nodeId,
       incarnationId: broker.incarnationId,
+      metadataEndAtStart: directories.metadata.opened({ topicName: metadataTopic, partition: 0 })!.end,
       logs: this.logs,
       highWatermarks: this.logs,
       configOf: (topic) => this.#topicConfigs.partitionConfig(topic),

@@ -11,7 +11,7 @@ import type { Host } from "../base/ports/env.ts";
 import { type Uuid, zeroUuid } from "../base/uuid.ts";
 import { type DamageMark, isSalvaged } from "../cluster/log/damaged-logs.ts";
 import { DiskFullError, LogNotReadyError } from "../cluster/log/directory-health.ts";
-import { keepTail } from "../cluster/log/kept-tails.ts";
+import { keepTail, type Tail } from "../cluster/log/kept-tails.ts";
 import type { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { PartitionLog } from "../cluster/log/partition-log.ts";
 import { LogDamagedError } from "../cluster/log/recovery.ts";
@@ -162,9 +162,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     return mark !== undefined && isSalvaged(mark) ? mark : null;
   }
 
-  keepTail(id: TopicIdPartition, from: number): boolean {
+  keepTail(id: TopicIdPartition, tail: Tail): boolean {
     const { directory } = this.#logs.get(keyOf(id))![0]!;
-    return keepTail(directory, directory.opened(id)!, from);
+    return keepTail(directory, directory.opened(id)!, tail);
   }
 
   /** The settings of topics, or their defaults, have changed. */

@@ -1,5 +1,5 @@
 // shell: copies committed records aside before a follower truncates them. Its leader lacks them after an
-// unclean election, or because it was restored from a backup, so this may be their last copy.
+// unclean election, or because it has lost files or was restored, so this may be their last copy.
 import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { walkBatches } from "../../proto/batch/walk.ts";
@@ -9,6 +9,13 @@ import type { LogDirectory } from "./log-directory.ts";
 import type { PartitionLog } from "./partition-log.ts";
 
 const stepBytes = 1024 * 1024;
+
+/** The records from an offset on. */
+export interface Tail {
+  readonly from: number;
+  /** False if that is unknown. */
+  readonly isCommitted: boolean;
+}
 
 interface Copy {
   readonly from: number;
@@ -23,7 +30,7 @@ const copies = new WeakMap<PartitionLog, Copy>();
  * Must be called until it returns true: the records from `from` on are then on stable storage in a folder of
  * their own. Throws DiskFullError while they do not fit.
  */
-export function keepTail(directory: LogDirectory, log: PartitionLog, from: number): boolean {
+export function keepTail(directory: LogDirectory, log: PartitionLog, { from, isCommitted }: Tail): boolean {
   const { end, truncations, folder } = log;
   const known = copies.get(log);
   if (known?.isDone === false) return false;
@@ -39,8 +46,10 @@ export function keepTail(directory: LogDirectory, log: PartitionLog, from: numbe
   const copy = { from, end, truncations, isDone: false };
   copies.set(log, copy);
   const reason =
-    `offsets ${from} to ${end - 1} of ${folder.name} were truncated although they include committed ` +
-    "records, because the leader lacked them";
+    `offsets ${from} to ${end - 1} of ${folder.name} were truncated because the leader lacked them. ` +
+    (isCommitted
+      ? "They include committed records"
+      : "Unless it has lost files while both brokers were down, they were never committed");
   directory.aside
     .keep(folder.name, reason, (path) => write(directory, log, copy, path))
     .then(

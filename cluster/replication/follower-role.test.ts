@@ -20,7 +20,9 @@ async function setup(epochs: number[]) {
   const events: ReplicationEvent[] = [];
   const errors: string[] = [];
   const quiet = () => {};
+  const keepTail = vi.fn(() => true);
   const context = {
+    keepTail,
     metrics: { truncations: { add: quiet }, truncatedRecords: { add: quiet } },
     log: { debug: quiet, info: quiet, warn: quiet, error: (_: unknown, text: string) => errors.push(text) },
     onEvent: (event: ReplicationEvent) => events.push(event),
@@ -58,7 +60,7 @@ async function setup(epochs: number[]) {
     batch.setLeaderEpoch(bytes, 0, 9);
     return bytes;
   };
-  return { world, log, start, part, records, events, errors };
+  return { world, log, start, part, records, events, errors, keepTail };
 }
 
 describe("a follower", () => {
@@ -124,10 +126,16 @@ describe("a follower", () => {
   });
 
   it("truncates by leader epoch, and logs an error below the high watermark", async () => {
-    const { log, start, part, events, errors } = await setup([1, 2, 3]);
+    const { log, start, part, events, errors, keepTail } = await setup([1, 2, 3]);
     const role = start(20);
     expect(role.receive(part({ divergingEpoch: 2, divergingEnd: 40 }))).toBe("newRound");
     expect([log.end, role.highWatermark, errors.length]).toEqual([20, 20, 0]);
+    keepTail.mockReturnValueOnce(false);
+    expect([role.receive(part({ divergingEpoch: 1, divergingEnd: 10 })), log.end]).toEqual([
+      "retryLater",
+      20,
+    ]);
+    expect(keepTail).toHaveBeenCalledExactlyOnceWith(expect.anything(), { from: 10, isCommitted: true });
     expect(role.receive(part({ divergingEpoch: 1, divergingEnd: 10 }))).toBe("newRound");
     expect([log.end, role.highWatermark, errors.length]).toEqual([10, 10, 1]);
     expect(events).toMatchObject([

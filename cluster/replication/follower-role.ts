@@ -230,10 +230,16 @@ export class FollowerRole {
 
   // ---- Truncation ----
 
-  /** False until the committed records from `offset` on have been set aside. */
+  /**
+   * False until the records from `offset` on have been set aside, if they may be committed. The stored high
+   * watermark lags, which matters only if the leader has restarted too, and so may have lost files.
+   */
   #mayTruncate(offset: number): boolean {
+    const { id, context, recoveredEnd } = this.#host;
     const from = Math.max(offset, this.log.startOffset);
-    return from >= this.#highWatermark || this.#host.context.keepTail(this.#host.id, from);
+    const isCommitted = from < this.#highWatermark;
+    const isDoubtful = from < recoveredEnd && context.hasRestartedMeanwhile(this.leaderId);
+    return !(isCommitted || isDoubtful) || context.keepTail(id, { from, isCommitted });
   }
 
   #repair(part: PullPart): FollowerAction {
@@ -282,6 +288,7 @@ export class FollowerRole {
   #reportTruncation(from: number, to: number, belowHighWatermark: boolean): void {
     const { id, context } = this.#host;
     this.#startEnd = Math.min(this.#startEnd, to);
+    this.#host.recoveredEnd = Math.min(this.#host.recoveredEnd, to);
     if (from === to) return;
     context.metrics.truncations.add(1);
     context.metrics.truncatedRecords.add(from - to);

@@ -34,6 +34,7 @@ type PartitionRole = "leader" | "follower" | "none" | "offline";
 export class Partition implements RoleHost {
   readonly id: TopicIdPartition;
   readonly directoryId: Uuid | null;
+  recoveredEnd = 0;
   readonly #owner: PartitionOwner;
   readonly #log: ReplicaLog | null;
   readonly #watchers = new Set<() => void>();
@@ -67,6 +68,7 @@ export class Partition implements RoleHost {
     const { log, directoryId } = options.opened;
     this.#log = log;
     this.directoryId = directoryId;
+    this.recoveredEnd = log.end;
     this.#highWatermark = Math.min(Math.max(options.highWatermark, log.startOffset), log.end);
     log.setDurableListener(() => this.#durableMoved());
   }

@@ -5,6 +5,7 @@ import type { Codecs } from "../../base/ports/codecs.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Counter, Gauge, Histogram, Metrics } from "../../base/ports/metrics.ts";
 import type { Uuid } from "../../base/uuid.ts";
+import type { Tail } from "../log/kept-tails.ts";
 import type { ProducePurgatory } from "./delayed-produces.ts";
 import type { IsrProposals } from "./isr-proposals.ts";
 import type { CatchUpThrottle } from "./pull-pacing.ts";
@@ -24,7 +25,9 @@ export interface ReplicaContext {
   readonly throttle: CatchUpThrottle;
   brokerStatus(nodeId: number): BrokerStatus;
   /** Like `ReplicaLogs.keepTail`. */
-  keepTail(id: TopicIdPartition, from: number): boolean;
+  keepTail(id: TopicIdPartition, tail: Tail): boolean;
+  /** True if that broker has registered since this node last followed the metadata in an earlier process. */
+  hasRestartedMeanwhile(nodeId: number): boolean;
   onEvent(event: ReplicationEvent): void;
 }
 
@@ -35,6 +38,8 @@ export interface RoleHost {
   readonly context: ReplicaContext;
   /** The log directory; null if the log could not be opened. */
   readonly directoryId: Uuid | null;
+  /** The records below this offset are from before this process started. */
+  recoveredEnd: number;
   /** The high watermark, the low watermark or the role changed. */
   changed(): void;
   /** Calls `checkLag` periodically until the leader state is quiet. */

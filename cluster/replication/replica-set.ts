@@ -90,7 +90,9 @@ export class ReplicaSet implements PartitionOwner {
       purgatory: new ProducePurgatory(clock),
       throttle,
       brokerStatus,
-      keepTail: (id, from) => options.logs.keepTail(id, from),
+      keepTail: (id, tail) => options.logs.keepTail(id, tail),
+      hasRestartedMeanwhile: (id) =>
+        brokerStatus(id).epoch >= (options.metadataEndAtStart ?? Number.POSITIVE_INFINITY),
       onEvent: options.onEvent.bind(options),
     };
     this.#highWatermarks = new HighWatermarkWriter(clock, log, options.highWatermarks);

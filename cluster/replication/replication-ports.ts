@@ -3,6 +3,7 @@
 import type { Uuid } from "../../base/uuid.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
 import type { AlterPartitionRequest, AlterPartitionResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
+import type { Tail } from "../log/kept-tails.ts";
 import type { ReplicaLog } from "../log/replica-log.ts";
 
 export interface TopicIdPartition {
@@ -68,9 +69,9 @@ export interface ReplicaLogs {
    */
   checkAgainstMetadata(placeOf: (id: TopicIdPartition) => ReplicaPlace | null): void;
   /**
-   * Must be called until it returns true: the records from `from` on then have a copy. Throws BrokerError.
+   * Must be called until it returns true: the records then have a copy. Throws BrokerError.
    */
-  keepTail(id: TopicIdPartition, from: number): boolean;
+  keepTail(id: TopicIdPartition, tail: Tail): boolean;
   /** Forgets a log, and keeps its folder under another name. */
   setAside(id: TopicIdPartition, reason: string): void;
   /** Forgets a log in a failed directory, and leaves its files there. */
@@ -122,6 +123,8 @@ export interface ReplicaSetOptions {
   readonly nodeId: number;
   /** Identifies this process. No replica takes a role until the image contains its registration. */
   readonly incarnationId: Uuid;
+  /** Where this node's metadata log ended when the process started. */
+  readonly metadataEndAtStart?: number;
   readonly logs: ReplicaLogs;
   readonly highWatermarks: HighWatermarkCheckpoint;
   configOf(topicName: string): PartitionConfig;

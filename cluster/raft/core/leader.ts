@@ -267,8 +267,13 @@ function onAccepted(state: RaftState, progress: FollowerProgress, message: RaftM
   const { durableEnd, previousEnd: agreedEnd, round } = message;
   const { end } = state.log;
   assert(
-    durableEnd <= agreedEnd && agreedEnd <= end,
-    `node ${progress.id} should agree within the log: ${durableEnd} <= ${agreedEnd} <= ${end}`,
+    durableEnd <= agreedEnd,
+    `node ${progress.id} has ${durableEnd} on disk, and agrees to ${agreedEnd}`,
+  );
+  assert(
+    agreedEnd <= end,
+    `node ${progress.id} has committed metadata up to offset ${agreedEnd}, and this controller's ends at ` +
+      `${end}: its metadata directory is new, or from an older backup. Start it with its latest one`,
   );
   progress.acknowledged(durableEnd, state.round);
   progress.refusalsFromRound = Math.max(progress.refusalsFromRound, round + 1);

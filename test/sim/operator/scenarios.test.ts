@@ -57,10 +57,13 @@ async function stage(replicas: number[], change: Partial<Plan> = {}) {
       within,
     );
   };
-  const write = async (...values: string[]): Promise<void> => {
+  const send = async (...values: string[]): Promise<void> => {
     const producer = new ProducerClient(env, { bootstrap });
     for (const value of values) await world.run(producer.send({ topic: "t", value }), within);
     await world.run(producer.close(), within);
+  };
+  const write = async (...values: string[]): Promise<void> => {
+    await send(...values);
     // Until the checkpoints have them.
     await world.runFor(7_000);
   };
@@ -83,7 +86,21 @@ async function stage(replicas: number[], change: Partial<Plan> = {}) {
   await write("a");
   expect(copyOf(cluster.node(replicas[0]!), `${secondPath}/t-0`)).not.toBeNull();
   const intact = (): string[] => [...intactRecords(nodes, env.codecs)];
-  return { cluster, nodes, world, refusals, start, stop, admin, write, read, partition, folders, intact };
+  return {
+    cluster,
+    nodes,
+    world,
+    refusals,
+    start,
+    stop,
+    admin,
+    send,
+    write,
+    read,
+    partition,
+    folders,
+    intact,
+  };
 }
 
 it("finds its metadata after log.dirs was reordered", async () => {
@@ -118,7 +135,7 @@ it("is refused by a controller that has lost its disk, and keeps its logs", asyn
   expect(await read()).toEqual(["a"]);
 });
 
-it("deletes the log of a topic that was deleted meanwhile, and sets aside one that nothing explains", async () => {
+it("deletes the log of a topic deleted meanwhile, and sets aside one that nothing explains", async () => {
   const { cluster, stop, start, admin, folders, world } = await stage([3, 1, 2]);
   const node = cluster.node(3);
   await stop(node);
@@ -161,7 +178,7 @@ it.each([
 it.each([
   { loss: "was restored from a backup" },
   { loss: "has lost its checkpoints and its last segment in a crash" },
-])("does not elect a replica that $loss, and an unclean election takes the longest log", async ({ loss }) => {
+])("elects no replica that $loss, and then the longest log", async ({ loss }) => {
   const { nodes, stop, start, write, read, partition, admin } = await stage([1, 2], threeNodes);
   const [victim, other] = nodes as [SimNode, SimNode];
   await admin((one) => one.alterConfigs([withoutMinimum]));
@@ -194,4 +211,19 @@ it("sets aside the committed records that a leader from a snapshot of its last p
   expect(await read()).toEqual(["a"]);
   expect(folders(follower)).toEqual(["t-0", expect.stringMatching(/-aside$/)]);
   expect(intact()).toEqual(expect.arrayContaining(["1 b", "2 c"]));
+});
+
+it("keeps the records that vanished from the leader before any checkpoint had them", async () => {
+  const { nodes, start, send, intact, admin, partition } = await stage([1, 2, 3]);
+  await admin((one) => one.alterConfigs([withoutMinimum]));
+  const snapshot = backUp(nodes[0]!, [secondPath]);
+  await send("b");
+  for (const node of nodes.slice(1)) node.crash({ kind: "process" });
+  nodes[0]!.crash({ kind: "process" });
+  restore(nodes[0]!, snapshot);
+  // The broker that registers last is the eligible one.
+  await start(nodes[1]!, nodes[2]!);
+  await start(nodes[0]!);
+  expect(partition()).toMatchObject({ leader: 1, isr: expect.arrayContaining([1, 2, 3]) });
+  expect(intact()).toContain("1 b");
 });
