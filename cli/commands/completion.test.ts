@@ -63,7 +63,7 @@ describe("the help of each command", () => {
     for (const { name, command } of leavesOf(parser, "")) command.action(() => void seen.push(name));
     for (const [name, lines] of Object.entries(examples)) {
       for (const line of lines) {
-        const typed = /\bottla ([^|)#]+)/.exec(line)![1]!.trim().split(" ");
+        const typed = /\bottla ([^|)#>]+)/.exec(line)![1]!.trim().split(" ");
         await parser.parseAsync(typed, { from: "user" });
         expect([line, seen.pop()]).toEqual([line, name]);
       }

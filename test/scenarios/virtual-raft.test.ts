@@ -66,6 +66,8 @@ class Trial {
       host.machine.disk.faults.slowFactor = 1;
       await this.restartSome(host);
     }
+    // A leader from the time of the faults may still be deposed.
+    await this.group.world.runFor(3_000);
     await this.group.commit(["end"]);
     await this.group.until(() => this.group.hosts.every(({ list }) => list.values.at(-1) === "end"));
   }

@@ -22,7 +22,8 @@ describe("a seed that names a subject", () => {
   });
 
   it("draws some of the faults of that subject", () => {
-    for (const aim of aims) {
+    // An operator's run draws its edits as it goes.
+    for (const aim of aims.filter((one) => one !== "operator")) {
       const kinds = plansOf(aim).map(({ faults }) => faults.map(({ kind }) => kind));
       expect(new Set(kinds.flat())).toEqual(new Set(Object.keys(aimedFaults[aim])));
       expect(new Set(kinds.map(({ length }) => length)).size).toBeGreaterThan(1);

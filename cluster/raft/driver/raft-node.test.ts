@@ -85,6 +85,8 @@ describe("a consensus node", () => {
   it("replaces a killed leader well before the election timeout", async () => {
     for (let seed = 20; seed < 30; seed += 1) {
       const group = await running({ seed, voters: 3, electionTimeoutMs: 1_000 });
+      // A follower that has not heard the leader yet has no stream to lose.
+      await group.world.runFor(2_000);
       const first = await group.commit(["a"]);
       const killedMs = group.world.scheduler.nowMs;
       first.crash("process");
