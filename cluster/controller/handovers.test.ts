@@ -67,6 +67,7 @@ describe("the troubles of brokers", () => {
       troubles.heartbeat({
         nodeId,
         brokerEpoch,
+        leaderlessLogs: [],
         metadataEnd,
         wantShutdown: false,
         offlineDirectoryIds: [],

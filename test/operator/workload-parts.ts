@@ -111,7 +111,7 @@ async function count({ name, connection, stateFolder, signal }: Run): Promise<vo
     .count("orders")
     .to(numbersTopic(name, "counts"));
   const options = { guarantee: "exactlyOnce", commitIntervalMs: 250, stateFolder } as const;
-  await using running = await app.start({ ...connection, ...options });
+  await using running = await app.start({ ...connection, ...options, onEvent: null });
   await Promise.race([running.ended, aborted(signal)]);
 }
 
