@@ -30,6 +30,7 @@ import {
   createTransactionCoordinator,
 } from "./coordinators.ts";
 import { DirectoryAssignments } from "./directory-assignments.ts";
+import { directoryUses, noteApplied, noteRegistration } from "./directory-uses.ts";
 import { DiskTrouble } from "./disk-trouble.ts";
 import { LeadershipCheck } from "./leadership-check.ts";
 import { type LogDirectories, logDirStates } from "./log-directories.ts";
@@ -263,7 +264,7 @@ export class BrokerServer implements MetadataFollower {
       leaderlessLogs: () => this.replicas.leaderlessLogs(),
       onRegistered: (outdatedIds) => {
         this.#assignments.registered();
-        directories.noteRegistered(broker);
+        noteRegistration(directories, broker);
         for (const { path, identity } of directories.data)
           if (outdatedIds.includes(identity.directoryId))
             env.log.error({ directory: path }, outdatedDirectory);
@@ -323,7 +324,7 @@ export class BrokerServer implements MetadataFollower {
       directoryIds: directories.workingIds,
       uncleanDirectoryIds,
       ...directories.damage(config.flushPolicy),
-      directoryUses: directories.uses(),
+      directoryUses: directoryUses(directories),
       listeners: [...listeners, ...(schemas ?? [])],
       peerHost: peer.host,
       peerPort: peer.port,
@@ -374,6 +375,7 @@ export class BrokerServer implements MetadataFollower {
     this.transactions.imageChanged();
     if (delta.brokers.size > 0) this.schemas.brokersChanged();
     this.#assignments.metadataApplied(delta);
+    if (metadata.isComplete) noteApplied(this.#options.directories, image);
     if (delta.configs.size > 0 || image.features !== this.#features) this.logs.configsChanged();
     this.#features = image.features;
     this.#lifecycle.metadataApplied();

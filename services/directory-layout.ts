@@ -39,7 +39,7 @@ export interface DirectoryLayout {
   readonly unusable: readonly UnusableDirectory[];
   /** Null for a new cluster. */
   readonly clusterId: string | null;
-  readonly warning: string | null;
+  readonly warnings: readonly string[];
 }
 
 type Settings = Pick<NodeConfig, "nodeId" | "clusterId" | "logDirs" | "metadataLogDir" | "voters">;
@@ -73,12 +73,21 @@ export function layoutOf(settings: Settings, surveys: readonly DirectorySurvey[]
   if (found === null) checkNewMetadata(settings, usable, unusable);
   const path = found ?? settings.metadataLogDir;
   const data = usable.map((one) => one.path).filter((one) => settings.logDirs.includes(one));
-  const warning =
-    path === settings.metadataLogDir
-      ? null
-      : `this node's metadata is in ${path} and stays there, although the settings name ` +
-        `${settings.metadataLogDir}; set metadata.log.dir=${path}`;
-  return { paths: [...new Set([path, ...data])], unusable, clusterId, warning };
+  const warnings = usable
+    .filter(({ identity, hasLogs }) => identity === null && hasLogs)
+    .map(
+      (one) =>
+        `${one.path} holds partitions but no meta.properties, so it counts as a new directory. Those that ` +
+        "have no other replica stay offline until `ottla cluster " +
+        "elect-leaders --unclean` continues with them",
+    );
+  if (path !== settings.metadataLogDir) {
+    warnings.push(
+      `this node's metadata is in ${path} and stays there, although the settings name ` +
+        `${settings.metadataLogDir}; set metadata.log.dir=${path}`,
+    );
+  }
+  return { paths: [...new Set([path, ...data])], unusable, clusterId, warnings };
 }
 
 function clusterOf(settings: Settings, usable: readonly UsableDirectory[]): string | null {

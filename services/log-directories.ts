@@ -6,11 +6,10 @@ import type { Uuid } from "../base/uuid.ts";
 import { LogDirectory } from "../cluster/log/log-directory.ts";
 import type { Partition } from "../cluster/replication/partition.ts";
 import type { RecordIntake } from "../proto/broker-api.ts";
-import type { DirectoryUse, RegisterBrokerRequest } from "../proto/peer/peer-api.ts";
+import type { RegisterBrokerRequest } from "../proto/peer/peer-api.ts";
 import type { LogDirState } from "./broker/ports.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { layoutOf, lockAndSurvey } from "./directory-layout.ts";
-import { metadataTopic } from "./replica-logs.ts";
 
 interface DirectoryClaim {
   readonly path: string;
@@ -67,7 +66,7 @@ export class LogDirectories {
       );
       process.onLocked?.();
       for (const { path, error } of layout.unusable) logUnusable(env, path, error);
-      if (layout.warning !== null) env.log.warn({}, layout.warning);
+      for (const warning of layout.warnings) env.log.warn({}, warning);
       for (const path of layout.paths) {
         const lock = locks.get(path)!;
         locks.delete(path);
@@ -99,10 +98,10 @@ export class LogDirectories {
 
   /** Ids of the data directories that have not failed. */
   get workingIds(): Uuid[] {
-    return this.#working.map(({ identity }) => identity.directoryId);
+    return this.working.map(({ identity }) => identity.directoryId);
   }
 
-  get #working(): LogDirectory[] {
+  get working(): LogDirectory[] {
     return this.data.filter(({ failure }) => failure === null);
   }
 
@@ -121,7 +120,7 @@ export class LogDirectories {
   ): Pick<RegisterBrokerRequest, "partlyDamagedDirectoryIds" | "damagedLogs" | "salvagedLogs"> {
     const namesIn = ({ integrity, damaged }: LogDirectory): string[] =>
       integrity.unreportedNames === null ? [] : [...integrity.unreportedNames, ...damaged.marks.keys()];
-    const partlyDamaged = this.#working.filter(
+    const partlyDamaged = this.working.filter(
       (directory) => !mayHaveLostWrites(directory, flushPolicy) && namesIn(directory).length > 0,
     );
     const marks = partlyDamaged.flatMap(({ damaged }) => [...damaged.marks]);
@@ -130,25 +129,6 @@ export class LogDirectories {
       damagedLogs: partlyDamaged.flatMap(namesIn),
       salvagedLogs: marks.filter(([, { state }]) => state === "accepted").map(([name]) => name),
     };
-  }
-
-  /** For the registration. */
-  uses(): DirectoryUse[] {
-    return this.#working.map(({ identity, integrity: { history }, offsets }) => {
-      const hasRecords = offsets.withRecords().some(({ topicName }) => topicName !== metadataTopic);
-      return {
-        directoryId: identity.directoryId,
-        brokerEpoch: hasRecords ? (history?.brokerEpoch ?? 0) : -1,
-        hasHistory: history !== null,
-        incarnationIds: [...(history?.incarnationIds ?? [])],
-      };
-    });
-  }
-
-  noteRegistered({ epoch, incarnationId }: { readonly epoch: number; readonly incarnationId: Uuid }): void {
-    const registration = { brokerEpoch: epoch, incarnationIds: [incarnationId] };
-    for (const directory of this.all)
-      directory.noteReported(this.data.includes(directory) ? registration : null);
   }
 
   async close(): Promise<void> {

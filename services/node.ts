@@ -364,8 +364,9 @@ function openMetadataLog(directory: LogDirectory): ReplicaLog {
     // A voter must not forget entries, so this log cannot be set aside and copied like others.
     if (error instanceof LogDamagedError)
       error.message +=
-        `. If the other nodes are healthy, move everything out of ${directory.path}, ` +
-        "start this node again, and follow the advice of: ottla cluster status";
+        `. If other voters are healthy, move ${metadataTopic}-0 out of ${directory.path}, set ` +
+        "metadata.log.dir to a new directory, start this node, and " +
+        "follow the advice of: ottla cluster status";
     throw error;
   }
 }

@@ -10,7 +10,7 @@ import { BrokerLogs } from "./replica-logs.ts";
 const count = 20;
 
 function placeIn(directoryId: string): ReplicaPlace {
-  return { directoryId, isDirectoryLost: false, leaderEpoch: 1, leader: "this" };
+  return { directoryId, registeredIds: [directoryId], leaderEpoch: 1, leader: "this" };
 }
 
 it("lets other work run after each log", async () => {

@@ -69,6 +69,10 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   readonly #counts = new Map<LogDirectory, number>();
   /** Logs of deleted topics that still have their folder, by its path. */
   readonly #obsolete = new Map<string, StoredLog>();
+  /** Logs that someone has put into their directory since its clean shutdown, until they serve a replica. */
+  readonly #movedHere = new Set<StoredLog>();
+  /** Those of them that are whole, and replace the log that has left another directory. */
+  readonly #adopted = new Set<StoredLog>();
   readonly #salvaging = new Set<StoredLog>();
   #salvages: Promise<void> = Promise.resolve();
   #timer: Timer | null = null;
@@ -113,6 +117,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   /** Resolves with false when the log is damaged. */
   async #recover(stored: StoredLog, clock: Clock): Promise<boolean> {
     const mark = markOf(stored);
+    if (stored.directory.offsets.wasMovedHere(folderOf(stored.id))) this.#movedHere.add(stored);
     if (mark !== undefined && !isSalvaged(mark)) return false;
     try {
       await this.#openInSteps(stored, clock);
@@ -137,7 +142,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       const here = [directory.identity.directoryId, zeroUuid];
       const isHere = (id: TopicIdPartition): boolean => here.includes(placeOf(id)?.directoryId ?? "");
       const found = new Set(directory.found.map(keyOf));
-      const lost = [...directory.offsets.withRecords()].filter((id) => isHere(id) && !found.has(keyOf(id)));
+      const lost = [...directory.offsets.withRecords()].filter(
+        (id) => isHere(id) && !found.has(keyOf(id)) && !this.#adopt(id, directory),
+      );
       // So they go offline with their directory. Otherwise they would be created, empty, in another one.
       for (const id of lost) this.#add({ id, directory });
       const newer = directory.found.filter(
@@ -149,6 +156,25 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       ];
       if (reasons.length > 0) directory.failWithLogs([...lost, ...newer], reasons.join("; "));
     }
+  }
+
+  /**
+   * True if the log was moved to another directory, with all its committed records. The old checkpoint
+   * entries stay, so that a crash before the metadata knows cannot make it look like a log that never
+   * existed.
+   */
+  #adopt(id: TopicIdPartition, from: LogDirectory): boolean {
+    const name = folderOf(id);
+    const moved = this.#logs
+      .get(keyOf(id))
+      ?.find((one) => this.#movedHere.has(one) && markOf(one) === undefined);
+    const log = moved?.directory.opened(id);
+    if (log === undefined || !from.wasClean || log.end < from.offsets.get("recovery", name)) return false;
+    for (const kind of ["highWatermark", "purged", "cleaner"] as const)
+      moved!.directory.offsets.set(kind, name, from.offsets.get(kind, name));
+    log.raiseStart(from.offsets.get("start", name));
+    this.#adopted.add(moved!);
+    return true;
   }
 
   lastEpochOf(id: TopicIdPartition): number {
@@ -205,14 +231,20 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
 
   /** Returns the current log, if there is one, and sets the others aside. */
   #choose(id: TopicIdPartition, place: ReplicaPlace): StoredLog | null {
+    const idOf = ({ directory }: StoredLog): Uuid => directory.identity.directoryId;
     // The files in a failed directory stay where they are.
-    if (place.isDirectoryLost) this.leave(id, place.directoryId);
+    for (const stored of this.#logs.get(keyOf(id)) ?? [])
+      if (stored.directory.failure !== null && !place.registeredIds.includes(idOf(stored)))
+        this.#remove(stored);
     const logs = this.#logs.get(keyOf(id)) ?? [];
-    const isKnown = place.directoryId !== zeroUuid && !place.isDirectoryLost;
-    const endOf = ({ directory }: StoredLog): number => directory.opened(id)?.end ?? -1;
-    const chosen = isKnown
-      ? logs.find(({ directory }) => directory.identity.directoryId === place.directoryId)
+    const endOf = ({ directory }: StoredLog): number => directory.opened(id)?.end ?? Number.MAX_SAFE_INTEGER;
+    let chosen = place.registeredIds.includes(place.directoryId)
+      ? logs.find((stored) => idOf(stored) === place.directoryId)
       : logs.toSorted((one, other) => endOf(other) - endOf(one))[0];
+    // An operator has moved it, or has put it back with `ottla log salvage --restore`.
+    if (chosen === undefined || endOf(chosen) === 0)
+      chosen = logs.find((one) => this.#adopted.has(one) || markOf(one)?.state === "accepted") ?? chosen;
+    if (chosen !== undefined) this.#movedHere.delete(chosen);
     // It may be outdated, or the only copy, which someone has moved by hand.
     const reason = `the metadata places ${folderOf(id)} in another directory, so this may be an old copy`;
     for (const stored of logs) if (stored !== chosen) this.#setAside(stored, reason);
@@ -233,7 +265,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       directory.damaged.unmark(name);
       return true;
     }
-    if (leader !== "awaited" && !isSalvaged(mark)) this.#salvage(stored, leaderEpoch);
+    if (!isSalvaged(mark)) this.#salvage(stored, leaderEpoch);
     throw new LogNotReadyError(name, "it is damaged");
   }
 
@@ -261,6 +293,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       ({ identity, failure }) => identity.directoryId === assigned && failure === null,
     );
     const stored = { id, directory: directory ?? this.#emptiest() };
+    // They are those of a log that was moved away by hand.
+    if (stored.directory.offsets.topicIdOf(folderOf(id)) === id.topicId)
+      stored.directory.deleteLog(id, { mayReturn: true });
     this.#add(stored);
     return stored;
   }
@@ -280,7 +315,12 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
 
   delete(id: TopicIdPartition, { mayReturn }: { mayReturn: boolean }): void {
     for (const stored of this.#logs.get(keyOf(id)) ?? []) {
-      if (mayReturn) {
+      if (this.#movedHere.has(stored))
+        this.#setAside(
+          stored,
+          `${folderOf(id)} was put here by hand, but its topic or replica has been removed`,
+        );
+      else if (mayReturn) {
         this.#remove(stored);
         stored.directory.deleteLog(id, { mayReturn });
       } else this.#deleteSoon(stored);
@@ -366,6 +406,8 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     const key = keyOf(stored.id);
     const logs = this.#logs.get(key) ?? [];
     if (!logs.includes(stored)) return;
+    this.#movedHere.delete(stored);
+    this.#adopted.delete(stored);
     const left = logs.filter((one) => one !== stored);
     if (left.length === 0) this.#logs.delete(key);
     else this.#logs.set(key, left);

@@ -1,5 +1,6 @@
 // entry: `ottla log`: checks, salvages and prints the files of a stopped node.
-import { basename, dirname, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { recordLine } from "../../base/formats/record-line.ts";
 import type { DirectoryReport, LogSelection } from "../../services/log-tools/check-directory.ts";
@@ -43,16 +44,18 @@ export function addLogCommands(program: Command): void {
 
 async function check(paths: string[], options: LogOptions): Promise<void> {
   const tools = await import("../../services/log-tools/stopped-node.ts");
+  const directories = tools.directoriesIn(paths);
   const selection = selectionOf(options);
   const reports: DirectoryReport[] = [];
-  for (const path of tools.directoriesIn(paths)) reports.push(await tools.checkStopped(path, selection));
+  for (const path of directories)
+    reports.push(await tools.checkStopped(path, { ...selection, ...siblingsOf(path, paths) }));
   show(reports, options, selection);
   const names = reports.flatMap(({ findings }) => findings.map(({ log }) => log));
   if (names.includes(metadataLog)) {
     throw new ClusterFailure(
       "the metadata log is damaged, and cannot be salvaged. If other " +
-        "voters are healthy, move everything out " +
-        "of its directory and start the node; otherwise restore a backup",
+        "voters are healthy, move its folder away, set " +
+        "metadata.log.dir to a new directory and start the node; otherwise restore a backup",
     );
   }
   if (names.length === 0) return;
@@ -66,7 +69,10 @@ async function check(paths: string[], options: LogOptions): Promise<void> {
 async function salvage(paths: string[], options: LogOptions): Promise<void> {
   const tools = await import("../../services/log-tools/stopped-node.ts");
   const directories = tools.directoriesIn(paths);
-  const folders = (options.restore ?? []).map((folder) => resolve(directories[0]!, folder));
+  const folders = (options.restore ?? []).map((folder) => {
+    const places = [...directories.map((path) => resolve(path, folder)), resolve(folder)];
+    return places.find((place) => existsSync(place)) ?? places[0]!;
+  });
   const outside = folders.find((folder) => !directories.includes(dirname(folder)));
   if (outside !== undefined)
     throw new UsageError(`--restore ${outside}: name a folder in one of the directories, or move it there`);
@@ -75,7 +81,7 @@ async function salvage(paths: string[], options: LogOptions): Promise<void> {
   const reports: DirectoryReport[] = [];
   for (const path of directories) {
     const restored = folders.filter((folder) => dirname(folder) === path).map((folder) => basename(folder));
-    reports.push(await tools.salvageStopped(path, { ...selection, restored }));
+    reports.push(await tools.salvageStopped(path, { ...selection, ...siblingsOf(path, paths), restored }));
   }
   show(reports, options, selection);
   if (options.json || reports.every(({ findings }) => findings.length === 0)) return;
@@ -84,7 +90,17 @@ async function salvage(paths: string[], options: LogOptions): Promise<void> {
   );
 }
 
-function selectionOf({ log }: LogOptions): LogSelection & { readonly unmet: ReadonlySet<string> } {
+/** The same directory of the same broker in each of `paths`: an extra broker has one below each. */
+function siblingsOf(directory: string, paths: readonly string[]): Pick<LogSelection, "isElsewhere"> {
+  const roots = paths.map((path) => resolve(path));
+  const below = roots.includes(directory) ? "" : relative(dirname(dirname(directory)), directory);
+  const others = roots.map((root) => join(root, below)).filter((other) => other !== directory);
+  return { isElsewhere: (name) => others.some((other) => existsSync(join(other, name))) };
+}
+
+function selectionOf({
+  log,
+}: LogOptions): Omit<LogSelection, "isElsewhere"> & { readonly unmet: ReadonlySet<string> } {
   const unmet = new Set(log);
   let shownMs = performance.now();
   return {

@@ -12,7 +12,11 @@ import type {
   UnregisterBrokerRequest,
   UnregisterBrokerResponse,
 } from "../../proto/kafka/generated/messages.ts";
-import type { RegisterBrokerRequest, RegisterBrokerResponse } from "../../proto/peer/peer-api.ts";
+import type {
+  DirectoryUse,
+  RegisterBrokerRequest,
+  RegisterBrokerResponse,
+} from "../../proto/peer/peer-api.ts";
 import {
   allPartitions,
   areEqual,
@@ -176,7 +180,12 @@ function olderMetadataProblem(
   const hasHadTopics = image.topics.size + image.removedTopicIds.size > 0;
   // A broker that was removed has no registration, and may return.
   const latestEpoch = existing?.epoch ?? (hasHadTopics ? image.end - 1 : -1);
-  const newer = directoryUses.find(({ brokerEpoch }) => brokerEpoch > latestEpoch);
+  const newer = directoryUses.find(
+    (use) =>
+      use.brokerEpoch > latestEpoch ||
+      use.metadataEnd > image.end ||
+      use.nextProducerId > image.nextProducerId,
+  );
   if (newer === undefined) return null;
   const text =
     "the cluster's metadata is older than the logs in its directory " +
@@ -186,12 +195,15 @@ function olderMetadataProblem(
   return { error: "INVALID_REGISTRATION", text };
 }
 
-/** The directories that the last registration used, but that do not remember it. */
+/** The directories that do not remember the last registration that used them. */
 function outdatedDirectories(existing: BrokerImage | undefined, request: RegisterBrokerRequest): Uuid[] {
+  const isOutdated = ({ directoryId, incarnationIds, isBehindOthers }: DirectoryUse): boolean =>
+    existing?.directoryIds.includes(directoryId)
+      ? !incarnationIds.includes(existing.incarnationId)
+      : isBehindOthers;
   return request.directoryUses
-    .filter(({ directoryId, hasHistory }) => hasHistory && existing?.directoryIds.includes(directoryId))
-    .filter(({ incarnationIds }) => !incarnationIds.includes(existing!.incarnationId))
-    .map(({ directoryId }) => directoryId);
+    .filter((use) => use.hasHistory && isOutdated(use))
+    .map((use) => use.directoryId);
 }
 
 /** `existing`: the registration that this one replaces. */

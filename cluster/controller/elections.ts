@@ -6,7 +6,7 @@
 // ReplicationControlManager (generateLeaderAndIsrUpdates, electLeaders, maybeBalancePartitionLeaders)
 
 import { limits } from "../../base/limits.ts";
-import type { Uuid } from "../../base/uuid.ts";
+import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ElectLeadersRequest, ElectLeadersResponse } from "../../proto/kafka/generated/messages.ts";
 import {
@@ -305,7 +305,9 @@ function electableDirectories(image: MetadataImage, partition: PartitionImage): 
   if (partition.replicas.some((id) => isReplicaOnline(image, partition, id))) return partition.directories;
   return partition.replicas.map((id) => {
     const broker = image.brokers.get(id);
-    return (isActive(broker) ? broker.directoryIds[0] : undefined) ?? directoryOf(partition, id);
+    if (!isActive(broker) || broker.directoryIds.length === 0) return directoryOf(partition, id);
+    // The broker chooses among several, because one of them may hold a copy of the log.
+    return broker.directoryIds.length === 1 ? broker.directoryIds[0]! : zeroUuid;
   });
 }
 

@@ -54,6 +54,8 @@ export function findFollowerAppendProblem(
   return null;
 }
 
+export const baseOffsetProblem = "its base offset is";
+
 /**
  * Returns why the header at `at` cannot start a batch, or null if it can. `room` is the number of bytes left
  * in the segment, and `next` the smallest possible base offset.
@@ -68,7 +70,7 @@ export function findHeaderProblem(
   if (batch.magic(bytes, at) !== 2 || length < batchHeaderBytes) return "there is no batch header";
   if (length > room) return "the segment ends within a batch";
   const base = batch.baseOffset(bytes, at);
-  if (base < next) return `its base offset is ${base}, but must be at least ${next}`;
+  if (base < next) return `${baseOffsetProblem} ${base}, but must be at least ${next}`;
   if (batch.lastOffsetDelta(bytes, at) < 0) return `its last offset is ${batch.lastOffset(bytes, at)}`;
   return null;
 }

@@ -25,6 +25,7 @@ import { asLogDamage, recoverSegments, runAllSteps, type Steps, type TornTail } 
 import { Segment, type SegmentOptions, type WrittenSegment } from "./segment.ts";
 import type { IdleFiles } from "./segment-file.ts";
 import { transactionsOf } from "./segment-list.ts";
+import type { SetAside } from "./set-aside.ts";
 import type { SyncJournal } from "./sync-journal.ts";
 import type { Syncable, SyncRounds } from "./sync-rounds.ts";
 
@@ -42,6 +43,7 @@ export interface ParentDirectory {
   readonly room: DiskRoom;
   readonly offsets: OffsetCheckpoints;
   readonly deletion: FileDeletion;
+  readonly aside: SetAside;
   /** Throws BrokerError KAFKA_STORAGE_ERROR if the directory has failed. */
   checkUsable(): void;
   /** Marks the directory as failed, and returns the error to throw. */
@@ -154,6 +156,7 @@ export class LogFolder {
       isClean,
       usesIndexFiles: epochs !== null,
       removeSegment: (segment) => this.removeSegment(segment),
+      keepTornTail: (offset) => this.directory.aside.keepTornTail(this.name, offset),
       onBatch: (bytes, at, previousEnd) => this.epochs.assign(batch.leaderEpoch(bytes, at), previousEnd),
     });
     // The start offset is on disk, but the segment that begins there is missing, or nothing lies above it.

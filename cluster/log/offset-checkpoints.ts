@@ -40,6 +40,7 @@ export class OffsetCheckpoints {
   /** Kinds whose file is out of date. */
   readonly #dirty = new Set<CheckpointKind>();
   readonly #topicIds = new Map<string, string>();
+  readonly #movedHere = new Set<string>();
   /** True if the log start offset checkpoint is missing or damaged. */
   #lacksStarts = false;
   /** True if the recovery point checkpoint was missing or damaged. */
@@ -83,6 +84,7 @@ export class OffsetCheckpoints {
       const name = folderName(log);
       this.setTopicId(name, log.topicId);
       const isMovedHere = wasClean && !this.has(name);
+      if (isMovedHere && !this.lacksRecoveryPoints) this.#movedHere.add(name);
       if (!this.#lacksStarts && !isMovedHere) continue;
       const firstBase = baseOffsetsOf(disk.list(`${this.#directory}/${name}`))[0] ?? 0;
       if (firstBase > 0) this.set("start", name, firstBase);
@@ -90,6 +92,11 @@ export class OffsetCheckpoints {
     if (this.#lacksStarts) this.#dirty.add("start");
     // From now on, its absence shows that files have vanished.
     if (this.lacksRecoveryPoints) this.#dirty.add("recovery");
+  }
+
+  /** True if the clean shutdown before this process knew no records of this log. */
+  wasMovedHere(name: string): boolean {
+    return this.#movedHere.has(name);
   }
 
   /** Drops entries that were written for another topic of this name. */

@@ -20,9 +20,10 @@
 // Bytes above the recovery point may be in the page cache only, after a sync that failed in an earlier
 // process: the kernel then considers them clean, and no later sync would write them. So recovery writes them
 // again. Source: "Can Applications Recover from fsync Failures?", ATC 2020.
+import { isDiskFull } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../proto/batch/header.ts";
-import { BrokenBatchError, findHeaderProblem } from "./batch-check.ts";
+import { BrokenBatchError, baseOffsetProblem, findHeaderProblem } from "./batch-check.ts";
 import { baseOffsetsOf } from "./file-names.ts";
 import { OpenTransactions } from "./open-transactions.ts";
 import { Segment, type SegmentOptions } from "./segment.ts";
@@ -99,6 +100,8 @@ interface RecoveryOptions extends Omit<SegmentOptions, "baseOffset"> {
   usesIndexFiles: boolean;
   /** Removes a segment that does not belong to the log, with its files. */
   removeSegment(segment: Segment): void;
+  /** Creates a file that is set aside, for the bytes that are truncated from this offset on. */
+  keepTornTail(offset: number): DiskFile;
   /** Called in order for every batch that is read, with the offset at which the batch before it ends. */
   onBatch(bytes: Uint8Array, at: number, previousEnd: number): void;
 }
@@ -121,6 +124,8 @@ class Recovery {
   readonly #read = new Set<Segment>();
   readonly #tail: TornTail = { cutBytes: 0, cutBatches: 0, cutAt: -1, what: "" };
   #epoch = -1;
+  /** A batch of the current segment that follows a gap, and reaches the recovery point. */
+  #jump: { readonly position: number; readonly from: number; readonly end: number } | null = null;
   /** The open transactions at the end of the last segment, or null if that segment was not read. */
   #transactions: OpenTransactions | null = new OpenTransactions();
 
@@ -200,12 +205,58 @@ class Recovery {
     this.#read.add(segment);
     const problem = yield* this.#scan(segment, fileSize, this.#transactions);
     segment.endWith(this.#transactions);
+    this.#checkJump(segment, problem);
     if (problem === null) return;
     const { end, size } = segment;
     if (this.#isDamage(end)) throw this.#damage(segment, size, end, problem);
     this.#beginTail(end, problem);
     this.#countTail(segment, size, fileSize);
+    if (this.#isIntactAfter(segment, size, fileSize)) yield* this.#keep(segment, size, fileSize);
     segment.file.truncate(size);
+  }
+
+  /** True if an intact batch follows the broken one at `position`. */
+  #isIntactAfter(segment: Segment, position: number, fileSize: number): boolean {
+    const broken = segment.read(position, batchHeaderBytes);
+    const next = broken.length < batchHeaderBytes ? fileSize : position + batch.byteLength(broken, 0);
+    if (next <= position || next + batchHeaderBytes > fileSize) return false;
+    const header = segment.read(next, batchHeaderBytes);
+    if (findHeaderProblem(header, 0, { room: fileSize - next, next: segment.end }) !== null) return false;
+    const bytes = segment.read(next, batch.byteLength(header, 0));
+    return this.#options.codecs.crc32c(bytes.subarray(crcCoversFrom)) === batch.crc(bytes, 0);
+  }
+
+  /** A power cut leaves such a tail, but so does damage to records that were acknowledged just before. */
+  *#keep(segment: Segment, from: number, fileSize: number): Steps<void> {
+    let copy: DiskFile | undefined;
+    try {
+      copy = this.#options.keepTornTail(segment.end);
+      for (let position = from; position < fileSize; position += stepBytes) {
+        copy.writeAt([segment.read(position, Math.min(stepBytes, fileSize - position))], position - from);
+        yield copy;
+      }
+    } catch (error) {
+      // A node must be able to start on a full disk.
+      if (!isDiskFull(error)) throw error;
+    } finally {
+      copy?.close();
+    }
+  }
+
+  /**
+   * The checksum omits a batch's base offset. One that is too high looks like a gap, and would lift the end
+   * of the log over the recovery point, so that the batches behind it pass for a torn tail. Only the cleaner
+   * leaves a gap across that point, and its segments end where another begins.
+   */
+  #checkJump(segment: Segment, problem: string | null): void {
+    const jump = this.#jump;
+    this.#jump = null;
+    if (jump === null) return;
+    const { disk, folder, recoveryPoint } = this.#options;
+    const isCleaned = problem === null && baseOffsetsOf(disk.list(folder)).includes(segment.end);
+    const isOverlapped = segment.end === jump.end && problem?.startsWith(baseOffsetProblem) === true;
+    if (jump.end > recoveryPoint ? !isCleaned : isOverlapped)
+      throw this.#damage(segment, jump.position, jump.from, "its base offset is too high");
   }
 
   /** Finds the transactions that are open at the end of the last segment. */
@@ -313,6 +364,13 @@ class Recovery {
         unsyncedBytes += length;
       }
       const previousEnd = segment.end;
+      const end = batch.nextOffset(bytes, 0);
+      if (
+        batch.baseOffset(bytes, 0) > previousEnd &&
+        this.#isBelowRecoveryPoint(previousEnd) &&
+        end >= recoveryPoint
+      )
+        this.#jump = { position, from: previousEnd, end };
       segment.note(bytes, 0, position);
       const ended = transactions.note(bytes, 0);
       if (ended !== null) segment.transactionEnded(ended);

@@ -122,6 +122,8 @@ export interface ReplicaLog {
   readonly writtenEnd: number;
   /** Everything below is on stable storage. At most `writtenEnd`. */
   readonly durableEnd: number;
+  /** Everything below is committed, and on stable storage. */
+  readonly recoveryPoint?: number;
   /** Leader epoch of the last record; -1 when the log is empty and no epoch was assigned. */
   readonly lastEpoch: number;
   readonly sizeBytes: number;

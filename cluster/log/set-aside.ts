@@ -2,11 +2,11 @@
 // copy of: logs that no committed record deletes, damaged bytes, and committed records that a leader lacked.
 // Only an operator removes them. The file set-aside.txt in each says why it is there.
 import { DiskError } from "../../base/disk-error.ts";
-import type { Disk } from "../../base/ports/disk.ts";
+import type { Disk, DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
-import { readWholeFile, replaceFile } from "./atomic-file.ts";
+import { readWholeFile, replaceFile, writeNewFile } from "./atomic-file.ts";
 import { renameAway } from "./file-deletion.ts";
-import { reasonFile, setAsideSuffix } from "./file-names.ts";
+import { paddedOffset, reasonFile, setAsideSuffix } from "./file-names.ts";
 
 export interface AsideFolder {
   readonly path: string;
@@ -61,9 +61,7 @@ export class SetAside {
   /** Creates a folder for parts of this log, and resolves with its path once `fill` has written them. */
   async keep(name: string, reason: string, fill: (folder: string) => Promise<void>): Promise<string> {
     const { disk, log } = this.#env;
-    const draft = `${this.#directory}/new${setAsideSuffix}`;
-    disk.makeDirectory(draft);
-    const path = renameAway(this.#env, draft, setAsideSuffix, name);
+    const path = this.#newFolder(name);
     try {
       await replaceFile(disk, path, reasonFile, Buffer.from(`${reason}\n`));
       await fill(path);
@@ -74,6 +72,25 @@ export class SetAside {
     }
     log.warn({ log: name, keptAs: this.add(path).path }, `set aside: ${reason}`);
     return path;
+  }
+
+  /** Returns the file for the tail. The next checkpoint makes the folder's name durable. */
+  keepTornTail(name: string, offset: number): DiskFile {
+    const { disk, log } = this.#env;
+    const reason =
+      `${name} was truncated at offset ${offset} after a crash, although intact batches followed a broken ` +
+      "one. After a power cut that is normal, and they were never " +
+      "acknowledged; otherwise the disk is damaged";
+    const path = this.#newFolder(name);
+    writeNewFile(disk, `${path}/${reasonFile}`, Buffer.from(`${reason}\n`))?.close();
+    log.warn({ log: name, keptAs: this.add(path).path }, `set aside: ${reason}`);
+    return disk.open(`${path}/${paddedOffset(offset)}.log`, { create: true });
+  }
+
+  #newFolder(name: string): string {
+    const draft = `${this.#directory}/new${setAsideSuffix}`;
+    this.#env.disk.makeDirectory(draft);
+    return renameAway(this.#env, draft, setAsideSuffix, name);
   }
 }
 

@@ -237,7 +237,7 @@ export class FollowerRole {
   #mayTruncate(offset: number): boolean {
     const { id, context, recoveredEnd } = this.#host;
     const from = Math.max(offset, this.log.startOffset);
-    const isCommitted = from < this.#highWatermark;
+    const isCommitted = from < Math.max(this.#highWatermark, this.log.recoveryPoint ?? 0);
     const isDoubtful = from < recoveredEnd && context.hasRestartedMeanwhile(this.leaderId);
     return !(isCommitted || isDoubtful) || context.keepTail(id, { from, isCommitted });
   }

@@ -9,7 +9,7 @@
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
-import { type Uuid, zeroUuid } from "../../base/uuid.ts";
+import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { LogEnd, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { DiskFullError, LogNotReadyError } from "../log/directory-health.ts";
@@ -226,21 +226,18 @@ export class ReplicaSet implements PartitionOwner {
     };
     this.#hasCheckedLogs = true;
     logs.checkAgainstMetadata(placeOf);
-    for (const id of logs.list()) if (placeOf(id) === null) this.#dropLog(id);
+    for (const id of logs.list().filter((one) => placeOf(one) === null)) {
+      this.#env.log.info({ ...id }, "the metadata does not assign this log to this broker");
+      this.#dropLog(id);
+    }
   }
 
   #placeOf(partition: PartitionImage): ReplicaPlace {
     const { nodeId } = this.#options;
-    const { leaderEpoch, isr, elr } = partition;
-    let leader: ReplicaPlace["leader"] = isr.length + elr.length > 0 ? "awaited" : "none";
-    if (partition.leader >= 0) leader = partition.leader === nodeId ? "this" : "other";
-    const directoryId = directoryOf(partition, nodeId);
-    return {
-      directoryId,
-      isDirectoryLost: isDirectoryLost(this.#image, partition, nodeId),
-      leaderEpoch,
-      leader,
-    };
+    const { leader: leaderId, leaderEpoch } = partition;
+    const leader = leaderId < 0 ? "none" : leaderId === nodeId ? "this" : "other";
+    const registeredIds = this.#image.brokers.get(nodeId)?.directoryIds ?? [];
+    return { directoryId: directoryOf(partition, nodeId), registeredIds, leaderEpoch, leader };
   }
 
   /** The metadata does not assign this log to this broker. */
@@ -326,10 +323,10 @@ export class ReplicaSet implements PartitionOwner {
       return undefined;
     }
     const id: TopicIdPartition = { topicId, topicName, partition: index };
-    const place = this.#placeOf(image);
+    const { nodeId } = this.#options;
     // An empty log must not take the place of one that is still eligible.
-    const isAwaited = place.isDirectoryLost && image.elr.includes(this.#options.nodeId);
-    const opened = isAwaited ? "later" : this.#openLog(id, place);
+    const isAwaited = image.elr.includes(nodeId) && isDirectoryLost(this.#image, image, nodeId);
+    const opened = isAwaited ? "later" : this.#openLog(id, this.#placeOf(image));
     if (opened === "later") {
       this.#uncreated.set(topicId, index, { id });
       return undefined;
@@ -395,8 +392,11 @@ export class ReplicaSet implements PartitionOwner {
       if (topic === undefined || partitionImage === undefined || partition.directoryId === null) continue;
       const { nodeId } = this.#options;
       // An unclean election has given up the log in the failed directory.
-      const isMoved = ![zeroUuid, partition.directoryId].includes(directoryOf(partitionImage, nodeId));
-      const isGivenUp = isMoved && !partitionImage.elr.includes(nodeId) && partitionImage.leader >= 0;
+      const isGivenUp =
+        partitionImage.leader >= 0 &&
+        !partitionImage.elr.includes(nodeId) &&
+        directoryOf(partitionImage, nodeId) !== partition.directoryId &&
+        image.brokers.get(nodeId)?.directoryIds.includes(partition.directoryId) === false;
       if (this.#brokerEpoch < 0 || !(isGivenUp || canRecreateReplica(image, partitionImage, nodeId)))
         continue;
       this.#env.log.info(

@@ -41,11 +41,10 @@ export interface OpenedLog {
 export interface ReplicaPlace {
   /** The zero uuid if the metadata names none. */
   readonly directoryId: Uuid;
-  /** The broker has registered without that directory, or has reported its failure. */
-  readonly isDirectoryLost: boolean;
+  /** The broker's directories, without those that were missing at its start, or are known to have failed. */
+  readonly registeredIds: readonly Uuid[];
   readonly leaderEpoch: number;
-  /** Who leads. "awaited": nobody, but a replica is eligible. "none": only an unclean election can help. */
-  readonly leader: "this" | "other" | "awaited" | "none";
+  readonly leader: "this" | "other" | "none";
 }
 
 /** The logs of this broker. All must be recovered before this process registers. */

@@ -65,6 +65,11 @@ export interface DirectoryUse {
   hasHistory: boolean;
   /** The process of that registration, and those that have started with the directory since. */
   incarnationIds: Uuid[];
+  /** Of the last metadata that was applied to its logs; 0 if that is unknown, or it holds no records. */
+  metadataEnd: number;
+  nextProducerId: number;
+  /** Another of the broker's directories remembers a later registration with this one. */
+  isBehindOthers: boolean;
 }
 
 /** Where the log of a partition without a leader ends. */

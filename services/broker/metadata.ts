@@ -70,7 +70,10 @@ interface MetadataScope {
 }
 
 /** The right is checked before a name is looked up, so that hidden and missing topics look alike. */
-function lookUpTopic(scope: MetadataScope, { topicId, name }: RequestedTopic): MetadataTopic {
+function lookUpTopic(scope: MetadataScope, requested: RequestedTopic): MetadataTopic {
+  const { topicId } = requested;
+  // Java's admin client sends an empty name with an id.
+  const name = requested.name === "" && topicId !== zeroUuid ? null : requested.name;
   const { image, rights, notCreatable } = scope;
   const failed = (errorCode: number): MetadataTopic => ({
     errorCode,

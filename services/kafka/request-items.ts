@@ -73,7 +73,7 @@ const rules: { readonly [Name in ServedApiName]: readonly ItemRule[] | ItemRule 
   WriteTxnMarkers: { list: list("markers", "producerId", topicIndexes), itemsMax: limits.requestChangesMax },
 
   Metadata: {
-    list: list("topics", (one: Struct) => one.name ?? `id ${one.topicId}`),
+    list: list("topics", (one: Struct) => one.name || `id ${one.topicId}`),
     repeatsMax: 0,
     ...topics,
   },

@@ -31,6 +31,8 @@ export interface DirectoryReport {
 
 export interface LogSelection {
   includes(name: string): boolean;
+  /** True if another of the directories has this log. The node then decides whether it was moved there. */
+  isElsewhere(name: string): boolean;
   /** Called before each log is read. */
   onLog(name: string): void;
 }
@@ -77,7 +79,7 @@ export async function checkDirectory(
   }
   const present = new Set([...folders.logs.map(folderName), ...folders.condemned]);
   for (const name of offsets.withRecords().map(folderName)) {
-    if (present.has(name) || !selection.includes(name)) continue;
+    if (present.has(name) || selection.isElsewhere(name) || !selection.includes(name)) continue;
     const lost = [{ from: offsets.get("start", name), to: offsets.get("recovery", name) }];
     const detail = `its folder is gone, with offsets ${lost[0]!.from} to ${lost[0]!.to - 1}`;
     findings.push({ log: name, state: "missing", lost, details: [detail] });

@@ -12,7 +12,7 @@ type DumpEnv = Pick<Env, "disk" | "codecs">;
 
 export interface DumpSummary {
   records: number;
-  /** Of transactions that were aborted, or have no marker in the folder. */
+  /** Of transactions that were aborted, span damage, or have no marker in the folder. */
   uncommittedRecords: number;
   damagedBytes: number;
 }
@@ -20,16 +20,24 @@ export interface DumpSummary {
 /** Counts in `summary` as it goes. */
 export function* dumpFolder(env: DumpEnv, folder: string, summary: DumpSummary): Generator<ReadRecord> {
   const committedFirsts = new Set<number>();
+  const interruptedFirsts = new Set<number>();
   let open = new OpenTransactions();
-  for (const bytes of batchesIn(env, folder, () => {})) {
+  for (const bytes of batchesIn(env, folder)) {
+    if (typeof bytes === "number") {
+      // Their markers may be lost, and the next ones those of later transactions.
+      for (const [, firstOffset] of open) interruptedFirsts.add(firstOffset);
+      continue;
+    }
     const ended = open.note(bytes, 0);
-    if (ended?.isCommit === true) committedFirsts.add(ended.firstOffset);
+    if (ended?.isCommit === true && !interruptedFirsts.has(ended.firstOffset))
+      committedFirsts.add(ended.firstOffset);
   }
   open = new OpenTransactions();
-  const onDamage = (length: number): void => {
-    summary.damagedBytes += length;
-  };
-  for (const bytes of batchesIn(env, folder, onDamage)) {
+  for (const bytes of batchesIn(env, folder)) {
+    if (typeof bytes === "number") {
+      summary.damagedBytes += bytes;
+      continue;
+    }
     open.note(bytes, 0);
     if (batch.isControl(bytes, 0)) continue;
     const isCommitted =
@@ -43,22 +51,20 @@ export function hasSegmentsToDump({ disk }: DumpEnv, folder: string): boolean {
   return disk.isDirectory(folder) && baseOffsetsOf(disk.list(folder)).length > 0;
 }
 
-function* batchesIn(
-  { disk, codecs }: DumpEnv,
-  folder: string,
-  onDamage: (bytes: number) => void,
-): Generator<Uint8Array> {
+/** Yields the number of damaged bytes in their place. */
+function* batchesIn({ disk, codecs }: DumpEnv, folder: string): Generator<Uint8Array | number> {
   for (const from of baseOffsetsOf(disk.list(folder))) {
     const opened = disk.open(segmentPath(folder, from), { create: false });
     try {
       const file = new FileWindow(opened);
-      let intactBytes = 0;
+      let position = 0;
       for (const found of intactBatches(file, codecs, { from, to: Number.POSITIVE_INFINITY })) {
         if (found === null) continue;
-        intactBytes += found.bytes.length;
+        if (found.position > position) yield found.position - position;
+        position = found.position + found.bytes.length;
         yield found.bytes;
       }
-      onDamage(file.size - intactBytes);
+      if (position < file.size) yield file.size - position;
     } finally {
       opened.close();
     }

@@ -26,7 +26,9 @@ export async function salvageDirectory(
     const restored: FoundLog[] = [];
     for (const folder of selection.restored) restored.push(await restore(directory, folder));
     const present = new Set([...restored, ...directory.found].map(folderName));
-    const missing = [...directory.offsets.withRecords()].filter((log) => !present.has(folderName(log)));
+    const missing = [...directory.offsets.withRecords()].filter(
+      (log) => !present.has(folderName(log)) && !selection.isElsewhere(folderName(log)),
+    );
     const others = [...directory.found, ...missing].filter(
       (log) =>
         log.topicName !== metadataTopic &&

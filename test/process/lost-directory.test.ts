@@ -73,7 +73,7 @@ it("a lost log directory: its replicas move to the other one", { timeout: 180_00
   await expect.poll(() => readdirSync(second(2)).filter((name) => name.endsWith("-aside"))).toHaveLength(4);
 });
 
-it("a folder that was moved to the other log directory is kept, and no empty log leads", async () => {
+it("a folder that was moved to the other log directory is used there", async () => {
   using folders = temporaryFolder("ottla-disks-");
   const path = join(folders.path, "cluster");
   const first = new ClusterFolder(path).dataPath(1);
@@ -89,9 +89,8 @@ it("a folder that was moved to the other log directory is kept, and no empty log
   renameSync(join(second, moved), join(first, moved));
   cluster.startBroker(1);
   await cluster.ready({ timeoutMs: 30_000 });
-  const copies = (): string[] => readdirSync(first).filter((name) => name.startsWith(moved));
-  await expect.poll(copies).toEqual([expect.stringMatching(/-aside$/)]);
-  const leader = async (): Promise<number> =>
-    (await admin.describeTopics([topic]))[0]!.partitions[Number(moved.at(-1))]!.leader ?? -1;
-  await expect.poll(leader).toBe(-1);
+  await inSync(admin, topic, 1);
+  for (const partition of [0, 1])
+    expect(await producer.send({ topic, partition, value: "next" })).toMatchObject({ offset: 1 });
+  expect(readdirSync(first).filter((name) => name.startsWith(moved))).toEqual([moved]);
 });

@@ -23,6 +23,7 @@ export interface SegmentFacts {
   readonly knownEnd: number;
   /** A break from this offset on is the torn tail of a crash, which recovery truncates. */
   readonly tornFrom: number;
+  readonly recoveryPoint: number;
   /** No batch of this segment can have a higher epoch. */
   readonly epochMax: number;
   /** Null if it is missing or damaged. */
@@ -63,7 +64,7 @@ export class SegmentRepairPlanner {
 
   /** Null if the segment needs no repair. */
   finish(codecs: Codecs): SegmentRepair | null {
-    const { baseOffset, knownEnd, tornFrom, fileSize, transactionIndex } = this.#facts;
+    const { baseOffset, knownEnd, recoveryPoint, tornFrom, fileSize, transactionIndex } = this.#facts;
     if (this.#pending !== null) this.#judge(this.#pending, null);
     if (!this.isTorn && (this.#position < fileSize || this.#end < knownEnd)) {
       if (this.#end >= tornFrom) this.isTorn = true;
@@ -84,7 +85,9 @@ export class SegmentRepairPlanner {
       const built = (markers.get(piece) ?? []).map((marker, index) =>
         buildEndTransactionMarker({ ...header, ...marker, baseOffset: from + index }),
       );
-      return from + built.length < to ? [...built, emptyBatch(codecs, to - 1, leaderEpoch)] : built;
+      // Recovery would take a gap across its recovery point for damage.
+      const ends = new Set([recoveryPoint, to].filter((end) => end > from + built.length && end <= to));
+      return [...built, ...[...ends].map((end) => emptyBatch(codecs, end - 1, leaderEpoch))];
     });
     return { baseOffset, pieces, holes, corrected: this.#corrected, unknownOutcomes };
   }
@@ -118,13 +121,16 @@ export class SegmentRepairPlanner {
 
   /** Null if the batch has no place between its neighbours. */
   #baseOffsetOf({ position, bytes }: IntactBatch, next: IntactBatch | null): number | null {
-    const { limit, knownEnd } = this.#facts;
+    const { limit, knownEnd, recoveryPoint } = this.#facts;
     const stored = batch.baseOffset(bytes, 0);
     const count = batch.lastOffsetDelta(bytes, 0) + 1;
     const nextBase = next === null ? limit : batch.baseOffset(next.bytes, 0);
     // If the next batch leaves no room for this one, the next batch is the wrong one.
     const bound = nextBase < this.#end + count ? limit : Math.min(nextBase, limit);
-    if (count > 0 && stored >= this.#end && stored + count <= bound) return stored;
+    // As in recovery, no gap in the last segment crosses the recovery point.
+    const isGap = stored > this.#end && position === this.#position && !Number.isFinite(limit);
+    const isJump = isGap && this.#end < recoveryPoint && stored + count > recoveryPoint;
+    if (count > 0 && !isJump && stored >= this.#end && stored + count <= bound) return stored;
     const exactBound = Number.isFinite(bound) ? bound : knownEnd;
     return position === this.#position && this.#end + count === exactBound ? this.#end : null;
   }

@@ -59,6 +59,9 @@ export interface DirectoryUse {
   brokerEpoch: number;
   hasHistory: boolean;
   incarnationIds: string[];
+  metadataEnd: number;
+  nextProducerId: number;
+  isBehindOthers: boolean;
 }
 
 export const directoryUseTable: MessageTable<DirectoryUse> = {
@@ -68,6 +71,9 @@ export const directoryUseTable: MessageTable<DirectoryUse> = {
     { id: 2, name: "brokerEpoch", type: "sint64" },
     { id: 3, name: "hasHistory", type: "bool" },
     { id: 4, name: "incarnationIds", type: "string", repeated: true },
+    { id: 5, name: "metadataEnd", type: "sint64" },
+    { id: 6, name: "nextProducerId", type: "sint64" },
+    { id: 7, name: "isBehindOthers", type: "bool" },
   ],
 };
 

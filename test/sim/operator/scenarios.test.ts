@@ -1,5 +1,6 @@
 // test: an operator's mistakes on simulated clusters, one by one, where the outcome is known in advance.
 import { expect, it } from "vitest";
+import type { FileContent } from "../../../base/virtual/file-content.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
@@ -226,4 +227,83 @@ it("keeps the records that vanished from the leader before any checkpoint had th
   await start(nodes[0]!);
   expect(partition()).toMatchObject({ leader: 1, isr: expect.arrayContaining([1, 2, 3]) });
   expect(intact()).toContain("1 b");
+});
+
+const segment = `${secondPath}/t-0/${"0".repeat(20)}.log`;
+
+/** Changes one byte of a batch in the node's log. All batches have the same length. */
+function flip(node: SimNode, at: { batch: number; of: number; byte: number }, mask: number): void {
+  const file = node.machine.disk.names.find(segment) as FileContent;
+  const position = (at.batch * file.current.length) / at.of + at.byte;
+  file.write(position, Uint8Array.of(file.current.view()[position]! ^ mask));
+}
+
+it.each([1, 3])("repairs batch %i of four, whose base offset a flipped bit has raised", async (batch) => {
+  const { nodes, start, write, read, admin, intact } = await stage([1]);
+  await write("b", "c", "d");
+  nodes[0]!.crash({ kind: "process" });
+  flip(nodes[0]!, { batch, of: 4, byte: 7 }, 16);
+  await start(nodes[0]!);
+  await admin((one) => one.electLeaders({ election: "unclean" }));
+  expect(await read()).toEqual(["a", "b", "c", "d"]);
+  expect(intact()).toEqual(["0 a", "1 b", "2 c", "3 d"]);
+});
+
+it("keeps the intact batches behind damage that no checkpoint covers", async () => {
+  const { nodes, start, send, intact } = await stage([1]);
+  await send("b", "c");
+  nodes[0]!.crash({ kind: "process" });
+  for (const name of ["sync-journal.0", "sync-journal.1"]) put(nodes[0]!, `${secondPath}/${name}`, null);
+  flip(nodes[0]!, { batch: 1, of: 3, byte: 62 }, 1);
+  await start(nodes[0]!);
+  expect(intact()).toContain("2 c");
+});
+
+it("refuses metadata from a snapshot of its last process", async () => {
+  const { nodes, start, stop, write, admin } = await stage([1]);
+  const snapshot = backUp(nodes[0]!, [dataPath]);
+  for (let count = 0; count < 5; count++)
+    await admin((one) => one.createTopics([{ name: `later-${count}` }]));
+  await write("b");
+  await stop(nodes[0]!);
+  restore(nodes[0]!, snapshot);
+  await start(nodes[0]!);
+  expect(nodes[0]!.running?.notReady().join()).toContain("metadata is older than the logs");
+});
+
+it("elects no replica from a backup whose directory was missing for one start before", async () => {
+  const { nodes, stop, start, write, partition, admin } = await stage([1, 2], threeNodes);
+  const [victim, other] = nodes as [SimNode, SimNode];
+  await admin((one) => one.alterConfigs([withoutMinimum]));
+  await stop(victim);
+  const backup = backUp(victim, [secondPath]);
+  await start(victim);
+  await write("b");
+  await stop(other);
+  victim.crash({ kind: "process" });
+  put(victim, secondPath, null);
+  await start(victim, other);
+  await stop(victim);
+  restore(victim, backup);
+  await start(victim);
+  expect(partition().leader).toBe(-1);
+});
+
+it("elects the logs of a directory that has lost its meta.properties", async () => {
+  const { nodes, stop, start, read, admin } = await stage([1]);
+  await stop(nodes[0]!);
+  put(nodes[0]!, `${secondPath}/meta.properties`, null);
+  await start(nodes[0]!);
+  await admin((one) => one.electLeaders({ election: "unclean" }));
+  expect(await read()).toEqual(["a"]);
+});
+
+it("sets aside the folder of a deleted topic that was put back by hand", async () => {
+  const { nodes, stop, start, admin, folders } = await stage([1]);
+  const copy = copyOf(nodes[0]!, `${secondPath}/t-0`);
+  await admin((one) => one.deleteTopics(["t"]));
+  await stop(nodes[0]!);
+  put(nodes[0]!, `${secondPath}/t-0`, copy);
+  await start(nodes[0]!);
+  expect(folders(nodes[0]!)).toEqual([expect.stringMatching(/-aside$/)]);
 });
