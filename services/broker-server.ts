@@ -38,7 +38,7 @@ import { MarkerWriter } from "./marker-writer.ts";
 import { connectionError } from "./peer/probe.ts";
 import type { PeerConnections } from "./peer-connections.ts";
 import { PeerReachability } from "./peer-reachability.ts";
-import type { ProblemSource } from "./problems/node-problem.ts";
+import type { NodeProblem, ProblemSource } from "./problems/node-problem.ts";
 import { BrokerLogs, metadataTopic } from "./replica-logs.ts";
 import { RetentionRounds } from "./retention-rounds.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
@@ -296,6 +296,10 @@ export class BrokerServer implements MetadataFollower {
 
   get isRegistered(): boolean {
     return this.#options.broker.epoch >= 0;
+  }
+
+  refusalProblems(): NodeProblem[] {
+    return this.#refusal === null ? [] : [{ kind: "registration-refused", text: this.#refusal }];
   }
 
   /** Why this broker cannot serve; empty when it can. */

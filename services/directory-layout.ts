@@ -81,6 +81,12 @@ export function layoutOf(settings: Settings, surveys: readonly DirectorySurvey[]
         "have no other replica stay offline until `ottla cluster " +
         "elect-leaders --unclean` continues with them",
     );
+  for (const other of usable.filter((one) => one.hasMetadata && one.path !== path)) {
+    warnings.push(
+      `${other.path} holds another ${metadataFolder}, which this node does not use. If that is the right ` +
+        `one, set metadata.log.dir=${other.path}; otherwise move it away`,
+    );
+  }
   if (path !== settings.metadataLogDir) {
     warnings.push(
       `this node's metadata is in ${path} and stays there, although the settings name ` +
@@ -104,9 +110,16 @@ function clusterOf(settings: Settings, usable: readonly UsableDirectory[]): stri
   return settings.clusterId ?? formatted[0]?.identity.clusterId ?? null;
 }
 
-function findMetadata({ metadataLogDir }: Settings, usable: readonly UsableDirectory[]): string | null {
+function findMetadata(
+  { metadataLogDir, nodeId, voters }: Settings,
+  usable: readonly UsableDirectory[],
+): string | null {
   const holders = usable.filter(({ hasMetadata }) => hasMetadata);
-  const configured = holders.find(({ path }) => path === metadataLogDir);
+  // A start without the metadata directory leaves a second copy in another one.
+  const voterId = voters.find(({ id }) => id === nodeId)?.directoryId;
+  const configured =
+    holders.find(({ identity }) => identity?.directoryId === voterId) ??
+    holders.find(({ path }) => path === metadataLogDir);
   if (configured === undefined && holders.length > 1) {
     throw new ForeignDirectoryError(
       `${holders.map(({ path }) => path).join(" and ")} each hold a ${metadataFolder}; set ` +

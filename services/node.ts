@@ -199,6 +199,7 @@ export class RunningNode {
       directories: directories.all,
       partitions,
     });
+    this.problems.add(() => this.brokerServer?.refusalProblems() ?? []);
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
     this.peer = peerApi({ env, controller: localController, raft, broker: this.brokerServer });
     raft.onLeaderChange((leader, term) => this.#leaderChanged(leader, term));

@@ -37,6 +37,7 @@ describe("metadata", () => {
       named("nowhere"),
       named("not a name"),
       named(null, topicId),
+      named("", topicId),
       named(null, "BBBBBBBBBBBBBBBBBBBBBA"),
     ];
     const asked = ask("Metadata", { topics, allowAutoTopicCreation: false });
@@ -45,6 +46,7 @@ describe("metadata", () => {
       ["NONE", "flights"],
       ["UNKNOWN_TOPIC_OR_PARTITION", "nowhere"],
       ["INVALID_TOPIC_EXCEPTION", "not a name"],
+      ["NONE", "flights"],
       ["NONE", "flights"],
       ["UNKNOWN_TOPIC_ID", null],
     ]);

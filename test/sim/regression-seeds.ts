@@ -58,6 +58,7 @@ const bugs: Readonly<Record<string, string>> = {
   "outages-s1-5": "a broker that does not vote looked for the new controller only after it was fenced",
   "outages-h2-11": "a coordinator that was fenced for its full disk did not send clients to its successor",
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
+  "operator-c-42": "a start without the metadata directory left a second copy, which a later start preferred",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);

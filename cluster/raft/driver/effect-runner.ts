@@ -58,6 +58,7 @@ export class EffectRunner {
         voteWriter.write(effect.number, effect.hardState);
         return null;
       case "truncate":
+        this.checkKeepsCommitted(effect.to);
         log.truncateTo(effect.to);
         return null;
       case "appendAsFollower":
@@ -84,6 +85,7 @@ export class EffectRunner {
         snapshots.sendPiece(effect.message);
         return null;
       case "storePiece":
+        this.checkKeepsCommitted(effect.end);
         snapshots.storePiece(effect);
         return null;
       case "installSnapshot":
@@ -99,6 +101,21 @@ export class EffectRunner {
         env.log[effect.level](effect.fields, effect.text);
         return null;
     }
+  }
+
+  /**
+   * The leader's log differs from this one at `offset`. The core forgets its commit end at a restart, but the
+   * log's recovery point does not, and this may be the last copy of the metadata.
+   */
+  private checkKeepsCommitted(offset: number): void {
+    const committedEnd = this.parts.log.recoveryPoint ?? 0;
+    if (offset >= committedEnd) return;
+    throw new Error(
+      `the leader lacks the metadata from offset ${offset} to ` +
+        `${committedEnd}, which this node has committed ` +
+        "and keeps. A majority of the voters has started with empty or older directories: start them with " +
+        "their latest ones, or restore all nodes from the same backup",
+    );
   }
 
   private unlessFull(append: () => RaftEvent): RaftEvent {

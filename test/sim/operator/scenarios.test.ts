@@ -307,3 +307,32 @@ it("sets aside the folder of a deleted topic that was put back by hand", async (
   await start(nodes[0]!);
   expect(folders(nodes[0]!)).toEqual([expect.stringMatching(/-aside$/)]);
 });
+
+it("keeps its metadata when the other voters start with empty disks", async () => {
+  const settings = { "metadata.log.max.record.bytes.between.snapshots": "20000000" };
+  const { nodes, stop, start } = await stage([1, 2, 3], { settings });
+  const [first, second, intact] = nodes as [SimNode, SimNode, SimNode];
+  await stop(...nodes);
+  const metadata = (): Uint8Array =>
+    copyOf(intact, `${dataPath}/__cluster_metadata-0`)!
+      .files.find(({ name }) => name.endsWith(".log"))!
+      .file.current.view();
+  const before = metadata();
+  for (const node of nodes) {
+    node.config = {
+      ...node.config,
+      voters: node.config.voters.map((one) => ({ ...one, directoryId: null })),
+    };
+    if (node !== intact) node.loseDisk();
+  }
+  // Their terms overtake that of the intact node.
+  for (let count = 0; count < 5; count++) {
+    await start(first, second);
+    await stop(first, second);
+  }
+  await start(first, second, intact);
+  expect(Buffer.from(metadata()).includes(Buffer.from(before))).toBe(true);
+  expect(nodes.flatMap(({ machine }) => machine.halts)).toMatchObject([
+    { reason: expect.stringMatching(/older/) },
+  ]);
+});
