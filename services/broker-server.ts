@@ -112,6 +112,7 @@ export class BrokerServer implements MetadataFollower {
   readonly #lifecycle: BrokerLifecycle;
   #features: MetadataImage["features"] | null = null;
   #wasComplete = false;
+  #outdatedPaths: string[] = [];
   /** Why the controller permanently refuses this broker. */
   #refusal: string | null = null;
 
@@ -265,9 +266,11 @@ export class BrokerServer implements MetadataFollower {
       onRegistered: (outdatedIds) => {
         this.#assignments.registered();
         noteRegistration(directories, broker);
-        for (const { path, identity } of directories.data)
-          if (outdatedIds.includes(identity.directoryId))
-            env.log.error({ directory: path }, outdatedDirectory);
+        const outdated = directories.data.filter(({ identity }) =>
+          outdatedIds.includes(identity.directoryId),
+        );
+        this.#outdatedPaths = outdated.map(({ path }) => path);
+        for (const directory of this.#outdatedPaths) env.log.error({ directory }, outdatedDirectory);
       },
       onEvent: ({ kind, ...detail }) => timeline.add(kind, { broker: broker.nodeId, ...detail }),
       onChange: () => {
@@ -298,8 +301,12 @@ export class BrokerServer implements MetadataFollower {
     return this.#options.broker.epoch >= 0;
   }
 
-  refusalProblems(): NodeProblem[] {
-    return this.#refusal === null ? [] : [{ kind: "registration-refused", text: this.#refusal }];
+  registrationProblems(): NodeProblem[] {
+    if (this.#refusal !== null) return [{ kind: "registration-refused", text: this.#refusal }];
+    const detail = this.#outdatedPaths.join(", ");
+    return detail === ""
+      ? []
+      : [{ kind: "directory-outdated", text: outdatedDirectory, detail, isNote: true }];
   }
 
   /** Why this broker cannot serve; empty when it can. */

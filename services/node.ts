@@ -33,6 +33,7 @@ import { controllerApi, peerApi } from "./controller-requests.ts";
 import { LogDirectories } from "./log-directories.ts";
 import { withCallStreams } from "./peer/call-stream.ts";
 import { PeerConnections, registeredAddress } from "./peer-connections.ts";
+import { awaitedDirectories } from "./problems/awaited-directories.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
 import { metadataLogConfig, metadataTopic } from "./replica-logs.ts";
 import type { Audit } from "./security/audit-event.ts";
@@ -199,7 +200,8 @@ export class RunningNode {
       directories: directories.all,
       partitions,
     });
-    this.problems.add(() => this.brokerServer?.refusalProblems() ?? []);
+    this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
+    this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
     this.peer = peerApi({ env, controller: localController, raft, broker: this.brokerServer });
     raft.onLeaderChange((leader, term) => this.#leaderChanged(leader, term));

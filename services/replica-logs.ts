@@ -258,7 +258,8 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     const { directory } = stored;
     if (mark === undefined || directory.failure !== null) return true;
     if (leader === "other") {
-      this.#setAside(stored, `${name} was damaged, and is copied again from another replica`);
+      const caveat = "If an unclean election chose a salvaged one, this copy may have what that has lost";
+      this.#setAside(stored, `${name} was damaged, and is copied again from another replica. ${caveat}`);
       return false;
     }
     if (leader === "this" && isSalvaged(mark)) {

@@ -166,6 +166,9 @@ it.each([
     node.machine.disk.faults.brokenPaths.add(secondPath);
     await start(node);
     expect(partition().leader).toBe(-1);
+    expect(node.running!.problems.list()).toContainEqual(
+      expect.objectContaining({ kind: "directory-awaited" }),
+    );
     if (next === "returns") {
       await stop(node);
       node.machine.disk.faults.brokenPaths.clear();
