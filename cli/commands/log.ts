@@ -51,18 +51,20 @@ async function check(paths: string[], options: LogOptions): Promise<void> {
     reports.push(await tools.checkStopped(path, { ...selection, ...siblingsOf(path, paths) }));
   show(reports, options, selection);
   const names = reports.flatMap(({ findings }) => findings.map(({ log }) => log));
-  if (names.includes(metadataLog)) {
-    throw new ClusterFailure(
-      "the metadata log is damaged, and cannot be salvaged. If other " +
-        "voters are healthy, move its folder away, set " +
-        "metadata.log.dir to a new directory and start the node; otherwise restore a backup",
-    );
-  }
+  if (names.includes(metadataLog)) throw damagedMetadata();
   if (names.length === 0) return;
   throw new ClusterFailure(
     `${names.length === 1 ? "1 log is" : `${names.length} logs are`} ` +
       `damaged. Run \`${ottlaCommand("log salvage")}\` ` +
       "on the same directories. A log that has an intact replica elsewhere is then copied from it",
+  );
+}
+
+function damagedMetadata(): ClusterFailure {
+  return new ClusterFailure(
+    "the metadata log is damaged, and cannot be salvaged. If other " +
+      "voters are healthy, move its folder away, set " +
+      "metadata.log.dir to a new directory and start the node; otherwise restore a backup",
   );
 }
 
@@ -84,6 +86,9 @@ async function salvage(paths: string[], options: LogOptions): Promise<void> {
     reports.push(await tools.salvageStopped(path, { ...selection, ...siblingsOf(path, paths), restored }));
   }
   show(reports, options, selection);
+  const onlyMetadata = { ...selectionOf({ log: [metadataLog] }), isElsewhere: () => true };
+  for (const path of directories)
+    if ((await tools.checkStopped(path, onlyMetadata)).findings.length > 0) throw damagedMetadata();
   if (options.json || reports.every(({ findings }) => findings.length === 0)) return;
   print(
     "Start the node. A salvaged log leads again if it is the only replica; otherwise it is copied again.",
@@ -131,7 +136,7 @@ function show(
 function reportLines({ path, logs, bytes, findings, setAside }: DirectoryReport): string[] {
   const summary = `${path}: read ${logs} ${logs === 1 ? "log" : "logs"}, ${bytesText(bytes)}`;
   return [
-    findings.length === 0 ? `${summary}; nothing is damaged` : summary,
+    findings.length === 0 ? `${summary}; none is damaged` : summary,
     ...findings.flatMap(({ log, state, details }) => [
       `  ${log} is ${state}`,
       ...details.map((one) => `    ${one}`),

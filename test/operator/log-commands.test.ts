@@ -110,3 +110,12 @@ it("salvage puts back a damaged log that an earlier release has set aside", { ti
   await running.start();
   expect(await offsets(running)).toEqual([0, 1, 2, 4, 5, 6, 7, 8, 9]);
 });
+
+it("salvage says that it cannot repair the metadata", { timeout }, async () => {
+  await using running = await written();
+  await running.cluster.stopBroker(1);
+  const path = join(running.data, "__cluster_metadata-0", firstSegment);
+  writeFileSync(path, readFileSync(path).fill(0, 100, 110));
+  const err = expect.stringContaining("the metadata log is damaged");
+  expect(await ottla(["log", "salvage", running.data])).toMatchObject({ code: 1, err });
+});
