@@ -118,7 +118,7 @@ function findMetadata(
   // A start without the metadata directory leaves a second copy in another one.
   const voterId = voters.find(({ id }) => id === nodeId)?.directoryId;
   const configured =
-    holders.find(({ identity }) => identity?.directoryId === voterId) ??
+    holders.find(({ identity }) => identity !== null && identity.directoryId === voterId) ??
     holders.find(({ path }) => path === metadataLogDir);
   if (configured === undefined && holders.length > 1) {
     throw new ForeignDirectoryError(

@@ -71,7 +71,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   readonly #obsolete = new Map<string, StoredLog>();
   /** Logs that someone has put into their directory since its clean shutdown, until they serve a replica. */
   readonly #movedHere = new Set<StoredLog>();
-  /** Those of them that are whole, and replace the log that has left another directory. */
+  /** Logs that were moved here from the directory that the metadata names. */
   readonly #adopted = new Set<StoredLog>();
   readonly #salvaging = new Set<StoredLog>();
   #salvages: Promise<void> = Promise.resolve();
@@ -118,6 +118,8 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   async #recover(stored: StoredLog, clock: Clock): Promise<boolean> {
     const mark = markOf(stored);
     if (stored.directory.offsets.wasMovedHere(folderOf(stored.id))) this.#movedHere.add(stored);
+    for (const { offsets } of this.#leftBehind(stored.id))
+      stored.directory.offsets.takeOver(folderOf(stored.id), offsets);
     if (mark !== undefined && !isSalvaged(mark)) return false;
     try {
       await this.#openInSteps(stored, clock);
@@ -143,8 +145,11 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       const isHere = (id: TopicIdPartition): boolean => here.includes(placeOf(id)?.directoryId ?? "");
       const found = new Set(directory.found.map(keyOf));
       const lost = [...directory.offsets.withRecords()].filter(
-        (id) => isHere(id) && !found.has(keyOf(id)) && !this.#adopt(id, directory),
+        (id) => isHere(id) && !found.has(keyOf(id)) && !this.#adopt(id),
       );
+      for (const id of [...directory.offsets.withRecords()])
+        if (id.topicName !== metadataTopic && !isHere(id) && !found.has(keyOf(id)))
+          directory.offsets.forget(folderOf(id));
       // So they go offline with their directory. Otherwise they would be created, empty, in another one.
       for (const id of lost) this.#add({ id, directory });
       const newer = directory.found.filter(
@@ -158,23 +163,26 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     }
   }
 
+  /** True if the log was moved to another directory, and recovery has found all its records there. */
+  #adopt(id: TopicIdPartition): boolean {
+    const isWhole = (one: StoredLog): boolean =>
+      markOf(one) === undefined && one.directory.opened(id) !== undefined;
+    const moved = this.#logs.get(keyOf(id))?.find(isWhole);
+    if (moved !== undefined) this.#adopted.add(moved);
+    return moved !== undefined;
+  }
+
   /**
-   * True if the log was moved to another directory, with all its committed records. The old checkpoint
-   * entries stay, so that a crash before the metadata knows cannot make it look like a log that never
-   * existed.
+   * The directories whose checkpoints know this log, although its folder has left them. Their entries stay
+   * until the metadata names the new directory, or the log could be taken for one that never existed.
    */
-  #adopt(id: TopicIdPartition, from: LogDirectory): boolean {
-    const name = folderOf(id);
-    const moved = this.#logs
-      .get(keyOf(id))
-      ?.find((one) => this.#movedHere.has(one) && markOf(one) === undefined);
-    const log = moved?.directory.opened(id);
-    if (log === undefined || !from.wasClean || log.end < from.offsets.get("recovery", name)) return false;
-    for (const kind of ["highWatermark", "purged", "cleaner"] as const)
-      moved!.directory.offsets.set(kind, name, from.offsets.get(kind, name));
-    log.raiseStart(from.offsets.get("start", name));
-    this.#adopted.add(moved!);
-    return true;
+  #leftBehind(id: TopicIdPartition): LogDirectory[] {
+    const logs = this.#logs.get(keyOf(id)) ?? [];
+    return this.#options.directories.filter(
+      (one) =>
+        one.offsets.topicIdOf(folderOf(id)) === id.topicId &&
+        !logs.some(({ directory }) => directory === one),
+    );
   }
 
   lastEpochOf(id: TopicIdPartition): number {
@@ -294,9 +302,6 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       ({ identity, failure }) => identity.directoryId === assigned && failure === null,
     );
     const stored = { id, directory: directory ?? this.#emptiest() };
-    // They are those of a log that was moved away by hand.
-    if (stored.directory.offsets.topicIdOf(folderOf(id)) === id.topicId)
-      stored.directory.deleteLog(id, { mayReturn: true });
     this.#add(stored);
     return stored;
   }
@@ -315,6 +320,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   }
 
   delete(id: TopicIdPartition, { mayReturn }: { mayReturn: boolean }): void {
+    for (const { offsets } of this.#leftBehind(id)) offsets.forget(folderOf(id));
     for (const stored of this.#logs.get(keyOf(id)) ?? []) {
       if (this.#movedHere.has(stored))
         this.#setAside(

@@ -28,7 +28,7 @@ const copies = new WeakMap<PartitionLog, Copy>();
 
 /**
  * Must be called until it returns true: the records from `from` on are then on stable storage in a folder of
- * their own. Throws DiskFullError while they do not fit.
+ * their own. Throws DiskFullError while committed ones do not fit.
  */
 export function keepTail(directory: LogDirectory, log: PartitionLog, { from, isCommitted }: Tail): boolean {
   const { end, truncations, folder } = log;
@@ -41,7 +41,10 @@ export function keepTail(directory: LogDirectory, log: PartitionLog, { from, isC
       (sum, segment) => sum + segment.size - (segment.baseOffset < from ? segment.positionOf(from) : 0),
       0,
     );
-  if (!directory.room.has(bytes, "replicas"))
+  const hasRoom = directory.room.has(bytes, "replicas");
+  // They were almost certainly never acknowledged, and the partition may need this replica to accept writes.
+  if (!hasRoom && !isCommitted) return true;
+  if (!hasRoom)
     throw directory.full(`${bytes} bytes of ${folder.name} must be set aside before they are truncated`);
   const copy = { from, end, truncations, isDone: false };
   copies.set(log, copy);
@@ -57,7 +60,8 @@ export function keepTail(directory: LogDirectory, log: PartitionLog, { from, isC
         copy.isDone = true;
       },
       (error: unknown) => {
-        copies.delete(log);
+        if (isDiskFull(error) && !isCommitted) copy.isDone = true;
+        else copies.delete(log);
         if (error instanceof DiskError && !isDiskFull(error)) directory.failed(error);
         else if (!(error instanceof DiskError || error instanceof BrokerError)) throw error;
       },

@@ -99,6 +99,12 @@ export class OffsetCheckpoints {
     return this.#movedHere.has(name);
   }
 
+  /** For a log that was moved here: copies its entries from its former directory, unless these are newer. */
+  takeOver(name: string, former: OffsetCheckpoints): void {
+    if (former.get("recovery", name) < this.get("recovery", name)) return;
+    for (const kind of kinds) this.set(kind, name, Math.max(this.get(kind, name), former.get(kind, name)));
+  }
+
   /** Drops entries that were written for another topic of this name. */
   setTopicId(name: string, topicId: string): void {
     this.#topicIds.set(name, topicId);

@@ -63,6 +63,11 @@ async function stage(replicas: number[], change: Partial<Plan> = {}) {
     for (const value of values) await world.run(producer.send({ topic: "t", value }), within);
     await world.run(producer.close(), within);
   };
+  const sendUnreplicated = async (value: string): Promise<void> => {
+    const producer = new ProducerClient(env, { bootstrap, acks: 1, compression: "none" });
+    await world.run(producer.send({ topic: "t", value }), within);
+    await world.run(producer.close(), within);
+  };
   const write = async (...values: string[]): Promise<void> => {
     await send(...values);
     // Until the checkpoints have them.
@@ -96,6 +101,7 @@ async function stage(replicas: number[], change: Partial<Plan> = {}) {
     stop,
     admin,
     send,
+    sendUnreplicated,
     write,
     read,
     partition,
@@ -337,5 +343,52 @@ it("keeps its metadata when the other voters start with empty disks", async () =
   expect(Buffer.from(metadata()).includes(Buffer.from(before))).toBe(true);
   expect(nodes.flatMap(({ machine }) => machine.halts)).toMatchObject([
     { reason: expect.stringMatching(/older/) },
+  ]);
+});
+
+it.each(["stop", "crash"])(
+  "follows a folder that is moved there and back, each time after a %s",
+  async (how) => {
+    const { nodes, stop, start, write, read, admin, folders } = await stage([1]);
+    const node = nodes[0]!;
+    await admin((one) =>
+      one.alterConfigs([{ subject: { type: "topic", name: "t" }, set: { "segment.bytes": 1_000 } }]),
+    );
+    const kept = ["x".repeat(900)];
+    await write("y".repeat(900), ...kept);
+    await admin((one) => one.deleteRecords([{ topic: "t", partition: 0, before: 2 }]));
+    for (const [from, to] of [
+      [secondPath, dataPath],
+      [dataPath, secondPath],
+    ]) {
+      kept.push(`before ${to}`);
+      await write(kept.at(-1)!);
+      if (how === "stop") await stop(node);
+      else node.crash({ kind: "process" });
+      put(node, `${to}/t-0`, copyOf(node, `${from}/t-0`));
+      put(node, `${from}/t-0`, null);
+      await start(node);
+      expect([await read(), folders(node)]).toEqual([kept, ["t-0"]]);
+    }
+  },
+);
+
+it("truncates a tail that was never committed, even if its copy does not fit", async () => {
+  const { world, nodes, start, write, read, partition, sendUnreplicated } = await stage([1, 2], {
+    ...threeNodes,
+    settings: { "ottla.log.dir.reserve.bytes": "0" },
+  });
+  const [first, second] = nodes as [SimNode, SimNode];
+  world.fabric.partition(first.name, second.name);
+  await sendUnreplicated("x".repeat(500_000));
+  for (const node of [second, first]) node.crash({ kind: "process" });
+  await start(second);
+  first.machine.disk.faults.capacityBytes = first.machine.disk.usedBytes + 200_000;
+  world.fabric.healAll();
+  await start(first);
+  await write("b");
+  expect([await read(), partition().isr.toSorted()]).toEqual([
+    ["a", "b"],
+    [1, 2],
   ]);
 });
