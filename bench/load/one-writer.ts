@@ -66,6 +66,8 @@ export class OneWriter {
     this.#isStopped = true;
     this.#wire?.close();
     await this.#running;
+    // A connection that was still opening would keep the process alive.
+    this.#wire?.close();
     this.#watch.close();
   }
 
@@ -83,7 +85,7 @@ export class OneWriter {
 
   async #writeOne(): Promise<void> {
     this.#wire ??= await this.#connect();
-    if (this.#wire === null) return;
+    if (this.#wire === null || this.#isStopped) return;
     const { errorCode } = readProduceAnswer(await this.#exchange(this.#wire));
     if (errorCode === 0) {
       this.gaps.acknowledge(performance.now());
