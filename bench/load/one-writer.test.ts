@@ -1,3 +1,4 @@
+// test: a stopped writer leaves nothing behind that keeps the process alive.
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { describe, expect, it, vi } from "vitest";
