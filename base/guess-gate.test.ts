@@ -92,7 +92,7 @@ it("bounds the requests that wait, but always admits one from another address", 
   expect(await atOnce("10.0.1.1", "right")).toBe(true);
 });
 
-it("goes on after a check that throws", async () => {
+it("continues after a check that throws", async () => {
   const { gate, atOnce } = start();
   const broken = () => Promise.reject(new Error("broken"));
   await expect(gate.check({ address: "a", secret: "right" }, broken, () => true)).rejects.toThrow("broken");

@@ -128,7 +128,7 @@ describe("logins", () => {
     await expect.poll(() => as("ada", "pä:ss"), { timeout: 30_000 }).toBe(wrong);
   });
 
-  it("does not check a flood of guesses, and goes on serving a user who has logged in", async () => {
+  it("does not check a flood of guesses, and keeps serving a user who has logged in", async () => {
     const { ask } = await start({ logins: logins("ada=a") });
     expect(await ask({ authorization: basic("ada", "a") })).toBe("200 ada");
     const guesses = Array.from({ length: 60 }, (_, index) =>

@@ -14,7 +14,7 @@ export function registryListener(hasTls: boolean, host: string, port: number): R
   return { name: `${namePrefix}${hasTls ? "https" : "http"}`, host, port };
 }
 
-/** Registered after `registryListener`: it tells the clients of one Kafka listener to use plain HTTP. */
+/** Registered after `registryListener`: it directs the clients of one Kafka listener to plain HTTP. */
 export function plainRegistryListener(
   kafkaListener: string,
   registry: RegisteredListener,

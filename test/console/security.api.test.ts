@@ -76,7 +76,7 @@ describe("who may use it", { timeout: 60_000 }, () => {
     await expectRefused(routes, { [tokenHeader]: token, ...elsewhere }, [401, "token"]);
   });
 
-  it("does not check a flood of guesses, and goes on serving a visitor who has the token", async () => {
+  it("does not check a flood of guesses, and keeps serving a visitor who has the token", async () => {
     await using own = await testConsole({ connection: cluster.connection });
     const route = routes.find(({ method, path }) => method === "GET" && path === "/api/session")!;
     const statusWith = async (token: string) => (await send(at(own), route, { [tokenHeader]: token })).status;

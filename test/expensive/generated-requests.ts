@@ -197,7 +197,7 @@ function listsOf(struct: StructSchema, version: number): FieldSchema[][] {
   });
 }
 
-/** The field that tells the items of a list apart. */
+/** The field that identifies an item in a list. */
 function keyFieldOf({ type }: FieldSchema, version: number): FieldSchema | undefined {
   if (typeof type === "string") return undefined;
   const fields = fieldsOf(type, version);

@@ -203,7 +203,7 @@ describe("the registry under failures", slow, () => {
 });
 
 describe("the registry of a secure cluster", slow, () => {
-  it("does not check a flood of guesses, and goes on serving a user who has logged in", async () => {
+  it("does not check a flood of guesses, and keeps serving a user who has logged in", async () => {
     await using cluster = await Cluster.start({ brokers: 1, secure: true, settings: steady });
     const { ssl, sasl } = cluster.connection;
     const statusWith = async (password: string) => {
