@@ -2,7 +2,16 @@
 // `watch` name the cause, the probes that restart a node or take it out of service stay green, and the advice
 // works. Needs root on Linux, otherwise it is skipped.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
@@ -48,6 +57,17 @@ async function expectProblem(cause: RegExp, kind: string): Promise<void> {
 
 const untilHealthy = () => expect.poll(() => get("/healthz"), patience).toEqual([200, "ready\n"]);
 
+/** A new broker has ballast and a checkpoint to write. After those, only its probe touches the directory. */
+async function untilIdle(): Promise<void> {
+  await untilHealthy();
+  const isIdle = async (): Promise<boolean> => {
+    const { highWatermark } = await running.admin.describeQuorum();
+    const checkpoint = readFileSync(join(data, "replication-offset-checkpoint"), "utf8");
+    return checkpoint.includes(`metadata:end 0 ${highWatermark} `) && existsSync(join(data, ".ballast"));
+  };
+  await expect.poll(isIdle, patience).toBe(true);
+}
+
 /** Repeats until the broker notices, because its temporary files give inodes back. */
 async function takeInodes(): Promise<void> {
   const take = async (): Promise<number> => {
@@ -79,8 +99,7 @@ describe(
       // A node stops if it cannot write to the first directory, which has its metadata.
       const settings = { "log.dirs": `${new ClusterFolder(path).dataPath(1)},${data}` };
       running = await runCluster({ brokers: 1, path, settings });
-      await expect.poll(() => existsSync(join(data, ".ballast")), patience).toBe(true);
-      await untilHealthy();
+      await untilIdle();
       // The file system itself cannot be made read-only while files are open.
       expect(run("mount", "--bind", "-o", "ro", data, data)).toBe(true);
       await expectProblem(/data cannot be written \(.*EROFS\)\. Mount its file system/, "disk-unwritable");
