@@ -8,8 +8,9 @@ import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { isProcessAlive, notReady } from "../../cli/launch/broker-process.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin, Consumer } from "../../client/index.ts";
+import { EverythingAtWork } from "../operator/everything-at-work.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
-import { createTopic, inSync, temporaryFolder } from "./running-cluster.ts";
+import { allInSync, createTopic, inSync, temporaryFolder } from "./running-cluster.ts";
 
 const topic = "orders";
 const patience = { timeout: 90_000, interval: 100 };
@@ -137,6 +138,35 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
     nodes.start(1, 2);
     const reason = /broker 1001: .*run `ottla cluster upgrade`/;
     await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), patience);
+  });
+
+  it("are raised and lowered one node at a time, with everything at work", { timeout: 480_000 }, async () => {
+    await using nodes = await nodesOf(3);
+    const { admin, bootstrap } = nodes;
+    const ids = [1, 2, 3];
+    const extras = ids.map((id) => String(1_000 + id));
+    const settings = ["ottla.schemas.listener=127.0.0.1:0", "transaction.state.log.num.partitions=3"];
+    const running = new Map(ids.map((id) => [id, nodes.start(id, 1, ...settings)]));
+    for (const id of ids) await nodes.ready(id);
+    await using work = await EverythingAtWork.start({ bootstrap });
+    const restartWith = async (brokers: number): Promise<void> => {
+      for (const id of ids) {
+        await running.get(id)!.stop();
+        running.set(id, nodes.start(id, brokers, ...settings));
+        await nodes.ready(id);
+        await allInSync(admin);
+      }
+      await work.progress();
+    };
+
+    await restartWith(2);
+    await nodes.run("cluster", "rebalance", "--execute");
+    expect(Math.max(...(await replicasOf(admin, "shop.orders")).flat())).toBeGreaterThan(1_000);
+    await work.progress();
+    await nodes.run("broker", "drain", ...extras);
+    await restartWith(1);
+    for (const id of extras) await nodes.run("broker", "remove", id);
+    await work.finish();
   });
 
   it("report the problems of both in /healthz of the first", async () => {
