@@ -8,7 +8,7 @@
 // the client does not read its responses, nothing more is read or started. A request that cannot be served
 // closes this connection and no other. The session sees each frame before it is decoded, and keeps those of
 // a client that has not logged in. Once requests have used up a turn of the event loop, the rest waits for a
-// later one (turns.ts).
+// later one (turns.ts). Records sent with acks=0 are appended even if the client closes while they wait.
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
@@ -139,6 +139,8 @@ export class KafkaConnection {
   #isBlocked = false;
   #isFlushPlanned = false;
   #isDraining = false;
+  /** The socket has closed, but Produce requests may still wait. */
+  #hasClientLeft = false;
   #isClosed = false;
   #lastActiveMs: number;
   readonly #flushPlanned = (): void => this.#flush();
@@ -167,7 +169,7 @@ export class KafkaConnection {
     this.socket.start({
       onData: (chunk) => this.#received(chunk),
       onDrain: () => this.#drained(),
-      onClose: () => this.#closed(),
+      onClose: () => this.#socketClosed(),
     });
   }
 
@@ -188,7 +190,9 @@ export class KafkaConnection {
   }
 
   destroy(): void {
-    this.socket.destroy();
+    this.#waiting.length = 0;
+    if (this.#hasClientLeft) this.#closed();
+    else this.socket.destroy();
   }
 
   /** The record intake has opened, or another reason to wait is over. */
@@ -249,6 +253,7 @@ export class KafkaConnection {
     while (this.#waiting.length > 0 && !this.#isClosed && this.#canStart(this.#waiting[0]!)) {
       this.#start(this.#waiting.shift()!);
     }
+    if (this.#hasClientLeft && this.#waiting.length === 0) this.#closed();
   }
 
   #canStart(frame: Uint8Array): boolean {
@@ -275,6 +280,7 @@ export class KafkaConnection {
       return;
     }
     const decoded = decodeRequest(frame);
+    if (this.#hasClientLeft && decoded.kind === "request" && decoded.expectsResponse) return;
     const apiKey = decoded.kind === "request" ? decoded.api.key : -1;
     const started: StartedRequest = {
       appendingApi: appendingApis.includes(apiKey) ? apiKey : null,
@@ -494,7 +500,7 @@ export class KafkaConnection {
       (this.#waiting.length > 0 && this.#session.loginFrameBytesMax !== null) ||
       this.#started.length + this.#waiting.length >= limits.requestsInFlightPerConnectionMax ||
       this.#bytes >= limits.requestBytesInFlightPerConnectionMax;
-    if (this.#isClosed || isFull === this.#isPaused) return;
+    if (this.#hasClientLeft || isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.socket.pause();
     else this.socket.resume();
@@ -507,6 +513,7 @@ export class KafkaConnection {
   }
 
   #end(): void {
+    if (this.#hasClientLeft) this.#closed();
     if (this.#isClosed) return;
     this.#isDraining = true;
     this.#waiting.length = 0;
@@ -532,7 +539,20 @@ export class KafkaConnection {
     this.#respond(started, "close");
   }
 
+  #socketClosed(): void {
+    const isLoggedIn = this.#session.loginFrameBytesMax === null;
+    const produces = this.#waiting.splice(0).filter((frame) => apiKeyOf(frame) === apis.Produce.key);
+    if (isLoggedIn) for (const frame of produces) this.#waiting.push(frame);
+    this.#hasClientLeft = true;
+    this.#isBlocked = false;
+    // Nobody reads their responses, so nothing has to wait for them.
+    this.#started.length = 0;
+    this.#startWaiting();
+    this.#signal.cancel();
+  }
+
   #closed(): void {
+    if (this.#isClosed) return;
     this.#isClosed = true;
     this.#throttle.cancel();
     this.#session.close();

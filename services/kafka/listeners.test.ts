@@ -354,6 +354,22 @@ describe("back-pressure", () => {
     expect(first.correlationIds).toEqual([1, 2]);
   });
 
+  it("appends what waits with acks=0 when its client closes, and then frees the connection", async () => {
+    const { world, broker, connect } = await stage({ connectionsMax: 1 });
+    const client = await connect();
+    broker.intake.isClosed = true;
+    client.send(produce(1, 0), request("Metadata", 2), produce(3, -1), produce(4, 0));
+    client.socket.end();
+    await until(world, () => client.isClosed);
+    await world.runFor(100);
+    broker.intake.open();
+    await world.runFor(100);
+    expect(broker.calls.map(({ name }) => name)).toEqual(["produce", "produce"]);
+    const next = await connect();
+    next.send(request("Metadata", 5));
+    await until(world, () => broker.calls.length === 3);
+  });
+
   it("serves each waiting connection once before the first gets another turn", async () => {
     const { world, broker, connect } = await stage();
     const greedy = await connect();
