@@ -161,7 +161,9 @@ function withOwnRecords(item: Item): Item {
 /** Appends in a later turn if this one is used up. */
 function attemptInTurn(ports: BrokerPorts, item: Item, target?: Target): Attempt | Promise<Attempt> {
   const { turns } = item.context;
-  if (!turns?.isOver) return attempt(ports, item, target);
+  // A follower has taken no guard, so it must refuse before it can become the leader.
+  const isRefused = target !== undefined && target.replica?.isLeader !== true;
+  if (isRefused || !turns?.isOver) return attempt(ports, item, target);
   return turns.mapLater([withOwnRecords(item)], (own) => attempt(ports, own)).then(([one]) => one!);
 }
 

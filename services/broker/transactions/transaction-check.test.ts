@@ -83,6 +83,17 @@ describe("the first writes of a transaction", () => {
     expect(await stored(made)).toEqual(["v0"]);
   });
 
+  it("are refused at once by a busy follower, which could be the leader in its next turn", async () => {
+    const { made } = await stageWithCoordinator();
+    const records = clientBatch("v", { ...producer, baseSequence: 0, isTransactional: true });
+    const topicData = [{ name: "flights", partitionData: [{ index: 0, records }] }];
+    const turns = { isOver: true, mapLater: () => Promise.reject(new Error("it waited for a turn")) };
+    const request = ask("Produce", { transactionalId: "t", acks: 1, topicData });
+    const [, follower] = [...made.brokers].find(([id]) => id !== made.leaderId)!;
+    const response = await follower.produce(request, { ...made.context({ apiVersion: 12 }), turns });
+    expect(produced(response).error).toBe("NOT_LEADER_OR_FOLLOWER");
+  });
+
   it("are only verified before version 12, because the client adds the partition", async () => {
     const { made, questions } = await stageWithCoordinator();
     const { error } = write(made, 0, { apiVersion: 11 });
