@@ -64,7 +64,10 @@ export class DiskTrouble {
       const fullMs = failure === null ? this.#fullForMs(directory) : null;
       const isHung = failure === null && syncStalledMs >= patienceMs;
       const isFull = fullMs !== null && fullMs >= patienceMs;
-      if (fullMs !== null || (failure === null && syncStalledMs >= patienceMs / 2))
+      // Only a leader is asked to append, so a former one would otherwise forget that the batch does not fit.
+      const refusedBytes = failure === null ? directory.lastRefusal?.bytes : undefined;
+      const isTight = refusedBytes !== undefined && !directory.room.has(refusedBytes, false);
+      if (fullMs !== null || isTight || (failure === null && syncStalledMs >= patienceMs / 2))
         this.#lastStrainedCheck.set(directory, this.#checks);
       if (isHung || isFull) stalled.add(directory);
       // A full backlog stops the producers of all directories.

@@ -43,6 +43,8 @@ const logEveryMs = 10_000;
 export interface Refusal {
   readonly what: string;
   readonly atMs: number;
+  /** The size of the refused append, if there was no room for that. */
+  readonly bytes?: number | undefined;
 }
 
 export class DirectoryHealth {
@@ -96,10 +98,10 @@ export class DirectoryHealth {
   }
 
   /** Returns the error to throw. The directory remains in use. */
-  full(what: string): DiskFullError {
+  full(what: string, bytes?: number): DiskFullError {
     const { path, log, metrics, nowMs } = this.#options;
     metrics.counter("ottla_log_disk_full_refusals_total", "Writes refused because a disk had no room").add(1);
-    this.#lastRefusal = { what, atMs: nowMs() };
+    this.#lastRefusal = { what, atMs: nowMs(), bytes };
     const text = `the disk of log directory ${path} is full, nothing was written: ${what}`;
     if (nowMs() - this.#loggedMs > logEveryMs) {
       this.#loggedMs = nowMs();

@@ -504,8 +504,8 @@ export class LogDirectory implements ParentDirectory {
     return this.#health.failed(error);
   }
 
-  full(what: string): DiskFullError {
-    return this.#health.full(what);
+  full(what: string, bytes?: number): DiskFullError {
+    return this.#health.full(what, bytes);
   }
 
   fail(reason: string): void {

@@ -49,7 +49,7 @@ export interface ParentDirectory {
   /** Marks the directory as failed, and returns the error to throw. */
   failed(error: DiskError): BrokerError;
   /** Returns the error to throw. The directory remains in use. */
-  full(what: string): DiskFullError;
+  full(what: string, bytes?: number): DiskFullError;
   /** Asks for another sync of this log after a while. */
   syncLater(log: Syncable): void;
   /** Creates a folder with the file that holds its topic id. Throws DiskFullError. */

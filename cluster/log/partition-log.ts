@@ -173,7 +173,7 @@ export class PartitionLog implements ReplicaLog {
     const logUser = this.#config.usesReserve ?? false;
     const user = reserveUserOf(batches, { logUser, isLeader: options.isHot });
     if (!this.hasRoom(batches.length, user))
-      throw this.#directory.full(`${batches.length} bytes were to be appended`);
+      throw this.#directory.full(`${batches.length} bytes were to be appended`, batches.length);
     this.#guard(() =>
       this.#orDiskFull(() => {
         if (mustRoll(this.#active, batches, this.#config, this.#unsynced.hasTruncation)) this.#roll();
