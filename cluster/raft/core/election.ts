@@ -339,11 +339,14 @@ export function onNoRoom(state: RaftState): void {
   becomeFollower(state, state.term, -1);
 }
 
+/** Observers that look for the leader can reach the voter that they ask, so that one is preferred. */
 function mostCaughtUp(state: RaftState): FollowerProgress | undefined {
   const candidates = [...state.progress.values()].filter(
     (progress) => state.counts(progress) && state.isReachable(progress),
   );
-  return candidates.sort((a, b) => b.match - a.match || a.id - b.id)[0];
+  const seekersOf = ({ match, seekers }: FollowerProgress): number =>
+    match >= state.commitEnd ? seekers : 0;
+  return candidates.sort((a, b) => seekersOf(b) - seekersOf(a) || b.match - a.match || a.id - b.id)[0];
 }
 
 /** After an acknowledgement: asks the chosen voter to take over once it has the whole log. */
