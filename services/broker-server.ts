@@ -211,7 +211,7 @@ export class BrokerServer implements MetadataFollower {
   }
 
   #createReachability(): PeerReachability {
-    const { config, env, broker, peers, metadata } = this.#options;
+    const { config, env, broker, peers, metadata, raft } = this.#options;
     // Two probes in a row must fail, which takes longer than a broker may be silent.
     const timeoutMs = Math.max(probeTimeoutMsMin, (2 * config.sessionTimeoutMs) / 3);
     return new PeerReachability({
@@ -219,6 +219,7 @@ export class BrokerServer implements MetadataFollower {
       log: env.log,
       nodeId: broker.nodeId,
       image: () => (metadata.isCurrent ? metadata.image : null),
+      hasController: () => raft.leaderId() >= 0,
       probe: (address) => connectionError(peers, address, timeoutMs),
       onChange: () => this.#lifecycle.sendHeartbeatSoon(),
     });

@@ -25,6 +25,8 @@ interface PeerReachabilityOptions {
   readonly nodeId: number;
   /** Null while it may be out of date. */
   image(): MetadataImage | null;
+  /** Without one, nobody is fenced, so the image does not say which brokers are running. */
+  hasController(): boolean;
   /** Makes a new connection. Resolves with the error, or with null if the broker answered. */
   probe(address: PeerAddress): Promise<string | null>;
   onChange(): void;
@@ -64,6 +66,7 @@ export class PeerReachability {
   }
 
   problems(): NodeProblem[] {
+    if (!this.#options.hasController()) return [];
     const unreachable = this.unreachableIds.slice(0, problemsMax).map((id) => this.#peers.get(id)!);
     return unreachable.map(({ address }) => ({ kind: "peer-unreachable", text: `it ${textOf(address)}` }));
   }
@@ -142,7 +145,7 @@ export class PeerReachability {
     if (peer.failures < failuresMin) return;
     peer.probeAtMs = nowMs + reprobeMs;
     if (peer.failures === failuresMin) onChange();
-    if (nowMs < peer.warnAtMs) return;
+    if (nowMs < peer.warnAtMs || !this.#options.hasController()) return;
     peer.warnAtMs = nowMs + warnEveryMs;
     log.warn({ broker: id, error }, textOf(peer.address));
   }

@@ -32,12 +32,19 @@ describe("a handover", () => {
     ["a leader that is only strained", { 1: strained(1) }, 1],
     ["another directory of the leader", { 1: stalled(9) }, 1],
     ["an unreachable leader", { 2: cutFrom(1), 3: cutFrom(1) }, 2],
-    ["two unreachable replicas", { 3: cutFrom(1, 2) }, 3],
+    ["a leader that only its first follower cannot reach", { 2: cutFrom(1) }, 3],
+    ["a leader and a follower that cannot reach each other", { 1: cutFrom(2), 2: cutFrom(1) }, 3],
+    ["a follower that reaches nobody", { 3: cutFrom(1, 2) }, 1],
+    ["a leader that reaches nobody", { 1: cutFrom(2, 3) }, 2],
     ["a leader that a coordinator cannot reach", { 4: cutFrom(1) }, 2],
-    ["a follower's complaint against another broker's", { 2: cutFrom(1), 4: cutFrom(2, 3) }, 2],
-    ["replicas that all are unreachable", { 1: cutFrom(2, 3), 2: cutFrom(1) }, 1],
+    ["a second broker that reaches nobody", { 2: cutFrom(1), 4: cutFrom(1, 2, 3) }, 3],
+    ["replicas that all are unreachable", { 1: cutFrom(2, 3), 2: cutFrom(1) }, 3],
   ])("with %s", (_, troubles, leader) => {
     expect(leaderAfter(stage(), troubles)).toBe(leader);
+  });
+
+  it("goes to a broker that reaches nobody only if no other leader has enough followers", () => {
+    expect(leaderAfter(stage([1, 2, 3], "3"), { 3: cutFrom(1, 2) })).toBe(3);
   });
 
   it("never goes to a replica that may lack committed records, even if unclean elections are allowed", () => {
@@ -89,6 +96,13 @@ describe("the troubles of brokers", () => {
     expect([1, 2].map((id) => troubles.isOnProbation(id))).toEqual([true, false]);
     tick(1);
     expect(troubles.isOnProbation(1)).toBe(false);
+  });
+
+  it("put a broker that reaches nobody on probation", () => {
+    const { troubles, beat, tick } = watch();
+    beat(3, cutFrom(1, 2));
+    tick(1);
+    expect(troubles.isOnProbation(3)).toBe(true);
   });
 
   it("get a broker fenced only if it is stalled, applies no metadata, and another one is not stalled", () => {

@@ -92,12 +92,12 @@ export class BrokerTroubles {
       this.#probation.set(id, Math.max(this.#ticks.probing, this.#probation.get(id) ?? 0));
     }
     for (const [id, report] of this.#current(committed)) {
-      const { stalledDirectoryIds, unreachableBrokerIds } = report.trouble;
       report.stuckTicks = report.metadataEnd < committed.end ? report.stuckTicks + 1 : 0;
-      if (stalledDirectoryIds.length > 0) this.#probation.set(id, this.#ticks.probation);
-      for (const other of unreachableBrokerIds)
-        if (committed.brokers.has(other)) this.#probation.set(other, this.#ticks.probation);
+      if (report.trouble.stalledDirectoryIds.length > 0) this.#probation.set(id, this.#ticks.probation);
     }
+    const links = brokenLinks(committed, this.#troubles(committed));
+    for (const id of [...links.map(([, to]) => to), ...blamedFor(links)])
+      this.#probation.set(id, this.#ticks.probation);
   }
 
   /** True if the broker is in trouble, or was a short while ago. It gets no preferred leaderships back. */
@@ -109,7 +109,7 @@ export class BrokerTroubles {
   takeUnchecked(image: MetadataImage): Troubles | null {
     if (this.#reports.size === 0 || this.#checked === image) return null;
     this.#checked = image;
-    return new Map(this.#current(image).map(([id, { trouble }]) => [id, trouble]));
+    return this.#troubles(image);
   }
 
   checkAgain(): void {
@@ -128,6 +128,10 @@ export class BrokerTroubles {
     const active = [...image.brokers.values()].filter(isActive);
     if (active.every(({ id }) => stalled.has(id))) return [];
     return active.filter(({ id }) => (stalled.get(id)?.stuckTicks ?? 0) >= this.#ticks.stuck);
+  }
+
+  #troubles(image: MetadataImage): Troubles {
+    return new Map(this.#current(image).map(([id, { trouble }]) => [id, trouble]));
   }
 
   /** The reports of fenced brokers and of earlier processes do not count. */
@@ -151,7 +155,7 @@ export function decideHandovers(image: MetadataImage, troubles: Troubles, topics
   const records: NewRecord[] = [];
   const counts = new Map<number, number>();
   for (const partition of allPartitions(image)) {
-    const leader = ranking.successorIn(partition);
+    const leader = ranking.successorIn(partition, settings);
     if (leader === null) continue;
     const { topicId, isr } = partition;
     const isOnline = (id: number): boolean => id === leader;
@@ -164,48 +168,84 @@ export function decideHandovers(image: MetadataImage, troubles: Troubles, topics
   return { records, counts };
 }
 
-/** One follower that cannot replicate outweighs all other brokers, which only send transaction markers. */
-const followerWeight = limits.brokersMax;
+type BrokenLink = readonly [from: number, to: number];
+
+function brokenLinks(image: MetadataImage, troubles: Troubles): BrokenLink[] {
+  return [...troubles].flatMap(([from, { unreachableBrokerIds }]) =>
+    [...new Set(unreachableBrokerIds)]
+      .filter((to) => isActive(image.brokers.get(to)))
+      .map((to): BrokenLink => [from, to]),
+  );
+}
+
+/**
+ * A few brokers that between them have an end of every broken link. Leaders and transaction coordinators call
+ * each other, so all links that matter work once these lead nothing. Of two ends with equally many broken
+ * links, the one that cannot be reached is blamed: that also lets the other one replicate again.
+ */
+function blamedFor(broken: readonly BrokenLink[]): Set<number> {
+  const blamed = new Set<number>();
+  for (let links = broken; links.length > 0; ) {
+    const scores = new Map<number, number>();
+    for (const [from, to] of links) {
+      scores.set(from, (scores.get(from) ?? 0) + links.length);
+      scores.set(to, (scores.get(to) ?? 0) + links.length + 1);
+    }
+    const [worst] = [...scores].sort((one, other) => other[1] - one[1] || one[0] - other[0])[0]!;
+    blamed.add(worst);
+    links = links.filter((link) => !link.includes(worst));
+  }
+  return blamed;
+}
+
+/** What speaks against a leader. The costs add up. */
+const costs = { blamed: 1, tooFewFollowers: 2, stalled: Number.POSITIVE_INFINITY } as const;
 
 class Ranking {
   readonly #image: MetadataImage;
   readonly #troubles: Troubles;
   /** By broker id: the brokers that cannot connect to it. */
-  readonly #cutOff = new Map<number, number[]>();
+  readonly #cutOff = new Map<number, Set<number>>();
+  readonly #blamed: ReadonlySet<number>;
 
   constructor(image: MetadataImage, troubles: Troubles) {
     this.#image = image;
     this.#troubles = troubles;
-    for (const [from, { unreachableBrokerIds }] of troubles)
-      for (const to of new Set(unreachableBrokerIds))
-        this.#cutOff.set(to, [...(this.#cutOff.get(to) ?? []), from]);
+    const links = brokenLinks(image, troubles);
+    for (const [from, to] of links)
+      this.#cutOff.set(to, (this.#cutOff.get(to) ?? new Set<number>()).add(from));
+    this.#blamed = blamedFor(links);
   }
 
   /** The replica that should lead instead of the current leader; null if none is better off. */
-  successorIn(partition: PartitionImage): number | null {
+  successorIn(partition: PartitionImage, settings: ElectionSettings): number | null {
     const { leader, replicas, isr, elr } = partition;
-    let least = leader < 0 ? 0 : this.#costOf(partition, leader);
-    if (least === 0) return null;
+    const costOf = (id: number): number => this.#costOf(partition, id, settings);
+    const current = leader < 0 ? 0 : costOf(leader);
+    if (current === 0) return null;
+    const isCutOff = (id: number): boolean => this.#cutOff.get(leader)?.has(id) === true;
     // The leader may have shrunk the in-sync set to itself already. Those who can reach it will rejoin.
-    const stranded = elr.filter((id) => this.#cutOff.get(leader)?.includes(id));
-    let successor: number | null = null;
-    for (const id of [...replicas.filter((one) => isr.includes(one)), ...stranded]) {
-      const cost = this.#costOf(partition, id);
-      if (cost >= least || !isReplicaOnline(this.#image, partition, id)) continue;
-      if (this.#isIn(partition, id, "strainedDirectoryIds")) continue;
-      least = cost;
-      successor = id;
-    }
-    return successor;
+    const better = [...replicas.filter((id) => isr.includes(id)), ...elr.filter(isCutOff)].filter(
+      (id) =>
+        costOf(id) < current &&
+        isReplicaOnline(this.#image, partition, id) &&
+        !this.#isIn(partition, id, "strainedDirectoryIds"),
+    );
+    // A replica that is cut off lacks the latest records, which were acknowledged with acks=1.
+    better.sort((one, other) => +isCutOff(one) - +isCutOff(other) || costOf(one) - costOf(other));
+    return better[0] ?? null;
   }
 
   /** 0 for a replica with no trouble. */
-  #costOf(partition: PartitionImage, id: number): number {
-    if (this.#isIn(partition, id, "stalledDirectoryIds")) return Number.POSITIVE_INFINITY;
-    let cost = 0;
-    for (const from of this.#cutOff.get(id) ?? [])
-      cost += partition.replicas.includes(from) ? followerWeight : 1;
-    return cost;
+  #costOf(partition: PartitionImage, id: number, settings: ElectionSettings): number {
+    if (this.#isIn(partition, id, "stalledDirectoryIds")) return costs.stalled;
+    const blame = this.#blamed.has(id) ? costs.blamed : 0;
+    const cutOff = this.#cutOff.get(id);
+    if (cutOff === undefined) return blame;
+    const { replicas, topicId } = partition;
+    const online = replicas.filter((one) => isReplicaOnline(this.#image, partition, one));
+    const needed = Math.min(online.length, settings.of(topicId).minInsyncReplicas);
+    return online.filter((one) => !cutOff.has(one)).length < needed ? blame + costs.tooFewFollowers : blame;
   }
 
   #isIn(

@@ -2,6 +2,7 @@
 // lasts, and recovers by itself afterwards. Whole brokers in virtual time, with the default timeouts.
 import { describe, expect, it } from "vitest";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import { ProducerClient } from "../../client/producer/producer.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 const settings = { "leader.imbalance.check.interval.seconds": 1 };
@@ -103,6 +104,13 @@ describe("a leader that its followers cannot connect to", () => {
     await expectStable(cluster, sick);
   });
 
+  it("is not said to be running while no controller can tell", async () => {
+    const { cluster, sick, others } = await stage("broker");
+    for (const id of others) cluster.node(id).crash({ kind: "process" });
+    await cluster.world.runFor(10_000);
+    expect(cluster.node(sick).running!.problems.warnings().join()).not.toContain("is running");
+  });
+
   it("gets its leadership back only after the port has opened", async () => {
     const { cluster, sick, firewall } = await stage("broker");
     firewall("refuse");
@@ -128,6 +136,26 @@ describe("a leader that its followers cannot connect to", () => {
     await expectStable(cluster, sick);
   });
 
+  it("keeps records with acks=1 if only one follower is cut off", async () => {
+    const { cluster, sick, others, firewall } = await stage("broker");
+    const controller = controllerOf(cluster);
+    const cutOff = others.find((id) => id !== controller)!;
+    await cluster.run(
+      cluster.admin.createTopics([{ name: "u", replicaAssignments: [[sick, cutOff, controller]] }]),
+    );
+    expect(await cluster.write("u", 10)).toBe(true);
+    const producer = new ProducerClient(cluster.env, { bootstrap: cluster.bootstrap, acks: 1 });
+    firewall("drop", [cutOff]);
+    for (let sent = 0; sent < 40; sent++) {
+      await cluster.run(producer.send({ topic: "u", value: "v" }));
+      await cluster.world.runFor(50);
+    }
+    await cluster.run(producer.close());
+    await cluster.until("it has handed over", () => partitionOf(cluster, "u").leader !== sick);
+    expect(await cluster.write("u", 10)).toBe(true);
+    expect(await cluster.run(countRecords(cluster, "u"))).toBe(42);
+  });
+
   it("stays if neither of two replicas can connect to the other, after one attempt at most", async () => {
     const { cluster, sick, others, firewall } = await stage("broker");
     const other = others.find((id) => id !== controllerOf(cluster))!;
@@ -139,7 +167,36 @@ describe("a leader that its followers cannot connect to", () => {
   });
 });
 
+describe("a leader that cannot connect to the other brokers", () => {
+  it("hands over, because it cannot ask their transaction coordinators", async () => {
+    const { cluster, sick, others } = await stage("controller");
+    const replicaAssignments = others.map((id) => [id, sick]);
+    await cluster.run(cluster.admin.createTopics([{ name: "followed", replicaAssignments }]));
+    await cluster.world.runFor(1_000);
+    for (const id of others) cluster.world.fabric.setFirewall(`n${sick}`, `n${id}`, "refuse");
+    await cluster.until("it has handed over", () => partitionOf(cluster).leader !== sick);
+    await msUntilWritten(cluster);
+    const { leaderEpoch } = partitionOf(cluster);
+    await cluster.world.runFor(35_000);
+    expect(partitionOf(cluster).leaderEpoch).toBe(leaderEpoch);
+  });
+});
+
 describe("brokers that do not vote", () => {
+  it("get a controller that they can reach if that is the only one of three", async () => {
+    for (const reachable of [1, 2, 3]) {
+      const cluster = await VirtualBrokers.start(4, (id) =>
+        id <= 3 ? { "process.roles": "controller", listeners: null } : {},
+      );
+      await cluster.run(cluster.admin.createTopics([{ name: "t" }]));
+      for (const id of [1, 2, 3])
+        if (id !== reachable) cluster.world.fabric.setFirewall("n4", `n${id}`, "refuse");
+      await cluster.world.runFor(15_000);
+      expect(controllerOf(cluster)).toBe(reachable);
+      expect(await cluster.write("t", 10)).toBe(true);
+    }
+  });
+
   it.each(["hands over", "dies"])(
     "find the new controller within their session if the old one %s",
     async (how) => {
@@ -222,6 +279,17 @@ describe("a full disk", () => {
     await cluster.world.runFor(200);
     expect(await msUntilWritten(cluster)).toBeLessThan(15_000);
     await expectStable(cluster, sick);
+  });
+
+  it("passes a leadership around only once if no disk has room for a large batch", async () => {
+    const { cluster } = await stage("broker", { "message.max.bytes": 8_000_000 });
+    for (const id of [1, 2, 3]) cluster.leaveFree(id, 18 * 1024 * 1024);
+    const options = { bootstrap: cluster.bootstrap, maxRequestBytes: 8_000_000, deliveryTimeoutMs: 45_000 };
+    const producer = new ProducerClient(cluster.env, options);
+    await expect(
+      cluster.run(producer.send({ topic: "t", value: new Uint8Array(3_000_000) })),
+    ).rejects.toThrow();
+    expect(partitionOf(cluster).leaderEpoch).toBeLessThanOrEqual(2);
   });
 
   it("moves nothing if all are full", async () => {
