@@ -6,7 +6,7 @@ import { GuessGate } from "../guess-gate.ts";
 import { isUsableToken, tokenForm } from "../http-token.ts";
 import { realClock } from "./clock.ts";
 import { realHashes } from "./hashes.ts";
-import { looksHashed, PasswordChecks, parsePasswordHash } from "./password-hash.ts";
+import { isForeignHash, looksHashed, PasswordChecks, parsePasswordHash } from "./password-hash.ts";
 import { realRandom } from "./random.ts";
 
 const reloadMs = 1_000;
@@ -40,7 +40,9 @@ export interface LoginFiles {
   readonly tokens: LoginFile | null;
   /** The names that may make changes. Null allows everyone who can log in. */
   readonly writers: readonly string[] | null;
-  /** Called when a file has become unusable. Its previous content stays in effect. */
+  /**
+   * Called when a line is ignored, or a file has become unusable and its previous content stays in effect.
+   */
   readonly onReloadFailure: (message: string) => void;
 }
 
@@ -91,11 +93,15 @@ export function tokenLogins(tokens: readonly string[]): HttpLogins {
 }
 
 /** Messages never quote a line: without "=", its name would be the secret. */
-function readSecrets({ setting, path }: LoginFile, kind: "password" | "token"): Secrets {
+function readSecrets(
+  { setting, path }: LoginFile,
+  kind: "password" | "token",
+  warn: (message: string) => void,
+): Secrets {
   try {
     // A pipe or a device would block the process.
     if (!statSync(path).isFile()) throw new Error("it is not a file");
-    return parseProperties(readFileSync(path, "utf8")).map(({ name, value, line }) => {
+    return parseProperties(readFileSync(path, "utf8")).flatMap(({ name, value, line }): Secrets => {
       if (name === "" || name.includes(":") || value === "")
         throw new Error(`line ${line} should be name=${kind}`);
       if (kind === "token" && !isUsableToken(value))
@@ -104,7 +110,10 @@ function readSecrets({ setting, path }: LoginFile, kind: "password" | "token"): 
         throw new Error(`the token in line ${line} is hashed, but only passwords can be`);
       if (looksHashed(value) && parsePasswordHash(value) === null)
         throw new Error(`the hash in line ${line} is damaged; make one with ottla security hash-password`);
-      return [name, value];
+      if (kind === "token" || !isForeignHash(value)) return [[name, value]];
+      const remedy = "make a new line with ottla security hash-password";
+      warn(`${setting}: line ${line} of ${path} has another program's hash, and is ignored; ${remedy}`);
+      return [];
     });
   } catch (error) {
     const reason = (error as Error).name === "Error" ? (error as Error).message : "it has an invalid escape";
@@ -119,7 +128,12 @@ function watchSecrets(
   onFailure: (message: string) => void,
 ): () => Secrets {
   if (file === null) return () => [];
-  let secrets = readSecrets(file, kind);
+  const warned = new Set<string>();
+  const warn = (message: string): void => {
+    if (!warned.has(message)) onFailure(message);
+    warned.add(message);
+  };
+  let secrets = readSecrets(file, kind, warn);
   if (secrets.length === 0) throw new Error(`${file.setting}: ${file.path} has no line name=${kind}`);
   let readMs = performance.now();
   let failure: string | null = null;
@@ -127,7 +141,7 @@ function watchSecrets(
     if (performance.now() - readMs < reloadMs) return secrets;
     readMs = performance.now();
     try {
-      secrets = readSecrets(file, kind);
+      secrets = readSecrets(file, kind, warn);
       failure = null;
     } catch (error) {
       const { message } = error as Error;

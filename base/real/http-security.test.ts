@@ -141,7 +141,23 @@ describe("logins", () => {
     ]);
   });
 
+  it.each([
+    `$2y$05$${"a".repeat(53)}`,
+    `$apr1$salt$${"a".repeat(22)}`,
+    `{SHA}${"a".repeat(27)}=`,
+    `MD5:${"a".repeat(32)},admin`,
+  ])("does not take the hash %s for a password", async (hash) => {
+    const warnings: string[] = [];
+    const known = logins(`ada=$1\nbob:${hash}`, { onReloadFailure: (text) => void warnings.push(text) });
+    expect(await known.identify(basic("bob", hash), "")).toBeNull();
+    expect(await known.identify(basic("ada", "$1"), "")).toMatchObject({ name: "ada" });
+    expect(warnings).toEqual([expect.stringContaining("line 2 of")]);
+  });
+
   it("refuses a malformed file without quoting it", () => {
+    const hash = `$scrypt$ln=14,r=8,p=5$${"A".repeat(22)}$${"A".repeat(43)}`;
+    for (const line of [`ada="${hash}"`, `ada=secretbob=${hash}`])
+      expect(() => logins(line)).toThrow("hash in line 1 is damaged");
     expect(() => logins("ada=a\nhunter2")).toThrow(
       /^passwords: \S+ cannot be used: line 2 should be name=password$/,
     );

@@ -17,7 +17,18 @@ const waitingMax = 256;
 const crypto = () => process.getBuiltinModule("node:crypto");
 const base64 = (bytes: Buffer): string => bytes.toString("base64").replaceAll("=", "");
 
-export const looksHashed = (text: string): boolean => text.startsWith(prefix);
+/** Also if it is in quotes, or follows another line, so that it cannot pass for a plain password. */
+export const looksHashed = (text: string): boolean => text.includes(prefix);
+
+/** The formats of crypt, htpasswd and Jetty. Confluent's servers use Jetty's, with roles after a comma. */
+const foreignHashes = [
+  /^\$(2[abxy]|apr1|[156]|argon2\w+)\$\S+\$\S{22}/,
+  /^\{SHA\}\S{27}=/,
+  /^MD5:[\da-f]{32}/i,
+  /^CRYPT:\S{13}/,
+];
+
+export const isForeignHash = (text: string): boolean => foreignHashes.some((form) => form.test(text));
 
 /** Null if it is malformed, or would take too much memory or time. */
 export function parsePasswordHash(text: string): PasswordHash | null {

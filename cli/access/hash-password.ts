@@ -1,4 +1,5 @@
 // adapter: `ottla security hash-password` prints a line for the password file of an HTTP server.
+import { fstatSync } from "node:fs";
 import { hashPassword } from "../../base/real/password-hash.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
@@ -17,5 +18,7 @@ export async function printHashedLogin(
   const line = `${name}=${await hashPassword(password)}`;
   if (flags.json) return printJson({ name, line, password: isGenerated ? password : null });
   if (isGenerated) progress(`the password of ${name}, which cannot be shown again: ${password}`);
-  print(line);
+  // A file to which the line is appended may lack its final line break.
+  const output = fstatSync(1);
+  print(output.isFile() && output.size > 0 ? `\n${line}` : line);
 }
