@@ -95,3 +95,14 @@ describe("health", () => {
     expect((await statusOf(cluster)).slice(0, 2)).toEqual([smoke, expect.stringContaining("is fenced")]);
   });
 });
+
+it("waits for a broker that starts late, if it is asked to wait", async () => {
+  const cluster = await startCluster({});
+  const { env, bootstrap } = cluster;
+  cluster.node(5).crash({ kind: "process" });
+  await cluster.world.runFor(3_000);
+  env.clock.after(20_000, () => cluster.node(5).start());
+  const options = { command: (args: string) => args, waitMs: 60_000 };
+  const { findings } = await cluster.run(clusterStatus(env, { bootstrap }, options));
+  expect(findings.filter(({ kind }) => kind !== "note")).toEqual([]);
+});

@@ -41,7 +41,10 @@ export interface ClusterStatus {
   readonly findings: readonly Finding[];
 }
 
-/** Inspects the cluster, and does so again for a while if the only problems are transient ones. */
+/**
+ * Inspects the cluster, and does so again for a while if the only problems are transient ones. Within
+ * `waitMs`, any problem may pass: a broker that has not started yet looks like one that is down.
+ */
 export async function clusterStatus(
   env: ClientEnv,
   config: ConnectionConfig,
@@ -55,8 +58,10 @@ export async function clusterStatus(
     // A broker that has just started lists no brokers until it has read the metadata.
     const isStarting = report.brokers.length === 0;
     const mayPass = isStarting || (kinds.has("transient") && !kinds.has("problem"));
-    const limitMs = Math.max(settleMs, isStarting ? (options.waitMs ?? timeouts.requestTimeoutMs) : 0);
-    if (!mayPass || env.clock.monotonicMs() - startMs >= limitMs) return { report, findings };
+    const startingMs = isStarting && options.waitMs === undefined ? timeouts.requestTimeoutMs : 0;
+    const limitMs = Math.max(mayPass ? settleMs : 0, startingMs, options.waitMs ?? 0);
+    const isHealthy = !mayPass && !kinds.has("problem");
+    if (isHealthy || env.clock.monotonicMs() - startMs >= limitMs) return { report, findings };
     await sleep(env.clock, 3 * pollMs);
   }
 }
