@@ -203,6 +203,10 @@ export class RunningNode {
     this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
     this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
+    this.problems.add(() => this.tls.problems());
+    this.problems.add(() =>
+      raft.twinProblem === null ? [] : [{ kind: "duplicate-id", text: raft.twinProblem }],
+    );
     this.peer = peerApi({ env, controller: localController, raft, broker: this.brokerServer });
     raft.onLeaderChange((leader, term) => this.#leaderChanged(leader, term));
   }
@@ -319,7 +323,7 @@ export class RunningNode {
 }
 
 function createRaft(
-  { config, env, peers, directories }: NodeParts,
+  { config, env, peers, directories, incarnationId }: NodeParts,
   { events, timeline, image }: { events: MetadataLogEvents; timeline: NodeTimeline; image(): MetadataImage },
 ): RaftNode {
   const { metadata } = directories;
@@ -333,6 +337,7 @@ function createRaft(
     clusterId: directories.clusterId,
     nodeId: config.nodeId,
     directoryId: metadata.identity.directoryId,
+    processId: incarnationId,
     voters: config.voters.map(({ directoryId, ...voter }) =>
       directoryId === null ? voter : { ...voter, directoryId },
     ),

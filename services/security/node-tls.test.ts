@@ -37,7 +37,7 @@ function start(...overrides: string[]) {
   const note: Log["warn"] = (fields, message) => void lines.push(`${message} ${JSON.stringify(fields)}`);
   const log: Log = { debug() {}, info: note, warn: note, error: note, child: () => log };
   const clock = Object.assign(Object.create(null), {
-    wallMs: () => Date.now(),
+    wallMs: () => Date.now() + world.scheduler.nowMs,
     monotonicMs: () => env.clock.monotonicMs(),
     after: env.clock.after.bind(env.clock),
   });
@@ -114,6 +114,16 @@ describe("a node", () => {
     const exposed = await metrics.expose();
     expect(exposed).toMatch(/ottla_tls_certificate_expiry_days\{listener="SSL",store="key"\} 29\.9/);
     expect(exposed).toMatch(/ottla_tls_certificate_expiry_days\{listener="SSL",store="trust"\} 99\.9/);
+  });
+
+  it("has a problem once its certificate has expired", async () => {
+    const { tls, world } = start(store);
+    tls.ofListener("SSL");
+    expect(tls.problems()).toEqual([]);
+    await world.runFor(31 * 86_400_000);
+    expect(tls.problems()).toMatchObject([
+      { kind: "certificate-invalid", detail: expect.stringContaining("expired on") },
+    ]);
   });
 
   it("notices new files without any connection, and warns once of a near expiry", async () => {

@@ -7,6 +7,7 @@ import type { CertificateInfo, TlsMaterial, TlsSource, TlsSpec } from "../../bas
 import type { PeerIdentity, TlsStatus } from "../../proto/security/tls-status.ts";
 import { type ListenerTls, type ListenerTlsOptions, listenerTls } from "../config/listener-tls.ts";
 import type { ConfigValues } from "../config/values.ts";
+import type { NodeProblem } from "../problems/node-problem.ts";
 import { type CertificateUse, type Flaw, flawsOf, newFlaws } from "./certificate-flaws.ts";
 
 type TlsEnv = Pick<Env, "clock" | "log" | "metrics" | "network">;
@@ -69,6 +70,16 @@ export class NodeTls {
     const flaws = this.#flaws().map(({ listener, kind, text }) => ({ listener, kind, text }));
     const refusedFiles = [...this.#bySpec.values()].flatMap((source) => source.refusal?.() ?? []);
     return { flaws, refusedFiles, peer: this.#peer && this.#identityWith(this.#peer.tls.source.current()) };
+  }
+
+  /** Other flaws may concern only some clients. The detail names the certificate. */
+  problems(): NodeProblem[] {
+    const invalid = this.#flaws().find(({ kind }) => kind === "validity");
+    if (invalid === undefined) return [];
+    const text =
+      `the TLS certificate of its listener ${invalid.listener} has expired or is not valid yet, so new ` +
+      "connections fail. Renew it, or correct the clock";
+    return [{ kind: "certificate-invalid", text, detail: invalid.text }];
   }
 
   /** To be called once all listeners are open. */

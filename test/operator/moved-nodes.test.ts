@@ -1,6 +1,8 @@
 // test: nodes get new peer addresses and keep their disks. Once the settings are corrected, the cluster works
 // again, although its metadata still has the old addresses.
 import { describe, expect, it } from "vitest";
+import { uuidFromBytes } from "../../base/uuid.ts";
+import { SimNode } from "../sim/sim-node.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 interface Layout {
@@ -93,8 +95,62 @@ describe("nodes with new addresses", () => {
     broker.config = { ...config, voters: [{ id: 1, host: "n1", port: 3, directoryId: null }] };
     broker.start();
     await cluster.world.runFor(7_000);
-    expect(cluster.world.logs.tail(100)).toMatch(
-      /cannot connect to controller 1 at n1:3 or n1:1\..*ECONNREFUSED/,
-    );
+    expect(cluster.world.logs.tail(100)).toMatch(/cannot connect to controller 1 at n1:3\..*ECONNREFUSED/);
+  });
+
+  it("are found at a recorded address if only some settings are out of date", async () => {
+    const cluster = await start(threeControllers);
+    const leader = cluster.nodes.find(({ running }) => running!.raft.isLeader())!.id;
+    const broker = cluster.node(4);
+    broker.crash({ kind: "process" });
+    const voters = broker.config.voters.map((one) => (one.id === leader ? { ...one, port: 3 } : one));
+    broker.config = { ...broker.config, voters };
+    broker.start();
+    await cluster.until("it is ready", () => broker.running?.notReady().length === 0);
+    expect(broker.running!.raft.leaderId()).toBe(leader);
+  });
+
+  it.each([1, 4])("stay away from the old addresses, where the original of node %i may run", async (id) => {
+    const cluster = await start(combined);
+    const copy = cluster.node(id);
+    copy.crash({ kind: "process" });
+    await cluster.world.runFor(3_000);
+    const address = { host: `n${id}`, port: 2 };
+    const voters = copy.config.voters.map((one) => ({ ...one, port: 2 }));
+    copy.config = { ...copy.config, voters, peerListener: address, peerAdvertised: address };
+    copy.start();
+    await cluster.world.runFor(15_000);
+    expect(copy.running!.raft.leaderId()).toBe(-1);
+    expect(cluster.node(2).running!.image.brokers.get(id)).toMatchObject({ fenced: true, peerPort: 1 });
+  });
+});
+
+describe("a second process with the id of a voter", () => {
+  it("is a problem of both, until it stops", async () => {
+    const cluster = await start(combined);
+    const original = cluster.node(3);
+    const twin = new SimNode({
+      world: cluster.world,
+      name: "n5",
+      config: original.config,
+      directoryId: uuidFromBytes(cluster.world.random.bytes(16)),
+      tap: () => {},
+      onNodeFailure: ({ error }) => expect.fail(String(error)),
+    });
+    const kinds = ({ running }: SimNode): string[] => running!.problems.list().map(({ kind }) => kind);
+    twin.start();
+    await cluster.world.runFor(7_000);
+    expect([kinds(original), kinds(twin)]).toEqual([["duplicate-id"], ["duplicate-id"]]);
+    expect(twin.running!.problems.warnings().join()).toContain("node.id 3 is running at n3:1");
+    twin.crash({ kind: "process" });
+    await cluster.until("it is forgotten", () => kinds(original).length === 0);
+  });
+
+  it("is not suspected by a voter that waits for the others", async () => {
+    const cluster = await start(combined);
+    for (const node of cluster.nodes) node.crash({ kind: "process" });
+    cluster.node(1).start();
+    await cluster.world.runFor(12_000);
+    expect(cluster.node(1).running!.problems.list()).toEqual([]);
   });
 });

@@ -30,6 +30,8 @@ export interface SimNodeOptions {
   world: VirtualWorld;
   config: NodeConfig;
   directoryId: string;
+  /** Of its machine. Default: "n" and the node's id. */
+  name?: string;
   /** The share of its processes that speak Raft as the first three releases did. Default: 0. */
   olderRaftShare?: number;
   tap: PeerTap;
@@ -67,7 +69,7 @@ export class SimNode {
     this.#options = options;
     this.id = options.config.nodeId;
     this.config = options.config;
-    this.name = `n${this.id}`;
+    this.name = options.name ?? `n${this.id}`;
     this.machine = options.world.addNode(this.name);
     this.machine.onCrash = () => {
       this.running = null;

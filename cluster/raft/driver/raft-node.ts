@@ -30,6 +30,7 @@ import { RaftMetrics, type RaftStatus, statusOf } from "./raft-status.ts";
 import { batchBaseAt, openStorage, type RaftStorage, trimLog } from "./raft-storage.ts";
 import { SnapshotExchange } from "./snapshot-store.ts";
 import { RaftTransport } from "./transport.ts";
+import { TwinCheck } from "./twin-check.ts";
 import { VoteWriter } from "./vote-file.ts";
 
 /** What `start` creates. */
@@ -37,6 +38,7 @@ interface Running {
   readonly core: RaftCore;
   readonly runner: EffectRunner;
   readonly transport: RaftTransport;
+  readonly twinCheck: TwinCheck;
   readonly applyQueue: ApplyQueue;
   readonly voteWriter: VoteWriter;
   readonly snapshots: SnapshotExchange;
@@ -123,6 +125,14 @@ export class RaftNode {
     const { env, options, log, clock } = this;
     const { nodeId, clusterId, peers, events } = options;
     const core = this.makeCore(storage);
+    const twinCheck = new TwinCheck({
+      processId: options.processId ?? options.directoryId,
+      peers,
+      clock,
+      log: env.log,
+      addresses: () => this.addressesOf(nodeId),
+      hello: () => core.hello(nodeId),
+    });
     const transport = new RaftTransport({
       nodeId,
       clusterId,
@@ -136,6 +146,7 @@ export class RaftNode {
       isNeeded: (id) => core.state.leaderId < 0 || core.state.voterSet.get(id) !== null,
       hello: (toId) => core.hello(toId),
       onMessage: (message) => this.received(message),
+      intercept: (message, stream) => twinCheck.answer(message, stream),
       onBroken: (id) => this.post({ kind: "unreachable", id }),
       onRefused: (id) => this.post({ kind: "refused", id }),
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
@@ -181,7 +192,7 @@ export class RaftNode {
       onTransferFailed: () => this.transferWaiters.settle(false),
       onVoterChangeEnded: (number, refusal) => this.voterRequests.ended(number, refusal),
     });
-    return { core, runner, transport, applyQueue, voteWriter, snapshots };
+    return { core, runner, transport, twinCheck, applyQueue, voteWriter, snapshots };
   }
 
   private makeCore({ hardState, snapshot }: RaftStorage): RaftCore {
@@ -224,6 +235,11 @@ export class RaftNode {
   /** Where this node connects to a voter. Null for other nodes. */
   addressOf(nodeId: number): PeerAddress | null {
     return this.running?.transport.addressOf(nodeId) ?? null;
+  }
+
+  /** Null unless a second process has this node's id. */
+  get twinProblem(): string | null {
+    return this.running?.twinCheck.problem ?? null;
   }
 
   /**
@@ -317,6 +333,7 @@ export class RaftNode {
     const { running } = this;
     if (running === null) return;
     running.transport.close();
+    running.twinCheck.stop();
     await running.voteWriter.idle();
     await running.snapshots.close();
   }
@@ -426,7 +443,23 @@ export class RaftNode {
     const known = this.knownVoters().filter(({ id }) => id === nodeId);
     const addresses = known.map(({ host, port }) => ({ nodeId, host, port }));
     const other = this.options.otherAddressOf?.(nodeId) ?? null;
+    if (this.options.voters.some(({ id }) => id === nodeId) && this.hasQuorumMoved())
+      return addresses.slice(0, 1);
     return other === null ? addresses : [...addresses, other];
+  }
+
+  /**
+   * True if the settings have none of the recorded addresses. This node may then be a copy, and the original
+   * cluster may still run there: it has the same ids, so it would take this node for one of its own.
+   */
+  private hasQuorumMoved(): boolean {
+    const { voters } = this.options;
+    const recorded = this.running!.core.state.voterSet.voters.filter(({ id }) =>
+      voters.some((one) => one.id === id),
+    );
+    const isConfigured = ({ id, host, port }: Voter): boolean =>
+      voters.some((one) => one.id === id && one.host === host && one.port === port);
+    return recorded.length > 0 && !recorded.some(isConfigured);
   }
 
   private knownVoters(): Pick<Voter, "id" | "host" | "port">[] {
@@ -444,7 +477,10 @@ export class RaftNode {
   // ---- Results of the core ----
 
   private leaderChanged(leaderId: number, term: number): void {
-    if (leaderId >= 0) this.connect();
+    if (leaderId >= 0) {
+      this.connect();
+      this.running!.twinCheck.stop();
+    }
     for (const listener of [...this.leaderListeners]) listener(leaderId, term);
   }
 

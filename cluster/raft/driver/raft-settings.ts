@@ -51,6 +51,8 @@ export interface RaftNodeOptions {
    * voter.
    */
   readonly directoryId: Uuid;
+  /** Differs for each process. Default: the directory's id. */
+  readonly processId?: Uuid;
   /** Whether the node can be a voter, and lead. Default: true. */
   readonly mayVote?: boolean;
   /** The largest metadata.version that this node supports. Default: 0. */

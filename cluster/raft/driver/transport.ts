@@ -39,6 +39,8 @@ interface TransportOptions {
   isNeeded(id: number): boolean;
   hello(toId: number): RaftMessage;
   onMessage(message: RaftMessage): void;
+  /** Sees the first message of an inbound stream before it is checked. True: it has dealt with it. */
+  intercept(message: RaftMessage, stream: RaftStream): boolean;
   onBroken(id: number): void;
   onRefused(id: number): void;
   onTimelineEvent(event: RaftTimelineEvent): void;
@@ -159,6 +161,7 @@ export class RaftTransport {
   }
 
   private receivedOn(inbound: Inbound, message: RaftMessage): void {
+    if (inbound.id === null && this.options.intercept(message, inbound.stream)) return;
     if (!this.received(message, message.echo && inbound.id !== null)) {
       // Later messages on this stream would be invalid, too.
       inbound.stream.close();
