@@ -59,6 +59,8 @@ const bugs: Readonly<Record<string, string>> = {
   "outages-h2-11": "a coordinator that was fenced for its full disk did not send clients to its successor",
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
   "operator-c-42": "a start without the metadata directory left a second copy, which a later start preferred",
+  "operator-d27a-91": "a check expected a replica back that had been copied below a mount point",
+  "outages-d27a-25": "a broker that could not connect to the transaction coordinators kept its leaderships",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);

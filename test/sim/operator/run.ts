@@ -9,6 +9,7 @@ import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import type { TraceLine } from "../../../base/virtual/trace.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { ForeignDirectoryError } from "../../../cluster/log/directory-identity.ts";
+import { isDirectoryLost, type MetadataImage } from "../../../cluster/metadata/image.ts";
 import { CheckCounts, Violation } from "../invariants.ts";
 import { failureOf, type Outcome } from "../outcome.ts";
 import type { Plan } from "../plan.ts";
@@ -209,7 +210,8 @@ export class OperatorRun {
 
   async #elect(after: string): Promise<void> {
     const text = (): string => `after ${after}, these have no leader: ${this.#offline()}`;
-    this.#checks.hold("operator: intact logs come back by themselves", this.#hasDamage, text);
+    const isExpected = this.#hasDamage || this.#awaitsHiddenLogs();
+    this.#checks.hold("operator: intact logs come back by themselves", isExpected, text);
     this.#count("unclean elections");
     // A salvaged log may be the longest, although another replica has what its hole lacks.
     const isSalvaged = (node: SimNode): boolean =>
@@ -218,10 +220,24 @@ export class OperatorRun {
     await this.#admin((admin) => admin.electLeaders({ election: "unclean" }).catch(() => {}));
   }
 
-  #partitions() {
+  /**
+   * A replica that was copied into an empty mount point may have become the only eligible one. The mount then
+   * hides it, and only the operator can say that it will not return.
+   */
+  #awaitsHiddenLogs(): boolean {
+    const image = this.#latestImage()!;
+    return this.#partitions()
+      .filter(({ leader }) => leader < 0)
+      .every((one) => one.elr.length > 0 && one.elr.every((id) => isDirectoryLost(image, one, id)));
+  }
+
+  #latestImage(): MetadataImage | undefined {
     const images = this.cluster.nodes.flatMap(({ running }) => running?.image ?? []);
-    const [latest] = images.toSorted((one, other) => other.end - one.end);
-    return [...(latest?.topics.values() ?? [])].flatMap(({ name, partitions: all }) =>
+    return images.toSorted((one, other) => other.end - one.end)[0];
+  }
+
+  #partitions() {
+    return [...(this.#latestImage()?.topics.values() ?? [])].flatMap(({ name, partitions: all }) =>
       all.map((one) => ({ ...one, name: `${name}-${one.partition}` })),
     );
   }
