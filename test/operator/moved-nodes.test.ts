@@ -2,6 +2,7 @@
 // again, although its metadata still has the old addresses.
 import { describe, expect, it } from "vitest";
 import { uuidFromBytes } from "../../base/uuid.ts";
+import { copyOf, put } from "../sim/operator/disks.ts";
 import { SimNode } from "../sim/sim-node.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
@@ -98,16 +99,52 @@ describe("nodes with new addresses", () => {
     expect(cluster.world.logs.tail(100)).toMatch(/cannot connect to controller 1 at n1:3\..*ECONNREFUSED/);
   });
 
-  it("are found at a recorded address if only some settings are out of date", async () => {
-    const cluster = await start(threeControllers);
-    const leader = cluster.nodes.find(({ running }) => running!.raft.isLeader())!.id;
-    const broker = cluster.node(4);
-    broker.crash({ kind: "process" });
-    const voters = broker.config.voters.map((one) => (one.id === leader ? { ...one, port: 3 } : one));
-    broker.config = { ...broker.config, voters };
-    broker.start();
-    await cluster.until("it is ready", () => broker.running?.notReady().length === 0);
-    expect(broker.running!.raft.leaderId()).toBe(leader);
+  it("are found if they move one after the other", async () => {
+    const cluster = await start(combined);
+    for (const moved of [[1], [1, 2], [1, 2, 3]]) {
+      const addressOf = (id: number) => ({ host: `n${id}`, port: moved.includes(id) ? 2 : 1 });
+      const voters = combined.voters.map((id) => ({ id, directoryId: null, ...addressOf(id) }));
+      const first = cluster.node(moved.at(-1)!);
+      for (const node of [first, ...cluster.nodes.filter((one) => one !== first)]) {
+        node.crash({ kind: "process" });
+        const address = addressOf(node.id);
+        node.config = { ...node.config, voters, peerListener: address, peerAdvertised: address };
+        node.start();
+        await cluster.until("it is ready", () => node.running?.notReady().length === 0);
+        await cluster.until("a write succeeds", () => cluster.write("t", 10));
+      }
+    }
+    await expectWorking(cluster, [1, 2, 3]);
+  });
+
+  it("reach voters that the settings do not list", async () => {
+    const cluster = await start(combined);
+    move(cluster, [1], [1]);
+    await expectWorking(cluster, [1]);
+    cluster.node(1).crash({ kind: "process" });
+    await cluster.until("another leads", () => cluster.nodes.some(({ running }) => running?.raft.isLeader()));
+  });
+
+  it.each([1, 2])("stay away from such voters if the original of node %i is running", async (id) => {
+    const cluster = await start(combined);
+    const original = cluster.node(id);
+    const address = { host: "n5", port: 1 };
+    const voters = [{ id: 1, directoryId: null, host: id === 1 ? "n5" : "n6", port: 1 }];
+    const copy = new SimNode({
+      world: cluster.world,
+      name: "n5",
+      config: { ...original.config, voters, peerListener: address, peerAdvertised: address },
+      directoryId: original.running!.raft.status()!.voters.find((one) => one.id === id)!.directoryId!,
+      tap: () => {},
+      onNodeFailure: ({ error }) => expect.fail(String(error)),
+    });
+    put(copy, "/data", copyOf(original, "/data"));
+    copy.start();
+    await cluster.world.runFor(20_000);
+    expect(copy.running!.raft.leaderId()).toBe(-1);
+    expect(copy.running!.problems.warnings().join()).toContain(`copy of the node that runs at n${id}:1`);
+    expect(original.running!.notReady()).toEqual([]);
+    expect(await cluster.write("t", 10)).toBe(true);
   });
 
   it.each([1, 4])("stay away from the old addresses, where the original of node %i may run", async (id) => {

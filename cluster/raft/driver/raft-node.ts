@@ -30,7 +30,7 @@ import { RaftMetrics, type RaftStatus, statusOf } from "./raft-status.ts";
 import { batchBaseAt, openStorage, type RaftStorage, trimLog } from "./raft-storage.ts";
 import { SnapshotExchange } from "./snapshot-store.ts";
 import { RaftTransport } from "./transport.ts";
-import { TwinCheck } from "./twin-check.ts";
+import { originalAddressOf, TwinCheck } from "./twin-check.ts";
 import { VoteWriter } from "./vote-file.ts";
 
 /** What `start` creates. */
@@ -132,6 +132,8 @@ export class RaftNode {
       log: env.log,
       addresses: () => this.addressesOf(nodeId),
       hello: () => core.hello(nodeId),
+      originalAddress: originalAddressOf(nodeId, options.voters, core.state.voterSet.voters),
+      onNoOriginal: () => this.connect(),
     });
     const transport = new RaftTransport({
       nodeId,
@@ -333,7 +335,7 @@ export class RaftNode {
     const { running } = this;
     if (running === null) return;
     running.transport.close();
-    running.twinCheck.stop();
+    running.twinCheck.close();
     await running.voteWriter.idle();
     await running.snapshots.close();
   }
@@ -438,28 +440,16 @@ export class RaftNode {
     return connected.length >= voterSet.majority && !isSoughtInVain(core.state);
   }
 
-  /** The settings come first, because that is where an operator corrects an address. */
+  /**
+   * The settings overrule the metadata. That is where an operator corrects an address, and at the old one the
+   * original of a restored cluster may still run.
+   */
   private addressesOf(nodeId: number): PeerAddress[] {
     const known = this.knownVoters().filter(({ id }) => id === nodeId);
     const addresses = known.map(({ host, port }) => ({ nodeId, host, port }));
+    if (this.options.voters.some(({ id }) => id === nodeId)) return addresses.slice(0, 1);
     const other = this.options.otherAddressOf?.(nodeId) ?? null;
-    if (this.options.voters.some(({ id }) => id === nodeId) && this.hasQuorumMoved())
-      return addresses.slice(0, 1);
     return other === null ? addresses : [...addresses, other];
-  }
-
-  /**
-   * True if the settings have none of the recorded addresses. This node may then be a copy, and the original
-   * cluster may still run there: it has the same ids, so it would take this node for one of its own.
-   */
-  private hasQuorumMoved(): boolean {
-    const { voters } = this.options;
-    const recorded = this.running!.core.state.voterSet.voters.filter(({ id }) =>
-      voters.some((one) => one.id === id),
-    );
-    const isConfigured = ({ id, host, port }: Voter): boolean =>
-      voters.some((one) => one.id === id && one.host === host && one.port === port);
-    return recorded.length > 0 && !recorded.some(isConfigured);
   }
 
   private knownVoters(): Pick<Voter, "id" | "host" | "port">[] {
@@ -469,9 +459,10 @@ export class RaftNode {
 
   /** Opens streams to all voters: the configured ones, those in the log, and those that others report. */
   private connect(): void {
-    const { core, transport } = this.running!;
+    const { core, transport, twinCheck } = this.running!;
     this.connectedTo = [core.state.voterSet.voters, core.state.hint?.voters];
-    transport.connect(this.knownVoters().map(({ id }) => id));
+    const voters = twinCheck.mayBeCopy ? this.options.voters : this.knownVoters();
+    transport.connect(voters.map(({ id }) => id));
   }
 
   // ---- Results of the core ----

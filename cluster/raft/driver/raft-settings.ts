@@ -59,7 +59,7 @@ export interface RaftNodeOptions {
   readonly versionMax?: number;
   /** All configured voters. */
   readonly voters: readonly ConfiguredVoter[];
-  /** Another address of a voter, for when neither the configured nor the recorded one works. */
+  /** Another address of a voter, for when the settings lack it and the recorded one does not work. */
   otherAddressOf?(id: number): PeerAddress | null;
   /** An open log. The owner closes it after `stop`. */
   readonly log: ReplicaLog;

@@ -2,15 +2,35 @@
 // nodes talk to only one of the two, so the second hears of no leader, and takes over when the first stops.
 //
 // A node that has not heard of a leader since its start therefore calls the addresses of its own id. Caller
-// and callee tell each other which process they are. Older releases refuse the call.
+// and callee tell each other which process they are. Older releases refuse the call. A restored voter asks at
+// its recorded address before it trusts those of the others, where its original cluster may still run.
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import type { PeerAddress, PeerCaller, Peers, RaftMessage } from "../../../proto/peer/peer-api.ts";
+import type { Voter } from "../core/events.ts";
 import type { RaftStream } from "./voter-link.ts";
 
 const checkEveryMs = 5_000;
 const forgetAfterMs = 3 * checkEveryMs;
+const originalMsMax = 2_000;
+
+type Listed = Pick<Voter, "id" | "host" | "port">;
+
+const textOf = ({ host, port }: Omit<Listed, "id">): string => `${host}:${port}`;
+
+/** The recorded address of this voter, if the settings move some voters and say nothing about others. */
+export function originalAddressOf(
+  nodeId: number,
+  configured: readonly Listed[],
+  recorded: readonly Listed[],
+): PeerAddress | null {
+  const settings = new Map(configured.map((one) => [one.id, textOf(one)]));
+  const hasMoved = recorded.some((one) => settings.has(one.id) && settings.get(one.id) !== textOf(one));
+  const hasUnlisted = recorded.some(({ id }) => id !== nodeId && !settings.has(id));
+  const own = recorded.find(({ id }) => id === nodeId);
+  return hasMoved && hasUnlisted && own !== undefined ? { nodeId, host: own.host, port: own.port } : null;
+}
 
 interface TwinCheckOptions {
   readonly processId: Uuid;
@@ -21,10 +41,17 @@ interface TwinCheckOptions {
   addresses(): readonly PeerAddress[];
   /** From this node to itself. */
   hello(): RaftMessage;
+  readonly originalAddress: PeerAddress | null;
+  /** `mayBeCopy` has become false. */
+  onNoOriginal(): void;
 }
 
 export class TwinCheck {
+  /** While this is true, the node must connect only to configured addresses. */
+  mayBeCopy: boolean;
   readonly #options: TwinCheckOptions;
+  readonly #stopLooking: (() => void) | null;
+  #copyProblem: string | null = null;
   #callers: PeerCaller[] = [];
   #timer: Timer;
   #seen: { readonly text: string; readonly atMs: number } | null = null;
@@ -32,13 +59,15 @@ export class TwinCheck {
   constructor(options: TwinCheckOptions) {
     this.#options = options;
     this.#timer = options.clock.after(checkEveryMs, () => this.#call());
+    this.mayBeCopy = options.originalAddress !== null;
+    this.#stopLooking = options.originalAddress && this.#lookForOriginal(options.originalAddress);
   }
 
   /** Null unless a second process was noticed a moment ago. */
   get problem(): string | null {
     const isRecent =
       this.#seen !== null && this.#options.clock.monotonicMs() - this.#seen.atMs < forgetAfterMs;
-    return isRecent ? this.#seen!.text : null;
+    return this.#copyProblem ?? (isRecent ? this.#seen!.text : null);
   }
 
   /** Answers the first message on a stream if it is such a call. Returns false for any other message. */
@@ -55,22 +84,59 @@ export class TwinCheck {
     for (const caller of this.#callers.splice(0)) caller.close();
   }
 
+  close(): void {
+    this.stop();
+    this.#stopLooking?.();
+  }
+
   #call(): void {
-    const { clock, peers, addresses } = this.#options;
+    const { clock, addresses } = this.#options;
     this.stop();
     this.#timer = clock.after(checkEveryMs, () => this.#call());
-    for (const [text, address] of new Map(addresses().map((one) => [`${one.host}:${one.port}`, one]))) {
-      const caller = peers.connect(address);
-      this.#callers.push(caller);
-      const stream = caller.openRaft();
-      stream.start({
-        onMessage: (message) => {
-          if (this.#isOwnHello(message)) this.#note(message, `is running at ${text}`);
-        },
-        onClose: () => {},
-      });
-      stream.send(this.#hello());
-    }
+    for (const address of new Map(addresses().map((one) => [textOf(one), one])).values())
+      this.#callers.push(
+        this.#ask(address, (answer) => answer && this.#note(answer, `is running at ${textOf(address)}`)),
+      );
+  }
+
+  #lookForOriginal(address: PeerAddress): () => void {
+    const { clock, log, processId, onNoOriginal } = this.#options;
+    let isOver = false;
+    const end = (): void => {
+      isOver = true;
+      timer.cancel();
+      caller.close();
+    };
+    const decide = (answer: RaftMessage | null): void => {
+      if (isOver) return;
+      end();
+      if (answer === null || answer.fromDirectoryId === processId) {
+        this.mayBeCopy = false;
+        onNoOriginal();
+        return;
+      }
+      this.#copyProblem =
+        `it is a copy of the node that runs at ${textOf(address)}, and stays away from that cluster. List ` +
+        "every voter with its new address in controller.quorum.voters, and restart it";
+      log.error({}, this.#copyProblem);
+    };
+    const timer = clock.after(originalMsMax, () => decide(null));
+    const caller = this.#ask(address, (answer) => clock.after(0, () => decide(answer)));
+    return end;
+  }
+
+  /** `onAnswer` gets null when the stream closes. */
+  #ask(address: PeerAddress, onAnswer: (answer: RaftMessage | null) => void): PeerCaller {
+    const caller = this.#options.peers.connect(address);
+    const stream = caller.openRaft();
+    stream.start({
+      onMessage: (message) => {
+        if (this.#isOwnHello(message)) onAnswer(message);
+      },
+      onClose: () => onAnswer(null),
+    });
+    stream.send(this.#hello());
+    return caller;
   }
 
   /** A copied disk has the same directory id, so this field holds the id of the process instead. */
