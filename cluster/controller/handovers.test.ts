@@ -43,6 +43,21 @@ describe("a handover", () => {
     expect(leaderAfter(stage(), troubles)).toBe(leader);
   });
 
+  it("spares a leader that can commit, rather than go to a follower that lacks its acks=1 records", () => {
+    expect(leaderAfter(stage(), { 2: cutFrom(1), 4: cutFrom(3) })).toBe(1);
+  });
+
+  it.each<[string, number[], string, Record<number, Trouble>, number]>([
+    ["the leader can commit alone", [1, 2, 3], "1", { 2: cutFrom(1) }, 1],
+    ["the leader needs it", [1, 2, 3], "2", { 2: cutFrom(1) }, 2],
+    ["another broker is cut off too", [1, 2, 3], "1", { 2: cutFrom(1), 3: cutFrom(1) }, 2],
+    ["there is no other broker", [1, 2], "1", { 2: cutFrom(1) }, 2],
+  ])("with the only follower cut off, if %s", (_, brokers, minIsr, troubles, leader) => {
+    const harness = DecisionHarness.withBrokers(...brokers);
+    harness.createTopic("t", [[1, 2]], { "min.insync.replicas": minIsr });
+    expect(leaderAfter(harness, troubles)).toBe(leader);
+  });
+
   it("goes to a broker that reaches nobody only if no other leader has enough followers", () => {
     expect(leaderAfter(stage([1, 2, 3], "3"), { 3: cutFrom(1, 2) })).toBe(3);
   });
@@ -57,11 +72,12 @@ describe("a handover", () => {
     expect(leaderAfter(harness, { 1: stalled(1), 2: cutFrom(1) })).toBe(1);
   });
 
-  it("goes to an eligible replica only if that cannot rejoin the in-sync set", () => {
+  it("goes to an eligible replica only if too few can rejoin the in-sync set", () => {
     const harness = stage([1]);
     expect(leaderAfter(harness, { 1: stalled(1) })).toBe(1);
-    expect(leaderAfter(harness, { 3: cutFrom(1) })).toBe(3);
-    expect(harness.partition("t")).toMatchObject({ isr: [3], elr: [1, 2] });
+    expect(leaderAfter(harness, { 3: cutFrom(1) })).toBe(1);
+    expect(leaderAfter(harness, { 2: cutFrom(1), 3: cutFrom(1) })).toBe(2);
+    expect(harness.partition("t")).toMatchObject({ isr: [2], elr: [1, 3] });
   });
 });
 

@@ -207,6 +207,7 @@ class Ranking {
   /** By broker id: the brokers that cannot connect to it. */
   readonly #cutOff = new Map<number, Set<number>>();
   readonly #blamed: ReadonlySet<number>;
+  readonly #activeCount: number;
 
   constructor(image: MetadataImage, troubles: Troubles) {
     this.#image = image;
@@ -215,6 +216,7 @@ class Ranking {
     for (const [from, to] of links)
       this.#cutOff.set(to, (this.#cutOff.get(to) ?? new Set<number>()).add(from));
     this.#blamed = blamedFor(links);
+    this.#activeCount = [...image.brokers.values()].filter(isActive).length;
   }
 
   /** The replica that should lead instead of the current leader; null if none is better off. */
@@ -224,16 +226,28 @@ class Ranking {
     const current = leader < 0 ? 0 : costOf(leader);
     if (current === 0) return null;
     const isCutOff = (id: number): boolean => this.#cutOff.get(leader)?.has(id) === true;
+    // A replica that is cut off lacks the latest records, which were acknowledged with acks=1.
+    const acceptsCutOff = current > costs.blamed || this.#isIsolated(partition);
     // The leader may have shrunk the in-sync set to itself already. Those who can reach it will rejoin.
     const better = [...replicas.filter((id) => isr.includes(id)), ...elr.filter(isCutOff)].filter(
       (id) =>
         costOf(id) < current &&
+        (acceptsCutOff || !isCutOff(id)) &&
         isReplicaOnline(this.#image, partition, id) &&
         !this.#isIn(partition, id, "strainedDirectoryIds"),
     );
-    // A replica that is cut off lacks the latest records, which were acknowledged with acks=1.
     better.sort((one, other) => +isCutOff(one) - +isCutOff(other) || costOf(one) - costOf(other));
     return better[0] ?? null;
+  }
+
+  /** No follower reaches the leader, and that is not the word of a single broker among several. */
+  #isIsolated(partition: PartitionImage): boolean {
+    const { leader, replicas } = partition;
+    const cutOff = this.#cutOff.get(leader);
+    if (cutOff === undefined || cutOff.size < Math.min(2, this.#activeCount - 1)) return false;
+    return replicas.every(
+      (id) => id === leader || cutOff.has(id) || !isReplicaOnline(this.#image, partition, id),
+    );
   }
 
   /** 0 for a replica with no trouble. */
