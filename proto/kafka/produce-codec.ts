@@ -49,6 +49,11 @@ function readTopic(reader: Reader, compact: boolean): ProduceRequestTopicProduce
   return { name, partitionData };
 }
 
+export function acksOfProduce(reader: Reader, version: number): number {
+  if (version >= 3) readNullableText(reader, version >= flexibleFrom);
+  return reader.int16();
+}
+
 export function produceRequestRead(version: number): Read {
   const compact = version >= flexibleFrom;
   return (reader): ProduceRequest => {

@@ -11,7 +11,7 @@
 // later one (turns.ts). Records sent with acks=0 are appended even if the client closes while they wait.
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { Clock } from "../../base/ports/clock.ts";
+import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Host } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Socket } from "../../base/ports/network.ts";
@@ -24,7 +24,7 @@ import { type FrameBuffers, FrameSplitter } from "../../proto/kafka/frame-splitt
 import { apiKeyOf, encodeApiVersionsFallback, encodeResponseParts } from "../../proto/kafka/frames.ts";
 import type { ProduceResponse } from "../../proto/kafka/generated/messages.ts";
 import { encodePlainProduceResponse } from "../../proto/kafka/produce-codec.ts";
-import { type DecodedRequest, decodeRequest } from "./decode-request.ts";
+import { type DecodedRequest, decodeRequest, isFireAndForget } from "./decode-request.ts";
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
 import { slicesOf } from "./request-items.ts";
@@ -35,6 +35,9 @@ import { ConnectionTurns, type Turns } from "./turns.ts";
 
 /** How long a client may take to close its end after this end was closed. */
 const endGraceMs = 5000;
+
+/** How long requests with acks=0 may wait after their client has left. Each takes memory meanwhile. */
+const afterCloseMsMax = 30_000;
 
 const largeRequestBytes = 65_536;
 
@@ -141,6 +144,7 @@ export class KafkaConnection {
   #isDraining = false;
   /** The socket has closed, but Produce requests may still wait. */
   #hasClientLeft = false;
+  #giveUp: Timer | null = null;
   #isClosed = false;
   #lastActiveMs: number;
   readonly #flushPlanned = (): void => this.#flush();
@@ -280,7 +284,6 @@ export class KafkaConnection {
       return;
     }
     const decoded = decodeRequest(frame);
-    if (this.#hasClientLeft && decoded.kind === "request" && decoded.expectsResponse) return;
     const apiKey = decoded.kind === "request" ? decoded.api.key : -1;
     const started: StartedRequest = {
       appendingApi: appendingApis.includes(apiKey) ? apiKey : null,
@@ -541,7 +544,7 @@ export class KafkaConnection {
 
   #socketClosed(): void {
     const isLoggedIn = this.#session.loginFrameBytesMax === null;
-    const produces = this.#waiting.splice(0).filter((frame) => apiKeyOf(frame) === apis.Produce.key);
+    const produces = this.#waiting.splice(0).filter(isFireAndForget);
     if (isLoggedIn) for (const frame of produces) this.#waiting.push(frame);
     this.#hasClientLeft = true;
     this.#isBlocked = false;
@@ -549,11 +552,23 @@ export class KafkaConnection {
     this.#started.length = 0;
     this.#startWaiting();
     this.#signal.cancel();
+    if (!this.#isClosed) this.#giveUp = this.#context.clock.after(afterCloseMsMax, () => this.#dropWaiting());
+  }
+
+  #dropWaiting(): void {
+    const fields = { requests: this.#waiting.length };
+    this.#log(
+      "warn",
+      fields,
+      "dropping records with acks=0 that have waited too long after their client left",
+    );
+    this.#closed();
   }
 
   #closed(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#giveUp?.cancel();
     this.#throttle.cancel();
     this.#session.close();
     this.#waiting.length = 0;

@@ -1,10 +1,16 @@
 // core: decodes a client's request and applies the limits to it, or says why the connection has to be closed.
 import { type BrokerError, ProtocolError } from "../../proto/errors.ts";
 import { isVersionServed } from "../../proto/kafka/api.ts";
-import { type ApiDefinition, apiByKey } from "../../proto/kafka/apis.ts";
-import { decodeRequestBody, decodeRequestHeader, type RequestHead } from "../../proto/kafka/frames.ts";
+import { type ApiDefinition, apiByKey, apis } from "../../proto/kafka/apis.ts";
+import {
+  apiKeyOf,
+  decodeRequestBody,
+  decodeRequestHeader,
+  type RequestHead,
+} from "../../proto/kafka/frames.ts";
 import type { ProduceRequest } from "../../proto/kafka/generated/messages.ts";
-import { RequestTooLarge } from "../../proto/kafka/reader.ts";
+import { acksOfProduce } from "../../proto/kafka/produce-codec.ts";
+import { Reader, RequestTooLarge } from "../../proto/kafka/reader.ts";
 import { screenItems } from "./request-items.ts";
 
 export interface DecodedRequest {
@@ -29,6 +35,18 @@ interface RefusedRequest {
   readonly api: string;
   readonly reason: "malformed" | "too large" | "unknown api" | "unsupported version";
   readonly text: string;
+}
+
+/** True for a Produce with acks=0. Reads no further than that field. */
+export function isFireAndForget(frame: Uint8Array): boolean {
+  if (apiKeyOf(frame) !== apis.Produce.key) return false;
+  try {
+    const { apiVersion, bodyAt } = decodeRequestHeader(frame);
+    return acksOfProduce(new Reader(frame, bodyAt, true), apiVersion) === 0;
+  } catch (error) {
+    if (error instanceof ProtocolError) return false;
+    throw error;
+  }
 }
 
 export function decodeRequest(frame: Uint8Array): DecodedRequest | UnknownApiVersions | RefusedRequest {

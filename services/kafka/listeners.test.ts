@@ -370,6 +370,22 @@ describe("back-pressure", () => {
     await until(world, () => broker.calls.length === 3);
   });
 
+  it.each([
+    [-1, 100],
+    [0, 31_000],
+  ])("frees a connection that was closed with acks=%i waiting, within %i ms", async (acks, waitMs) => {
+    const { world, broker, connect } = await stage({ connectionsMax: 1 });
+    const client = await connect();
+    broker.intake.isClosed = true;
+    client.send(produce(1, acks));
+    client.socket.end();
+    await world.runFor(waitMs);
+    const next = await connect();
+    next.send(request("Metadata", 2));
+    await until(world, () => broker.calls.length === 1);
+    expect(world.logs.tail(10).includes("dropping records with acks=0")).toBe(acks === 0);
+  });
+
   it("serves each waiting connection once before the first gets another turn", async () => {
     const { world, broker, connect } = await stage();
     const greedy = await connect();
