@@ -1,7 +1,7 @@
 // adapter: examines an end's own certificate as the other end of a handshake would, with OpenSSL's rules.
 import type { X509Certificate } from "node:crypto";
 import { extensionBits } from "../../formats/certificate-names.ts";
-import type { Appraisal, ChainLink } from "../../ports/tls.ts";
+import type { Appraisal, CertificateInfo, ChainLink } from "../../ports/tls.ts";
 import { certificateInfo, validityProblem } from "./certificates.ts";
 import { nodeTls } from "./context.ts";
 
@@ -9,8 +9,25 @@ const keyUsage = { oid: "2.5.29.15", digitalSignature: 0x80, keyEncipherment: 0x
 const netscapeType = { oid: "2.16.840.1.113730.1.1", client: 0x80, server: 0x40 };
 const extendedKeyUsage = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" };
 
-/** `chain` begins with the end's own certificate. */
-export function appraise(chain: readonly X509Certificate[], trusted: readonly X509Certificate[]): Appraisal {
+/**
+ * `chain` begins with the end's own certificate. The result is kept until a certificate expires or becomes
+ * valid, which may change the path.
+ */
+export function appraiser(
+  chain: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): () => Appraisal {
+  let infos: CertificateInfo[] | null = null;
+  let last: { readonly validities: string; readonly appraisal: Appraisal } | null = null;
+  return () => {
+    infos ??= [...chain, ...trusted].map(certificateInfo);
+    const validities = infos.map((info) => validityProblem(info) === null).join();
+    if (last?.validities !== validities) last = { validities, appraisal: appraise(chain, trusted) };
+    return last.appraisal;
+  };
+}
+
+function appraise(chain: readonly X509Certificate[], trusted: readonly X509Certificate[]): Appraisal {
   const isTrusted = (one: X509Certificate): boolean => trusted.some(({ raw }) => raw.equals(one.raw));
   const path = [chain[0]!];
   for (const link of path) {

@@ -72,6 +72,29 @@ it("trusts a single certificate in DER", () => {
   expect(loadTlsSource({ trust }).current().trusted).toEqual([ca.certificate]);
 });
 
+it("follows a renewed authority when its earlier certificate expires", async () => {
+  const old = await createAuthority({ commonName: "CA", days: 1 });
+  const own = await issueCertificate(old, { commonName: "own" });
+  const x509 = await import("@peculiar/x509");
+  const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+  const { subjectName, publicKey, extensions } = new x509.X509Certificate(old.certificate);
+  const renewed = await x509.X509CertificateGenerator.create({
+    subject: subjectName,
+    issuer: subjectName,
+    publicKey,
+    extensions,
+    signingKey: createPrivateKey(old.key).toCryptoKey(algorithm, false, ["sign"]),
+    signingAlgorithm: algorithm,
+  });
+  const trust = [{ name: "ca", content: old.certificate + renewed.toString("pem") }];
+  const { details } = loadTlsSource({ ...inline(own.key, own.certificate), trust }).current();
+  const laterMs = Date.now() + 2 * 86_400_000;
+  expect(details!.appraisal()!.path[1]!.validToMs).toBeLessThan(laterMs);
+  const now = vi.spyOn(Date, "now").mockReturnValue(laterMs);
+  onTestFinished(() => now.mockRestore());
+  expect(details!.appraisal()!.path[1]!.validToMs).toBeGreaterThan(laterMs);
+});
+
 describe("a mistake is named, without the key", () => {
   const trusting = (content: string | Uint8Array): TlsSpec => ({ trust: [{ name: "ca", content }] });
   const store = (path: string): TlsSpec => ({ keyStore: { name: "store", path } });

@@ -4,10 +4,10 @@
 // Content rather than modification time, because Kubernetes replaces a secret by swapping a symbolic link.
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { limits } from "../../limits.ts";
-import type { Appraisal, TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
+import type { TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
 import { monotonicMs } from "../../timers.ts";
 import { TlsError } from "../../tls-error.ts";
-import { appraise } from "./appraisal.ts";
+import { appraiser } from "./appraisal.ts";
 import { certificateInfo, quoted, validityProblem } from "./certificates.ts";
 import { secureContextOf } from "./context.ts";
 import { readStore, type StoreFile, storeError } from "./stores.ts";
@@ -105,14 +105,13 @@ function materialOf(spec: TlsSpec, files: Files): TlsMaterial {
     if (anchors.length === 0) throw storeError(file, "it contains no certificate");
     return anchors;
   });
-  let appraisal: Appraisal | null = null;
   const material: TlsMaterial = {
     identity: own && hidden(own.key.export({ type: "pkcs8", format: "pem" }).toString(), own.chain.join("")),
     trusted: trusted.length === 0 ? null : trusted.map(String),
     details: {
       chain: (own?.chain ?? []).map(certificateInfo),
       trusted: trusted.map(certificateInfo),
-      appraisal: () => (appraisal ??= own && appraise(own.chain, trusted)),
+      appraisal: own === null ? () => null : appraiser(own.chain, trusted),
     },
   };
   // OpenSSL has objections of its own, such as a key that is too short.
