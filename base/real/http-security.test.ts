@@ -146,6 +146,11 @@ describe("logins", () => {
     `$apr1$salt$${"a".repeat(22)}`,
     `{SHA}${"a".repeat(27)}=`,
     `MD5:${"a".repeat(32)},admin`,
+    `"$2b$10$${"a".repeat(53)}"`,
+    `{bcrypt}$2a$10$${"a".repeat(53)}`,
+    `$y$j9T$${"a".repeat(22)}$${"a".repeat(43)}`,
+    `{SSHA}${"a".repeat(32)}`,
+    "OBF:1v2j1uum1xtv1zej,admin",
   ])("does not take the hash %s for a password", async (hash) => {
     const warnings: string[] = [];
     const known = logins(`ada=$1\nbob:${hash}`, { onReloadFailure: (text) => void warnings.push(text) });

@@ -20,15 +20,20 @@ const base64 = (bytes: Buffer): string => bytes.toString("base64").replaceAll("=
 /** Also if it is in quotes, or follows another line, so that it cannot pass for a plain password. */
 export const looksHashed = (text: string): boolean => text.includes(prefix);
 
-/** The formats of crypt, htpasswd and Jetty. Confluent's servers use Jetty's, with roles after a comma. */
+/** Those of crypt, htpasswd, LDAP and Jetty. Confluent's servers use Jetty's, with roles after a comma. */
 const foreignHashes = [
-  /^\$(2[abxy]|apr1|[156]|argon2\w+)\$\S+\$\S{22}/,
-  /^\{SHA\}\S{27}=/,
+  /^\$(2[abxy]|apr1|[1567]|g?y|argon2\w+)\$\S+\$\S{22}/,
+  /^\{S?(SHA\d*|MD5)\}[a-z\d+/]{22}/i,
+  /^OBF:([a-z\d]{4}|U[a-z\d]{4}){2,}($|[\s,"'])/,
   /^MD5:[\da-f]{32}/i,
   /^CRYPT:\S{13}/,
 ];
 
-export const isForeignHash = (text: string): boolean => foreignHashes.some((form) => form.test(text));
+/** Also in quotes, or after the name of its scheme, as in `{bcrypt}$2a$...`. */
+export function isForeignHash(text: string): boolean {
+  const bare = text.replace(/^["']?(\{[\w-]+\}(?=\$))?/, "");
+  return foreignHashes.some((form) => form.test(bare));
+}
 
 /** Null if it is malformed, or would take too much memory or time. */
 export function parsePasswordHash(text: string): PasswordHash | null {
