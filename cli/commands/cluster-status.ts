@@ -27,11 +27,12 @@ export async function status(options: StatusOptions): Promise<void> {
   const { wait } = options;
   if (options.reachable)
     return await withReader(options, async (admin) => showReached(await admin.describeCluster(), options));
+  const startMs = performance.now();
   await reachCluster(options);
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { report, findings } = await clusterStatus(realClientEnv(), connectionOf(options), {
     command: (args) => ottlaCommand(`${args} ${typedCommand(connectionArguments(options))}`),
-    ...(wait === undefined ? {} : { waitMs: wait * 1_000 }),
+    ...(wait === undefined ? {} : { waitMs: Math.max(0, wait * 1_000 - (performance.now() - startMs)) }),
   });
   const problems = findings.filter(({ kind }) => kind !== "note").map(({ text }) => text);
   const notes = findings.filter(({ kind }) => kind === "note").map(({ text }) => text);
