@@ -101,7 +101,7 @@ export class DirectoryHealth {
   full(what: string, bytes?: number): DiskFullError {
     const { path, log, metrics, nowMs } = this.#options;
     metrics.counter("ottla_log_disk_full_refusals_total", "Writes refused because a disk had no room").add(1);
-    this.#lastRefusal = { what, atMs: nowMs(), bytes };
+    this.#lastRefusal = { what, atMs: nowMs(), bytes: bytes ?? this.#lastRefusal?.bytes };
     const text = `the disk of log directory ${path} is full, nothing was written: ${what}`;
     if (nowMs() - this.#loggedMs > logEveryMs) {
       this.#loggedMs = nowMs();
