@@ -65,6 +65,10 @@ function unmount(node: SimNode, path: string): Undo {
   };
 }
 
+export function hasHiddenFiles(node: SimNode): boolean {
+  return node.machine.disk.names.files().some(({ path }) => path.startsWith("/hidden"));
+}
+
 export function holdsMetadata(node: SimNode, path: string): boolean {
   return node.machine.disk.names.find(`${path}/__cluster_metadata-0`) !== null;
 }

@@ -9,7 +9,7 @@ import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import type { TraceLine } from "../../../base/virtual/trace.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { ForeignDirectoryError } from "../../../cluster/log/directory-identity.ts";
-import { isDirectoryLost, type MetadataImage } from "../../../cluster/metadata/image.ts";
+import { isDirectoryLost, type MetadataImage, type PartitionImage } from "../../../cluster/metadata/image.ts";
 import { CheckCounts, Violation } from "../invariants.ts";
 import { failureOf, type Outcome } from "../outcome.ts";
 import type { Plan } from "../plan.ts";
@@ -22,6 +22,7 @@ import {
   directoryPaths,
   flipBit,
   harmlessEdits,
+  hasHiddenFiles,
   holdsMetadata,
   loseNewestFiles,
   restore,
@@ -226,9 +227,12 @@ export class OperatorRun {
    */
   #awaitsHiddenLogs(): boolean {
     const image = this.#latestImage()!;
+    const isHidden = (partition: PartitionImage, id: number): boolean =>
+      isDirectoryLost(image, partition, id) &&
+      hasHiddenFiles(this.cluster.nodes.find((one) => one.id === id)!);
     return this.#partitions()
       .filter(({ leader }) => leader < 0)
-      .every((one) => one.elr.length > 0 && one.elr.every((id) => isDirectoryLost(image, one, id)));
+      .every((one) => one.elr.length > 0 && one.elr.every((id) => isHidden(one, id)));
   }
 
   #latestImage(): MetadataImage | undefined {
