@@ -8,7 +8,7 @@
 // the client does not read its responses, nothing more is read or started. A request that cannot be served
 // closes this connection and no other. The session sees each frame before it is decoded, and keeps those of
 // a client that has not logged in. Once requests have used up a turn of the event loop, the rest waits for a
-// later one (turns.ts). Records sent with acks=0 are appended even if the client closes while they wait.
+// later one (turns.ts). Requests with acks=0 keep waiting for a limited time after their client has closed.
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
