@@ -16,7 +16,7 @@ export {
   registryOutageIn,
 } from "./errors.ts";
 export type { ClientEvent } from "./events.ts";
-export type { Assignor, AssignorMember, AssignorQuestion } from "./group/assignors/assignor.ts";
+export type { Assignor, AssignorInput, AssignorMember } from "./group/assignors/assignor.ts";
 export { matchTopics } from "./group/group-options.ts";
 export { actionFor, actionForFailure, type ErrorAction } from "./group/membership.ts";
 export type { CommittedOffset, GroupMetadata, OffsetCommit } from "./group/offset-commit.ts";
@@ -55,7 +55,7 @@ export {
 } from "./producer/record.ts";
 export {
   deadLetter,
-  type FailurePolicy,
+  type FailureChain,
   nextStep,
   policyRule,
   retry,

@@ -32,8 +32,8 @@ export type ClientEvent =
       readonly leaderEpoch: number;
     }
   /** `waitedMs`: time since the batch got its first record. */
-  | ({ readonly kind: "batchDelivered"; readonly waitedMs: number } & BatchTold)
-  | ({ readonly kind: "batchRetried" | "batchFailed"; readonly error: Error } & BatchTold)
+  | ({ readonly kind: "batchDelivered"; readonly waitedMs: number } & BatchInfo)
+  | ({ readonly kind: "batchRetried" | "batchFailed"; readonly error: Error } & BatchInfo)
   /** A request to the schema registry has failed `attempts` times. It is retried, and its records wait. */
   | { readonly kind: "registryUnavailable"; readonly attempts: number; readonly error: Error }
   /** The schema registry has answered all requests that had failed. */
@@ -71,15 +71,15 @@ export type GroupEvent =
 /** What happened to a record after its `consumer.run` handler failed. */
 export type RunEvent =
   /** The handler is called again after `delayMs`. */
-  | ({ readonly kind: "recordRetried"; readonly delayMs: number } & FailedRecordTold)
+  | ({ readonly kind: "recordRetried"; readonly delayMs: number } & FailedRecordInfo)
   /** The record was written to the retry or dead-letter topic `to`. */
-  | ({ readonly kind: "recordMoved"; readonly to: string } & FailedRecordTold)
+  | ({ readonly kind: "recordMoved"; readonly to: string } & FailedRecordInfo)
   /** Writing it to `to` failed because of `reason` and is retried. */
-  | ({ readonly kind: "recordNotMoved"; readonly to: string; readonly reason: Error } & FailedRecordTold)
-  | ({ readonly kind: "recordSkipped" } & FailedRecordTold);
+  | ({ readonly kind: "recordNotMoved"; readonly to: string; readonly reason: Error } & FailedRecordInfo)
+  | ({ readonly kind: "recordSkipped" } & FailedRecordInfo);
 
 /** The batch that an event refers to. */
-export interface BatchTold {
+export interface BatchInfo {
   readonly topic: string;
   readonly partition: number;
   /** Number of records. */
@@ -91,7 +91,7 @@ export interface BatchTold {
 }
 
 /** The failed record that an event refers to. */
-export interface FailedRecordTold {
+export interface FailedRecordInfo {
   readonly topic: string;
   readonly partition: number;
   /** Offset of the record, or of the first one in a batch. */

@@ -95,21 +95,27 @@ export {
   type ValidationIssue,
 } from "./errors.ts";
 export type {
-  BatchTold,
+  BatchInfo,
   ClientEvent,
-  FailedRecordTold,
+  FailedRecordInfo,
   GroupEvent,
   OnClientEvent,
   RunEvent,
 } from "./events.ts";
-export type { Assignor, AssignorMember, AssignorPast, AssignorQuestion } from "./group/assignors/assignor.ts";
+export type {
+  Assignor,
+  AssignorInput,
+  AssignorMember,
+  PreviousAssignment,
+} from "./group/assignors/assignor.ts";
 export type { AssignorName } from "./group/assignors/known-assignors.ts";
 export type { BrokerPattern, OnPartitions, SubscriptionInput } from "./group/group-options.ts";
 export type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from "./group/offset-commit.ts";
+export type * from "./old-names.ts";
 export { connectionFromProperties } from "./options/client-properties.ts";
 export type { SchemaRegistryOptions } from "./options/registry-options.ts";
 export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
-export type { Partitioner, PartitionQuestion } from "./producer/producer-options.ts";
+export type { PartitionContext, Partitioner } from "./producer/producer-options.ts";
 export type {
   Delivery,
   HeadersInput,
@@ -123,6 +129,7 @@ export type { OffsetSource, Transaction } from "./producer/transaction.ts";
 export {
   type DeadLetterOptions,
   deadLetter,
+  type FailureChain,
   type FailurePolicy,
   type FailureStage,
   type RetryOptions,
@@ -141,7 +148,7 @@ export {
   type EachRecord,
   type EachRecordOptions,
   FailedRecordError,
-  type HandedBatch,
+  type HandlerBatch,
   type RecordContext,
   type RunOptions,
 } from "./run/run-options.ts";

@@ -5,7 +5,7 @@ import { type ConnectionOptions, connectionRules } from "../options/connection-o
 import { flag, type OptionRules, oneOf, readOptions, whole } from "../options/read-options.ts";
 
 /** The input of a custom partitioner: a record without a partition, and its topic's partitions. */
-export interface PartitionQuestion {
+export interface PartitionContext {
   readonly topic: string;
   /** The encoded key; null for a record without one. */
   readonly key: Uint8Array | null;
@@ -21,7 +21,7 @@ export interface PartitionQuestion {
  * `"roundRobin"` switches partition with every record. A function returns the partition number for every
  * record, with or without a key.
  */
-export type Partitioner = "sticky" | "roundRobin" | ((question: PartitionQuestion) => number);
+export type Partitioner = "sticky" | "roundRobin" | ((context: PartitionContext) => number);
 
 export interface ProducerSettings extends ConnectionOptions {
   /**

@@ -13,7 +13,7 @@ import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { Connection } from "../connection/connection.ts";
 import { denialText, isOwnDenialText } from "../connection/denials.ts";
 import { asError, brokerError, ClientError, isRefusal, isRetriable, mayHaveBeenWritten } from "../errors.ts";
-import { type BatchTold, emitEvent } from "../events.ts";
+import { type BatchInfo, emitEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { Accumulator } from "./accumulator.ts";
@@ -572,6 +572,6 @@ function ambiguousError(batch: Batch): ClientError {
   );
 }
 
-function batchFacts({ topic, partition, recordCount, byteLength, sentCount }: Batch): BatchTold {
+function batchFacts({ topic, partition, recordCount, byteLength, sentCount }: Batch): BatchInfo {
   return { topic, partition, records: recordCount, bytes: byteLength, attempts: sentCount };
 }

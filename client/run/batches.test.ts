@@ -8,10 +8,10 @@ import {
   type BatchContext,
   type EachBatchOptions,
   FailedRecordError,
-  type HandedBatch,
+  type HandlerBatch,
 } from "./run-options.ts";
 
-type Batch = HandedBatch<FakeRecord>;
+type Batch = HandlerBatch<FakeRecord>;
 
 const exact = { backoffMs: 100, jitter: 0 };
 
@@ -210,7 +210,7 @@ describe("a batch that fails", () => {
         const bad = batch.records.find(({ value }) => value === "c" || value === "d" || value === "j");
         if (bad !== undefined) throw new FailedRecordError(bad.offset, new RangeError(`no ${bad.value}`));
       },
-      { onError: retry({ attempts: 2, ...exact }).then(deadLetter()), recordsMax: 1000 },
+      { onError: retry({ attempts: 2, ...exact }).orElse(deadLetter()), recordsMax: 1000 },
     );
     await world.runFor(5_000);
     expect(processed()).toBe(10);
@@ -251,7 +251,7 @@ describe("a batch that fails", () => {
   it("leaves out records that cannot be decoded, which fail one by one and in order", async () => {
     const values = ["a", "!b", "-c", "d", "!e"];
     const { fake, given, world, processed } = setUp(values, () => {}, {
-      onError: retry({ attempts: 3 }).then(deadLetter()),
+      onError: retry({ attempts: 3 }).orElse(deadLetter()),
       recordsMax: 1000,
     });
     await world.runFor(1_000);

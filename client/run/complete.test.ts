@@ -44,12 +44,12 @@ class RandomRun {
     this.isBatchwise = this.random.chance(0.3);
     this.policy = this.random.pick([
       retry({ attempts: 3, backoffMs: 20 })
-        .then(retryTopics({ delaysMs: [200, 1_500] }))
-        .then(deadLetter()),
-      retry({ attempts: 2, backoffMs: 500 }).then(deadLetter()),
-      retryTopics({ delaysMs: [100] }).then(deadLetter()),
-      retry({ attempts: 4, backoffMs: 5, jitter: 1 }).then(skip()),
-      retry({ attempts: 1_000, backoffMs: 10, maxBackoffMs: 50 }).then(skip()),
+        .orElse(retryTopics({ delaysMs: [200, 1_500] }))
+        .orElse(deadLetter()),
+      retry({ attempts: 2, backoffMs: 500 }).orElse(deadLetter()),
+      retryTopics({ delaysMs: [100] }).orElse(deadLetter()),
+      retry({ attempts: 4, backoffMs: 5, jitter: 1 }).orElse(skip()),
+      retry({ attempts: 1_000, backoffMs: 10, maxBackoffMs: 50 }).orElse(skip()),
     ]);
     this.failRate = this.random.float() * 0.4;
     this.fake.onSend = () => this.failSometimes(0.5);

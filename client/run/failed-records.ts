@@ -12,7 +12,7 @@ import {
   isRetriable,
   registryOutageIn,
 } from "../errors.ts";
-import { emitEvent, type FailedRecordTold, type OnClientEvent } from "../events.ts";
+import { emitEvent, type FailedRecordInfo, type OnClientEvent } from "../events.ts";
 import { type FailureStep, nextStep, outageRetryMs } from "./failure-policy.ts";
 import { type Job, type JobRecord, retryStateOf } from "./jobs.ts";
 import {
@@ -169,7 +169,7 @@ function stopAt<R>(job: Job<R>, what: string, cause: unknown): FailureOutcome {
   return { kind: "stop", error: new HandlerError({ topic, partition, offset, attempts }, what, cause) };
 }
 
-function failedRecordOf<R>(job: Job<R>, error: Error): FailedRecordTold {
+function failedRecordOf<R>(job: Job<R>, error: Error): FailedRecordInfo {
   const { topic, partition } = job.partition;
   const { offset } = (job.records[job.processed] ?? job.records.at(-1)!).raw;
   return { topic, partition, offset, attempts: job.attempts, error };
@@ -203,7 +203,7 @@ interface MovedRecord {
   readonly origin: RecordOrigin;
   /** How many times handlers were called for it, in all topics. */
   readonly attempts: number;
-  readonly failed: FailedRecordTold;
+  readonly failed: FailedRecordInfo;
 }
 
 const backoffTimes = { baseMs: 100, maxMs: 10_000 };

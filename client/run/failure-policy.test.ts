@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import {
   deadLetter,
   type Failure,
+  type FailureChain,
   type FailurePolicy,
   nextStep,
   policyRule,
@@ -18,11 +19,11 @@ const failed = (changes: Partial<Failure> = {}): Failure => {
 };
 
 const whole = retry({ attempts: 3, backoffMs: 100, maxBackoffMs: 150 })
-  .then(retryTopics({ delaysMs: [10_000, 60_000] }))
-  .then(deadLetter());
+  .orElse(retryTopics({ delaysMs: [10_000, 60_000] }))
+  .orElse(deadLetter());
 
 /** All steps for a record that always fails. */
-function stepsOf(policy: FailurePolicy, canRetry = true): string[] {
+function stepsOf(policy: FailureChain, canRetry = true): string[] {
   const steps: string[] = [];
   let level = 0;
   let attempt = 1;
@@ -40,8 +41,8 @@ describe("a failure policy", () => {
   it("goes through its stages, one after the other", () => {
     const topics = ["retryTopic 10000", "retryTopic 60000"];
     expect(stepsOf(whole)).toEqual(["retry 100", "retry 150", ...topics, "deadLetter"]);
-    expect(stepsOf(retryTopics({ delaysMs: [5] }).then(skip()))).toEqual(["retryTopic 5", "skip"]);
-    expect(stepsOf(retry({ attempts: 1 }).then(stop()))).toEqual(["stop"]);
+    expect(stepsOf(retryTopics({ delaysMs: [5] }).orElse(skip()))).toEqual(["retryTopic 5", "skip"]);
+    expect(stepsOf(retry({ attempts: 1 }).orElse(stop()))).toEqual(["stop"]);
     expect(stepsOf(deadLetter())).toEqual(["deadLetter"]);
   });
 
@@ -53,7 +54,7 @@ describe("a failure policy", () => {
 
   it("skips all retries for an error that is not worth one", () => {
     expect(stepsOf(whole, false)).toEqual(["deadLetter"]);
-    expect(stepsOf(retry({ attempts: 9 }).then(skip()), false)).toEqual(["skip"]);
+    expect(stepsOf(retry({ attempts: 9 }).orElse(skip()), false)).toEqual(["skip"]);
     expect(stepsOf(retry({ attempts: 9 }), false)).toEqual(["stop"]);
     expect(nextStep(whole, failed({ level: 1, canRetry: false }))).toEqual({ kind: "deadLetter" });
   });
@@ -84,10 +85,10 @@ describe("a failure policy", () => {
   });
 
   it("is refused in a wrong order, or with invalid values", () => {
-    expect(() => deadLetter().then(retry({ attempts: 2 }))).toThrow("retry cannot come after deadLetter");
-    expect(() => retryTopics({ delaysMs: [1] }).then(retry({ attempts: 2 }))).toThrow("cannot come after");
-    expect(() => stop().then(skip())).toThrow("skip cannot come after stop");
-    expect(() => retry({ attempts: 2 }).then(retry({ attempts: 2 }))).toThrow(
+    expect(() => deadLetter().orElse(retry({ attempts: 2 }))).toThrow("retry cannot come after deadLetter");
+    expect(() => retryTopics({ delaysMs: [1] }).orElse(retry({ attempts: 2 }))).toThrow("cannot come after");
+    expect(() => stop().orElse(skip())).toThrow("skip cannot come after stop");
+    expect(() => retry({ attempts: 2 }).orElse(retry({ attempts: 2 }))).toThrow(
       "retry cannot come after retry",
     );
     expect(() => retry({} as never)).toThrow('the option "attempts" must be given');
@@ -105,9 +106,19 @@ describe("a failure policy", () => {
     expect(policyRule.problem(skip())).toBe(null);
   });
 
-  it("is not a promise: awaiting it is an error", async () => {
-    // @ts-expect-error the compiler says so too
-    const make = async (): Promise<unknown> => retry({ attempts: 2 });
-    await expect(make()).rejects.toThrow("a failure policy is not a promise");
+  it("can be returned by an async function, and extended afterwards", async () => {
+    const inferred = async () => retry({ attempts: 1 });
+    const declared = async (): Promise<FailurePolicy> => retry({ attempts: 1 }).orElse(skip());
+    const [last] = await Promise.all([deadLetter()]);
+    expect(stepsOf(await declared())).toEqual(["skip"]);
+    expect(stepsOf((await inferred()).orElse(last))).toEqual(["deadLetter"]);
+    expect(policyRule.problem(await inferred())).toBe(null);
+  });
+
+  it("still chains with the deprecated then", () => {
+    const policy: FailurePolicy = retry({ attempts: 1 }).then(skip());
+    expect(stepsOf(policy)).toEqual(["skip"]);
+    // @ts-expect-error the call is missing
+    expect(() => retry({ attempts: 1 }).then(skip)).toThrow("orElse takes the result of");
   });
 });

@@ -1,5 +1,5 @@
 // core: failure policies, which decide what happens to a record whose handler failed. A policy is a chain of
-// stages, such as `retry({ attempts: 5 }).then(retryTopics({ delaysMs: [10_000] })).then(deadLetter())`.
+// stages, such as `retry({ attempts: 5 }).orElse(retryTopics({ delaysMs: [10_000] })).orElse(deadLetter())`.
 import { limits } from "../../base/limits.ts";
 import { ClientError } from "../errors.ts";
 import { type OptionRule, type OptionRules, readOptions, whole } from "../options/read-options.ts";
@@ -59,10 +59,10 @@ export type FailureStage =
 const order = { retry: 0, retryTopics: 1, deadLetter: 2, stop: 2, skip: 2 } as const;
 
 /**
- * What happens to records whose handler failed. Create it with `retry`, `retryTopics`, `deadLetter`, `stop`
- * or `skip`.
+ * What `onError` accepts: a `FailurePolicy`, or the result of awaiting one, which lacks only the deprecated
+ * `then`.
  */
-export class FailurePolicy {
+export class FailureChain {
   readonly stages: readonly FailureStage[];
 
   constructor(stages: readonly FailureStage[]) {
@@ -72,13 +72,10 @@ export class FailurePolicy {
   /**
    * Appends a stage for records that still fail. The order must be `retry`, `retryTopics`, then one of
    * `deadLetter`, `stop` and `skip`, each at most once. Throws `ClientError` INVALID_OPTION otherwise.
-   *
-   * Because of this method an async function cannot return a policy: JavaScript would take it for a promise.
    */
-  // biome-ignore lint/suspicious/noThenProperty: the natural word; an await throws an error that explains it.
-  then(next: FailurePolicy): FailurePolicy {
-    if (!(next instanceof FailurePolicy)) {
-      const text = "a failure policy is not a promise: it cannot be awaited or returned by an async function";
+  orElse(next: FailureChain): FailurePolicy {
+    if (!(next instanceof FailureChain)) {
+      const text = "orElse takes the result of retryTopics(...), deadLetter(...), stop() or skip()";
       throw new ClientError("INVALID_OPTION", `onError: ${text}`);
     }
     const stages = [...this.stages, ...next.stages];
@@ -91,6 +88,30 @@ export class FailurePolicy {
     }
     return new FailurePolicy(stages);
   }
+}
+
+/**
+ * A policy is assignable to this type without being its subtype. That hides an overload of `then` from
+ * `await`, which otherwise rejects a `then` that takes anything but a callback.
+ */
+type NotAwaited = FailureChain & { readonly isAwaited?: false };
+
+/**
+ * What happens to records whose handler failed. Create it with `retry`, `retryTopics`, `deadLetter`, `stop`
+ * or `skip`, and add stages with `orElse`.
+ */
+export class FailurePolicy extends FailureChain {
+  // biome-ignore-start lint/suspicious/noThenProperty: released programs chain with it, and await works.
+  /** @deprecated Use `orElse`. */
+  then(this: NotAwaited, next: FailureChain): FailurePolicy;
+  /** Called by `await`, and when an async function returns a policy. */
+  then(resolve: (policy: FailureChain) => unknown, reject: (error: unknown) => unknown): unknown;
+  then(next: FailureChain | ((policy: FailureChain) => unknown), reject?: unknown): unknown {
+    // A promise passes two functions. One alone is a mistake, such as `.then(deadLetter)`.
+    if (typeof next === "function" && reject !== undefined) return next(new FailureChain(this.stages));
+    return this.orElse(next as FailureChain);
+  }
+  // biome-ignore-end lint/suspicious/noThenProperty: see above.
 }
 
 function numberBetween(min: number, max: number, defaultValue: number, text: string): OptionRule<number> {
@@ -203,7 +224,7 @@ export type FailureStep =
   | { readonly kind: "stop" };
 
 /** Returns "stop" after the last stage, or if there are no stages. */
-export function nextStep(policy: FailurePolicy, failure: Failure): FailureStep {
+export function nextStep(policy: FailureChain, failure: Failure): FailureStep {
   const { attempt, level, canRetry } = failure;
   for (const stage of policy.stages) {
     if (stage.kind === "retry") {
@@ -228,11 +249,11 @@ function backoffMs(stage: RetryOptions, attempt: number, draw: number): number {
 }
 
 /** The rule of the option `onError`. */
-export const policyRule: OptionRule<FailurePolicy> = {
+export const policyRule: OptionRule<FailureChain> = {
   defaultValue: stop(),
   problem: (value) => {
-    if (value instanceof FailurePolicy) return null;
-    return "made with retry(...), retryTopics(...), deadLetter(...), stop() or skip(), joined by .then()";
+    if (value instanceof FailureChain) return null;
+    return "made with retry(...), retryTopics(...), deadLetter(...), stop() or skip(), joined by .orElse()";
   },
 };
 

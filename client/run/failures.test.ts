@@ -112,8 +112,8 @@ describe("skip and shouldRetry", () => {
 
   it("skip all retries for an error that is not worth one", async () => {
     const onError = retry({ attempts: 9, ...exact })
-      .then(retryTopics({ delaysMs: [10] }))
-      .then(deadLetter());
+      .orElse(retryTopics({ delaysMs: [10] }))
+      .orElse(deadLetter());
     const shouldRetry = (error: unknown): boolean => !(error instanceof TypeError);
     const { fake, called, world } = setUp(["bad"], { onError, shouldRetry });
     await world.runFor(5_000);
@@ -170,7 +170,7 @@ describe("dead letters", () => {
   });
 
   it("have the bytes of records that cannot be decoded, without a call of the handler", async () => {
-    const onError = retry({ attempts: 9 }).then(deadLetter({ topic: (name) => `dead.${name}` }));
+    const onError = retry({ attempts: 9 }).orElse(deadLetter({ topic: (name) => `dead.${name}` }));
     const { fake, called, world, processed } = setUp(["!\u0000\u0001", "x"], { onError });
     await world.runFor(1_000);
     expect([called(), fake.values("dead.t"), processed()]).toEqual([["x 1"], ["!\u0000\u0001"], 2]);
@@ -178,7 +178,7 @@ describe("dead letters", () => {
       "ottla-error-class": "RecordFormatError",
       "ottla-error-attempts": "0",
     });
-    const stops = setUp(["!"], { onError: retry({ attempts: 9 }).then(stop()) });
+    const stops = setUp(["!"], { onError: retry({ attempts: 9 }).orElse(stop()) });
     const error = (await stops.world.run(stops.ended).catch((thrown: unknown) => thrown)) as HandlerError;
     expect(error.cause).toBeInstanceOf(RecordFormatError);
     expect(error.message).toContain("it cannot be decoded");
@@ -274,8 +274,8 @@ describe("a partition that was lost", () => {
 
 describe("retry topics", () => {
   const policy = retry({ attempts: 2, ...exact })
-    .then(retryTopics({ delaysMs: [10_000, 60_000] }))
-    .then(deadLetter());
+    .orElse(retryTopics({ delaysMs: [10_000, 60_000] }))
+    .orElse(deadLetter());
 
   it("are created and read: a record passes them when it is due, then becomes a dead letter", async () => {
     const { fake, consumer, calls, called, world, processed } = setUp(["bad", "x"], { onError: policy });
@@ -345,7 +345,7 @@ describe("retry topics", () => {
   });
 
   it("keep waiting records for the next run", async () => {
-    const first = setUp(["bad"], { onError: retryTopics({ delaysMs: [10_000] }).then(skip()) });
+    const first = setUp(["bad"], { onError: retryTopics({ delaysMs: [10_000] }).orElse(skip()) });
     await first.world.runFor(1_000);
     await first.world.run(first.runner.stop());
     expect(first.fake.committed.get("t-retry-1 0")).toBe(0);

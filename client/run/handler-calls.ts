@@ -7,7 +7,7 @@ import { asError, ClientError } from "../errors.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import { HandledPartition, type Job, offsetAfter, retryStateOf } from "./jobs.ts";
 import type { RecordOrigin, RunTopic } from "./retry-topics.ts";
-import type { BatchContext, HandedBatch, RecordContext, RunSettings } from "./run-options.ts";
+import type { BatchContext, HandlerBatch, RecordContext, RunSettings } from "./run-options.ts";
 import type { RunBatch } from "./run-source.ts";
 import type { Work, WorkQueue } from "./work-queue.ts";
 
@@ -146,7 +146,7 @@ export class BatchHandlerCall<R> extends HandlerCall<R> implements BatchContext 
   }
 
   /** The records that are not processed yet. */
-  batch(): HandedBatch<R> {
+  batch(): HandlerBatch<R> {
     const { records, processed } = this.job;
     const { topic, partition, highWatermark } = records.at(-1)!.batch;
     const values = records.slice(processed).map((record) => record.value as R);

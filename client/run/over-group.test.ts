@@ -29,8 +29,8 @@ describe.each(protocols)("a run in a group of the %s protocol", (protocol) => {
           graceMs: 200,
           closeTimeoutMs: 1_000,
           onError: retry({ attempts: 2, backoffMs: 10 })
-            .then(retryTopics({ delaysMs: [2_000] }))
-            .then(deadLetter()),
+            .orElse(retryTopics({ delaysMs: [2_000] }))
+            .orElse(deadLetter()),
           eachRecord: async (record, { attempt, origin }) => {
             seen.push(`${id} ${record.topic} ${record.partition} ${record.offset} ${attempt}`);
             await new Promise<void>((resolve) => void clock.after(5, resolve));

@@ -10,7 +10,7 @@ import {
   decodeConsumerRecord,
 } from "../consumer/consumer-record.ts";
 import { asError, HandlerError, hasClientCode, isRetriable, registryOutageIn } from "../errors.ts";
-import { emitEvent, type FailedRecordTold } from "../events.ts";
+import { emitEvent, type FailedRecordInfo } from "../events.ts";
 import type { ProducerRecord } from "../producer/record.ts";
 import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
@@ -180,7 +180,7 @@ export class PipelineHandler<T extends AnyTopic> {
     }
   }
 
-  async #deadLetterOf(raw: ConsumerRecord, failed: FailedRecordTold): Promise<ProducerRecord> {
+  async #deadLetterOf(raw: ConsumerRecord, failed: FailedRecordInfo): Promise<ProducerRecord> {
     const topic = this.#failureTopics.deadLetterTopic(raw.topic)!;
     let partitions = this.#deadLetterTopics.get(topic);
     if (partitions === undefined) {

@@ -9,7 +9,7 @@ import type { ProducerOptions } from "../producer/producer-options.ts";
 import type { ProducerRecord } from "../producer/record.ts";
 import type { RawPart } from "../topics/codecs.ts";
 import type { AnyTopic, RawTopic } from "../topics/topic.ts";
-import { type FailurePolicy, policyRule } from "./failure-policy.ts";
+import { type FailureChain, policyRule } from "./failure-policy.ts";
 
 /** Collects the results of one record. They are written once its handler has succeeded. */
 export interface PipelineOutput {
@@ -33,10 +33,11 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
   readonly each: (record: RecordOf<T>, output: PipelineOutput) => unknown;
   /**
    * What happens to a record whose handler failed: `retry`, `deadLetter`, `skip` and `stop`, joined by
-   * `.then()`. The dead letter is written in the same transaction. `retryTopics` is only for `consumer.run`.
+   * `.orElse()`. The dead letter is written in the same transaction. `retryTopics` is only for
+   * `consumer.run`.
    * @default stop()
    */
-  readonly onError?: FailurePolicy | undefined;
+  readonly onError?: FailureChain | undefined;
   /**
    * Return false for an error that retrying cannot fix. The record then skips the `retry` stage.
    * @default all errors are retried, except for records that do not match the types of their topic
@@ -75,7 +76,7 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
 export interface PipelineSettings<T extends AnyTopic>
   extends Pick<PipelineOptions<T>, "groupId" | "from" | "each"> {
   readonly connection: ConnectionConfig;
-  readonly onError: FailurePolicy;
+  readonly onError: FailureChain;
   readonly shouldRetry: ((error: unknown) => boolean) | null;
   readonly transactionalId: string | null;
   readonly transactionTimeoutMs: number;

@@ -121,7 +121,7 @@ describe("a pipeline", () => {
     const calls: string[] = [];
     const events: ClientEvent["kind"][] = [];
     const pipeline = start(stage, {
-      onError: retry({ attempts: 3, backoffMs: 200, jitter: 0 }).then(deadLetter()),
+      onError: retry({ attempts: 3, backoffMs: 200, jitter: 0 }).orElse(deadLetter()),
       each: (record, output) => {
         calls.push(record.value);
         copy(record, output);

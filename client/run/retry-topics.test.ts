@@ -131,8 +131,8 @@ describe("headers of a dead letter", () => {
 });
 
 const policy = retry({ attempts: 2 })
-  .then(retryTopics({ delaysMs: [10, 20] }))
-  .then(deadLetter());
+  .orElse(retryTopics({ delaysMs: [10, 20] }))
+  .orElse(deadLetter());
 
 const names = (topics: readonly { name: string }[]): string[] => topics.map((topic) => topic.name);
 
@@ -164,7 +164,7 @@ describe("the topics of a failure policy", () => {
 
   it("are refused if a name is invalid or is used twice", () => {
     const withName = (name: (topic: string, n: number) => string): FailureTopics =>
-      new FailureTopics(retryTopics({ delaysMs: [10, 20], name }).then(deadLetter()));
+      new FailureTopics(retryTopics({ delaysMs: [10, 20], name }).orElse(deadLetter()));
     expect(() => withName((name) => name).add(["a"])).toThrow(
       'returns "a" for "a"; it should be another name',
     );

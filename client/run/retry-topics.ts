@@ -13,7 +13,7 @@
 import { limits } from "../../base/limits.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import type { FailurePolicy } from "./failure-policy.ts";
+import type { FailureChain } from "./failure-policy.ts";
 
 /** A topic that a run reads. */
 export interface RunTopic {
@@ -31,12 +31,12 @@ const validName = /^[a-zA-Z0-9._-]+$/;
 
 /** Which topics a run reads, and where it writes records that fail. No two topics have the same name. */
 export class FailureTopics {
-  readonly #policy: FailurePolicy;
+  readonly #policy: FailureChain;
   readonly #topics = new Map<string, RunTopic>();
   /** Keyed by original topic; null if the policy has none. */
   readonly #deadLetterTopics = new Map<string, string | null>();
 
-  constructor(policy: FailurePolicy) {
+  constructor(policy: FailureChain) {
     this.#policy = policy;
   }
 

@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import { ClientError } from "../errors.ts";
 import { type OptionRules, oneOf, quote, readOptions, whole } from "../options/read-options.ts";
-import { type FailurePolicy, policyRule } from "./failure-policy.ts";
+import { type FailureChain, policyRule } from "./failure-policy.ts";
 import type { RecordOrigin } from "./retry-topics.ts";
 import type { RunOrder } from "./work-queue.ts";
 
@@ -34,7 +34,7 @@ export interface BatchContext extends HandlerContext {
 }
 
 /** Records of one partition, in order. */
-export interface HandedBatch<R> {
+export interface HandlerBatch<R> {
   readonly topic: string;
   readonly partition: number;
   /** At least one. */
@@ -48,7 +48,7 @@ export interface HandedBatch<R> {
 /** Processes one record. The record has failed if it throws or its promise rejects. */
 export type EachRecord<R> = (record: R, context: RecordContext) => unknown;
 /** Processes several records of one partition. They have failed if it throws or its promise rejects. */
-export type EachBatch<R> = (batch: HandedBatch<R>, context: BatchContext) => unknown;
+export type EachBatch<R> = (batch: HandlerBatch<R>, context: BatchContext) => unknown;
 
 interface CommonOptions {
   /**
@@ -59,10 +59,10 @@ interface CommonOptions {
   readonly concurrency?: number | undefined;
   /**
    * What happens to a record whose handler failed: `retry`, `retryTopics`, `deadLetter`, `stop` and `skip`,
-   * joined by `.then()`.
+   * joined by `.orElse()`.
    * @default stop()
    */
-  readonly onError?: FailurePolicy | undefined;
+  readonly onError?: FailureChain | undefined;
   /**
    * Return false for an error that retrying cannot fix. The record then skips the `retry` and `retryTopics`
    * stages.
@@ -124,7 +124,7 @@ export interface RunSettings<R> {
   readonly concurrency: number;
   readonly order: RunOrder;
   readonly batchRecords: number;
-  readonly onError: FailurePolicy;
+  readonly onError: FailureChain;
   readonly shouldRetry: ((error: unknown) => boolean) | null;
   readonly signal: AbortSignal | null;
   readonly graceMs: number;

@@ -7,7 +7,7 @@ import { ProducerClient } from "../producer/producer.ts";
 import { json, string } from "../topics/codecs.ts";
 import { topic } from "../topics/topic.ts";
 import { deadLetter } from "./failure-policy.ts";
-import type { BatchContext, HandedBatch, RunOptions } from "./run-options.ts";
+import type { BatchContext, HandlerBatch, RunOptions } from "./run-options.ts";
 import type { RunBatch, RunProducer, RunSource } from "./run-source.ts";
 import { Runner } from "./runner.ts";
 
@@ -26,12 +26,12 @@ describe("a run", () => {
     });
     take({
       eachBatch: (batch, context) => {
-        expectTypeOf(batch).toEqualTypeOf<HandedBatch<Order>>();
+        expectTypeOf(batch).toEqualTypeOf<HandlerBatch<Order>>();
         expectTypeOf(context).toEqualTypeOf<BatchContext>();
         context.processed(batch.records[0]!.offset);
       },
     });
-    expectTypeOf<HandedBatch<Order>>().toExtend<ConsumerBatch<typeof orders>>();
+    expectTypeOf<HandlerBatch<Order>>().toExtend<ConsumerBatch<typeof orders>>();
     // @ts-expect-error batches keep the order of their partition
     take({ eachBatch: () => {}, order: "key" });
     // @ts-expect-error one of the two

@@ -1,6 +1,6 @@
 // core: what an application needs from a cluster: the topics that each sub-topology reads, the number of its
 // tasks, and the internal topics.
-import type { FailurePolicy } from "../../client/core.ts";
+import type { FailureChain } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -79,7 +79,7 @@ export function outsideTopics({ graph }: StreamsDefinition): {
 export function matchPatterns(
   app: StreamsDefinition,
   topics: readonly string[],
-  onError: FailurePolicy | null,
+  onError: FailureChain | null,
 ): Map<SourceSpec, string[]> {
   const sources = app.graph.topology.operators.flatMap(({ source }) => (source?.pattern ? [source] : []));
   if (sources.length === 0) return new Map();
@@ -103,7 +103,7 @@ export function matchPatterns(
 function deadLetterTopics(
   { id, graph }: StreamsDefinition,
   topics: readonly string[],
-  onError: FailurePolicy | null,
+  onError: FailureChain | null,
 ): string[] {
   const stage = onError?.stages.find((each) => each.kind === "deadLetter");
   if (stage === undefined) return [];
@@ -129,7 +129,7 @@ function deadLetterTopics(
 export function planFor(
   app: StreamsDefinition,
   partitionCounts: ReadonlyMap<string, number>,
-  onError: FailurePolicy | null = null,
+  onError: FailureChain | null = null,
 ): Plan {
   const subTopologies = app.graph.topology.subTopologies();
   if (subTopologies.length === 0)

@@ -6,7 +6,7 @@ import {
   type ConnectionOptions,
   connectionRules,
   deadLetter,
-  type FailurePolicy,
+  type FailureChain,
   flag,
   type OptionRule,
   type OptionRules,
@@ -59,9 +59,9 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
   readonly transactionTimeoutMs: number | null;
   /**
    * What happens to a record that cannot be decoded or processed, or whose results cannot be written.
-   * @default retry({ attempts: 3 }).then(deadLetter())
+   * @default retry({ attempts: 3 }).orElse(deadLetter())
    */
-  readonly onError: FailurePolicy;
+  readonly onError: FailureChain;
   /**
    * Number of standby replicas per task (`num.standby.replicas`). An instance with a standby replica can take
    * over the task without restoring its state.
@@ -244,7 +244,7 @@ function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
     isolation: nullOr(oneOf(["readCommitted", "readUncommitted"], "readCommitted")),
     commitIntervalMs: nullOr(whole(0, intMax, 0)),
     transactionTimeoutMs: nullOr(whole(1, intMax, 1)),
-    onError: { ...policyRule, defaultValue: retry({ attempts: 3 }).then(deadLetter()) },
+    onError: { ...policyRule, defaultValue: retry({ attempts: 3 }).orElse(deadLetter()) },
     copies: whole(0, 10, 0),
     offsetReset: oneOf(["earliest", "latest"], "earliest"),
     idleWaitMs: whole(0, intMax, 0),

@@ -5,8 +5,8 @@
 // would ignore anything else, and rejoins when it learns more.
 import {
   type Assignor,
+  type AssignorInput,
   type AssignorMember,
-  type AssignorQuestion,
   type TopicPartition,
   topicPartitionKey,
   topicPartitionKeys,
@@ -106,7 +106,7 @@ function candidateOf(
   { subTopologies }: Plan,
   member: AssignorMember,
   info: MemberInfo,
-  { partitionCounts }: AssignorQuestion,
+  { partitionCounts }: AssignorInput,
 ): Candidate {
   const known = new Map<string, TaskToAssign>();
   for (const { number, topics, stores } of subTopologies) {

@@ -1,7 +1,7 @@
 // shell: compares what an application needs with what the cluster has. It changes no topic, so `plan` reports
 // exactly the problems that would prevent a start.
 
-import { type FailurePolicy, hasBrokerCode, hasClientCode, isRetriable } from "../../client/core.ts";
+import { type FailureChain, hasBrokerCode, hasClientCode, isRetriable } from "../../client/core.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
@@ -40,7 +40,7 @@ export interface CheckAccess extends ClusterAccess {
 export async function checkTopics(
   access: CheckAccess,
   app: StreamsDefinition,
-  onError: FailurePolicy | null,
+  onError: FailureChain | null,
 ): Promise<TopicCheck> {
   const listed = await listTopics(access.admin);
   const traces = await readTraces(access, app.id, listed);

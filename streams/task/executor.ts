@@ -8,7 +8,7 @@
 // with all later ones, and the unit that produced it carries on. So one bad result takes no others with it.
 // Nothing may be committed while the executor has pending work.
 
-import { type FailurePolicy, nextStep, registryOutageIn } from "../../client/core.ts";
+import { type FailureChain, nextStep, registryOutageIn } from "../../client/core.ts";
 import { messageOf, StepError, StreamsError } from "../errors.ts";
 import { type SchemaGate, type SchemaWait, schemaPollMs } from "../schemas/schema-gate.ts";
 import type { UndoLog } from "../state/undo-log.ts";
@@ -33,7 +33,7 @@ export interface FailedRecord {
 export interface ExecutorDeps {
   readonly applicationId: string;
   readonly partition: number;
-  readonly onError: FailurePolicy;
+  readonly onError: FailureChain;
   readonly undo: UndoLog;
   /** Null if the application has no schema codecs. */
   readonly gate: SchemaGate | null;

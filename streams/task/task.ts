@@ -2,7 +2,7 @@
 // timestamps, keeps stream time, and decides when timers fire and cached updates are emitted. All of that
 // runs through the executor.
 
-import type { FailurePolicy } from "../../client/core.ts";
+import type { FailureChain } from "../../client/core.ts";
 import type { AppSchemas } from "../schemas/app-schemas.ts";
 import type { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
@@ -80,7 +80,7 @@ export interface TaskSettings {
   readonly operators: readonly Operator[];
   /** True: tables emit only the last update of each key, at a commit. */
   readonly cachesUpdates: boolean;
-  readonly onError: FailurePolicy;
+  readonly onError: FailureChain;
   /** How long to wait for an empty partition before processing the others. */
   readonly idleWaitMs: number;
   /** How far timestamps may be ahead of the wall clock. */

@@ -74,7 +74,7 @@ describe("async operators", () => {
         .to(output),
     );
     const driver = new StreamsDriver(app, {
-      onError: retry({ attempts: 2, backoffMs: 0 }).then(deadLetter()),
+      onError: retry({ attempts: 2, backoffMs: 0 }).orElse(deadLetter()),
     });
     for (const value of [-1, 5]) driver.pipe(input, { key: "a", value });
     await driver.settle();

@@ -1,7 +1,7 @@
 // shell: runs an application without a cluster, for tests. It drives the same tasks as a cluster does, with
 // one partition per topic and a clock that the test moves.
 
-import { type AnyTopic, type FailurePolicy, type KeyOf, stop, type ValueOf } from "../../client/core.ts";
+import { type AnyTopic, type FailureChain, type KeyOf, stop, type ValueOf } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import type { Table, TopicFor } from "../dsl/streams-and-tables.ts";
 import { StepError, StreamsError } from "../errors.ts";
@@ -83,7 +83,7 @@ export interface DriverOptions {
    * What happens to a record or result that fails.
    * @default stop(): `pipe` throws
    */
-  readonly onError?: FailurePolicy;
+  readonly onError?: FailureChain;
   /**
    * The `max.message.bytes` of all topics, changelogs included.
    * @default no limit

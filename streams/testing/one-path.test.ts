@@ -16,7 +16,7 @@ import { type DriverOptions, StreamsDriver } from "./driver.ts";
 const input = topic("in", { key: string(), value: json<number>() });
 const other = topic("other", { key: string(), value: json<number>() });
 const output = topic("out", { key: string(), value: json<unknown>() });
-const retryTwice = retry({ attempts: 2, backoffMs: 0 }).then(deadLetter());
+const retryTwice = retry({ attempts: 2, backoffMs: 0 }).orElse(deadLetter());
 
 function drive<T>(define: (app: StreamsDefinition) => T, options: DriverOptions = {}) {
   const app = new StreamsDefinition("app");

@@ -202,7 +202,7 @@ describe.each(clusterKinds)("streams on $name", { timeout: 120_000 }, (clusterKi
     const failed: string[] = [];
     await using instance = await app.start(
       options({
-        onError: retry({ attempts: 2, backoffMs: 1 }).then(deadLetter()),
+        onError: retry({ attempts: 2, backoffMs: 1 }).orElse(deadLetter()),
         onEvent: (event) => {
           if (event.kind === "recordFailed")
             failed.push(`${event.reason} at ${event.offset}: ${event.error.message}`);

@@ -26,7 +26,7 @@ it("nothing is skipped while the registry is away for a minute", { timeout: 150_
     .filter((total) => (total?.amount ?? 0) > 3)
     .mapValues((total) => total!)
     .to(() => topic("totals", sales));
-  const onError = retry({ attempts: 3 }).then(deadLetter());
+  const onError = retry({ attempts: 3 }).orElse(deadLetter());
   const running = scene.start(app, { guarantee: "exactlyOnce", onError });
   await scene.send(sales, "first", { amount: 1 });
   await vi.waitFor(() => expect(running.get(totals, "all")).toEqual({ amount: 1 }), patience);

@@ -58,7 +58,7 @@ it("a consumer creates and uses the topics of its failure policy", async () => {
       seen.push(`${from} ${value}`);
       if (String(value) === "bad") throw new Error("no price");
     },
-    onError: retryTopics({ delaysMs: [10] }).then(deadLetter()),
+    onError: retryTopics({ delaysMs: [10] }).orElse(deadLetter()),
   });
   await Promise.race([run, expect.poll(() => textsIn("orders-dlq")).toEqual(["bad"])]);
   await consumer.close();

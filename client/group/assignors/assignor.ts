@@ -17,14 +17,14 @@ export interface AssignorMember {
 }
 
 /** The input of an assignor: the members and the partitions of their topics. */
-export interface AssignorQuestion {
+export interface AssignorInput {
   readonly members: readonly AssignorMember[];
   /** Partitions of each subscribed topic that exists. */
   readonly partitionCounts: ReadonlyMap<string, number>;
 }
 
 /** The input of `userData`: the member's previous assignment. */
-export interface AssignorPast {
+export interface PreviousAssignment {
   /** The last assigned partitions, whether or not the member still owns them. */
   readonly lastAssignment: readonly TopicPartition[];
   readonly lastGenerationId: number;
@@ -39,12 +39,12 @@ export interface Assignor {
    */
   readonly rebalance: "eager" | "cooperative";
   /** Returns the data that this member sends to the leader, or null. */
-  userData(past: AssignorPast): Uint8Array | null;
+  userData(past: PreviousAssignment): Uint8Array | null;
   /**
    * Returns partitions by member id. Assign each partition at most once, and only to a subscriber of its
    * topic.
    */
-  assign(question: AssignorQuestion): ReadonlyMap<string, readonly TopicPartition[]>;
+  assign(input: AssignorInput): ReadonlyMap<string, readonly TopicPartition[]>;
   /**
    * Returns the data that the leader sends to a member with its partitions, or null. Called after `assign`.
    */
@@ -71,7 +71,7 @@ export function sortMembers(members: readonly AssignorMember[]): AssignorMember[
 }
 
 /** The topics that exist and have a subscriber, sorted. */
-export function topicsToAssign(question: AssignorQuestion): string[] {
-  const topics = new Set(question.members.flatMap((member) => member.topics));
-  return [...topics].filter((topic) => (question.partitionCounts.get(topic) ?? 0) > 0).sort(compareText);
+export function topicsToAssign(input: AssignorInput): string[] {
+  const topics = new Set(input.members.flatMap((member) => member.topics));
+  return [...topics].filter((topic) => (input.partitionCounts.get(topic) ?? 0) > 0).sort(compareText);
 }

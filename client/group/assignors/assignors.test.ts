@@ -8,7 +8,7 @@ import {
   topicPartitionKey,
   topicPartitionKeys,
 } from "../../topic-partition.ts";
-import { type Assignor, type AssignorMember, type AssignorQuestion, isCooperative } from "./assignor.ts";
+import { type Assignor, type AssignorInput, type AssignorMember, isCooperative } from "./assignor.ts";
 import { knownAssignors } from "./known-assignors.ts";
 import { decodeStickyData, encodeStickyData } from "./sticky-assignors.ts";
 
@@ -42,7 +42,7 @@ const questions = fc
     ),
   })
   .map(
-    ({ counts, members }): AssignorQuestion => ({
+    ({ counts, members }): AssignorInput => ({
       partitionCounts: new Map(
         topicNames.map((name, index) => [name, counts[index]!] as const).filter(([, count]) => count > 0),
       ),
@@ -55,7 +55,7 @@ const questions = fc
 type Assignment = ReadonlyMap<string, readonly TopicPartition[]>;
 
 /** Every subscribed partition has exactly one owner, a subscriber. With `isPartial` some may have none. */
-function expectValid(question: AssignorQuestion, assignment: Assignment, isPartial = false): void {
+function expectValid(question: AssignorInput, assignment: Assignment, isPartial = false): void {
   const seen = new Set<string>();
   for (const { memberId, topics } of question.members) {
     for (const partition of assignment.get(memberId)!) {
@@ -71,7 +71,7 @@ function expectValid(question: AssignorQuestion, assignment: Assignment, isParti
 }
 
 /** No chain of moves leads from a member to one with at least two partitions fewer. */
-function expectEven(question: AssignorQuestion, assignment: Assignment): void {
+function expectEven(question: AssignorInput, assignment: Assignment): void {
   const load = (id: string): number => assignment.get(id)!.length;
   for (const { memberId: start } of question.members) {
     const reached = new Set([start]);
@@ -87,11 +87,11 @@ function expectEven(question: AssignorQuestion, assignment: Assignment): void {
 
 /** The question for the next generation, whose members report this assignment as their last. */
 function nextQuestion(
-  question: AssignorQuestion,
+  question: AssignorInput,
   assignment: Assignment,
   generationId: number,
   assignor: Assignor,
-): AssignorQuestion {
+): AssignorInput {
   const members = question.members.map((item) => {
     const lastAssignment = assignment.get(item.memberId) ?? [];
     return {
@@ -125,12 +125,12 @@ describe("assignors", () => {
   );
 
   it.each([sticky, cooperativeSticky])("$name: as even as subscriptions allow", (assignor) => {
-    const check = (question: AssignorQuestion): void => expectEven(question, assignor.assign(question));
+    const check = (question: AssignorInput): void => expectEven(question, assignor.assign(question));
     fc.assert(fc.property(questions, check), { numRuns: 300 });
   });
 
   it.each([sticky, cooperativeSticky])("$name: nothing moves when nothing has changed", (assignor) => {
-    const check = (question: AssignorQuestion): void => {
+    const check = (question: AssignorInput): void => {
       const first = assignor.assign(question);
       const second = assignor.assign(nextQuestion(question, first, 1, assignor));
       for (const { memberId } of question.members) {
@@ -161,7 +161,7 @@ describe("assignors", () => {
   );
 
   it("cooperative-sticky waits for owned partitions, and is even after a few generations", () => {
-    const check = (question: AssignorQuestion, earlier: AssignorQuestion): void => {
+    const check = (question: AssignorInput, earlier: AssignorInput): void => {
       // The members own partitions that they got for other subscriptions.
       const former = cooperativeSticky.assign(earlier);
       let asked = nextQuestion(question, former, 1, cooperativeSticky);

@@ -10,8 +10,8 @@ import {
 } from "../../topic-partition.ts";
 import {
   type Assignor,
+  type AssignorInput,
   type AssignorMember,
-  type AssignorQuestion,
   sortMembers,
   topicsToAssign,
 } from "./assignor.ts";
@@ -22,12 +22,12 @@ export const stickyAssignor: Assignor = {
   rebalance: "eager",
   userData: ({ lastAssignment, lastGenerationId }) =>
     lastAssignment.length === 0 ? null : encodeStickyData(lastAssignment, lastGenerationId),
-  assign: (question) => {
-    const claims = question.members.map(({ memberId, userData }): Claim => {
+  assign: (input) => {
+    const claims = input.members.map(({ memberId, userData }): Claim => {
       const past = decodeStickyData(userData);
       return { memberId, generationId: past?.generationId ?? -1, partitions: past?.partitions ?? [] };
     });
-    return new StickyAssignment(question, validOwners(question, claims)).compute();
+    return new StickyAssignment(input, validOwners(input, claims)).compute();
   },
 };
 
@@ -41,14 +41,14 @@ export const cooperativeStickyAssignor: Assignor = {
     bytes.writeInt32BE(lastGenerationId, 0);
     return bytes;
   },
-  assign: (question) => {
-    const claims = question.members.map(({ memberId, userData, ownedPartitions, generationId }): Claim => {
+  assign: (input) => {
+    const claims = input.members.map(({ memberId, userData, ownedPartitions, generationId }): Claim => {
       const isInUserData = generationId < 0 && userData !== null && userData.length >= 4;
       const generation = isInUserData ? bufferOf(userData).readInt32BE(0) : generationId;
       return { memberId, generationId: generation, partitions: ownedPartitions };
     });
-    const target = new StickyAssignment(question, validOwners(question, claims)).compute();
-    return withoutOwnedByOthers(question, target);
+    const target = new StickyAssignment(input, validOwners(input, claims)).compute();
+    return withoutOwnedByOthers(input, target);
   },
 };
 
@@ -56,7 +56,7 @@ export const cooperativeStickyAssignor: Assignor = {
  * A partition that another member still owns is assigned in the next generation, after that one revoked it.
  */
 function withoutOwnedByOthers(
-  { members }: AssignorQuestion,
+  { members }: AssignorInput,
   target: ReadonlyMap<string, readonly TopicPartition[]>,
 ): Map<string, TopicPartition[]> {
   const ownersByKey = new Map<string, string[]>();
@@ -139,13 +139,13 @@ interface Claim {
  * Decides who may keep each partition. The claim from the newest generation wins; if two members claim it in
  * the same generation, neither does. Topics must exist and be subscribed to.
  */
-function validOwners(question: AssignorQuestion, claims: readonly Claim[]): Map<string, string> {
-  const topicsByMember = new Map(question.members.map(({ memberId, topics }) => [memberId, new Set(topics)]));
+function validOwners(input: AssignorInput, claims: readonly Claim[]): Map<string, string> {
+  const topicsByMember = new Map(input.members.map(({ memberId, topics }) => [memberId, new Set(topics)]));
   const newest = new Map<string, { topic: string; memberId: string | null; generationId: number }>();
   for (const { memberId, generationId, partitions } of claims) {
     for (const claimed of partitions) {
       const { topic, partition } = claimed;
-      if (partition >= (question.partitionCounts.get(topic) ?? 0)) continue;
+      if (partition >= (input.partitionCounts.get(topic) ?? 0)) continue;
       const key = topicPartitionKey(claimed);
       const other = newest.get(key);
       if (other === undefined || generationId > other.generationId)
@@ -183,18 +183,18 @@ class StickyAssignment {
   /** Member ids by topic. */
   readonly #subscribers = new Map<string, string[]>();
 
-  constructor(question: AssignorQuestion, owners: ReadonlyMap<string, string>) {
-    this.#members = sortMembers(question.members);
+  constructor(input: AssignorInput, owners: ReadonlyMap<string, string>) {
+    this.#members = sortMembers(input.members);
     this.#owners = owners;
     for (const { memberId } of this.#members) {
       this.#assigned.set(memberId, new Map());
       this.#loads.set(memberId, 0);
     }
-    for (const topic of topicsToAssign(question)) {
+    for (const topic of topicsToAssign(input)) {
       const subscribers = this.#members.filter((member) => member.topics.includes(topic));
       const memberIds = subscribers.map((member) => member.memberId);
       this.#subscribers.set(topic, memberIds);
-      for (let partition = 0; partition < question.partitionCounts.get(topic)!; partition++) {
+      for (let partition = 0; partition < input.partitionCounts.get(topic)!; partition++) {
         const owner = owners.get(topicPartitionKey({ topic, partition }));
         if (owner === undefined) this.#unowned.push({ topic, partition });
         else this.#assign(owner, topic, partition);

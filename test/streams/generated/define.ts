@@ -60,9 +60,9 @@ export interface Defined {
 const policies: Record<Policy, () => FailurePolicy> = {
   skip,
   stop,
-  deadLetter: () => retry({ attempts: 2, backoffMs: 0 }).then(deadLetter()),
+  deadLetter: () => retry({ attempts: 2, backoffMs: 0 }).orElse(deadLetter()),
   // One unit of work may call many functions that each fail once.
-  retry: () => retry({ attempts: 1000, backoffMs: 0 }).then(deadLetter()),
+  retry: () => retry({ attempts: 1000, backoffMs: 0 }).orElse(deadLetter()),
 };
 
 export function define(program: Program, app: StreamsDefinition, options: DefineOptions = {}): Defined {
