@@ -38,6 +38,8 @@ export type ClientEvent =
   | { readonly kind: "registryUnavailable"; readonly attempts: number; readonly error: Error }
   /** The schema registry has answered all requests that had failed. */
   | { readonly kind: "registryAvailable"; readonly afterMs: number }
+  /** The topic was deleted and recreated. The consumer reads the partition from its beginning. */
+  | { readonly kind: "topicRecreated"; readonly topic: string; readonly partition: number }
   | GroupEvent
   | RunEvent;
 
@@ -65,6 +67,25 @@ export type GroupEvent =
   | { readonly kind: "groupLeft"; readonly groupId: string; readonly reason: string }
   /** The consumer cannot continue; its iteration throws the error. */
   | { readonly kind: "groupFailed"; readonly groupId: string; readonly error: Error }
+  /** `offsetReset: "latest"` made these partitions start at `offset`, after `skipped` existing offsets. */
+  | {
+      readonly kind: "startedAtEnd";
+      readonly groupId: string;
+      readonly partitions: readonly {
+        readonly topic: string;
+        readonly partition: number;
+        readonly offset: number;
+        readonly skipped: number;
+      }[];
+    }
+  /** The offset belongs to a topic that was deleted, so it is not committed or used. */
+  | {
+      readonly kind: "offsetDropped";
+      readonly groupId: string;
+      readonly topic: string;
+      readonly partition: number;
+      readonly offset: number;
+    }
   | { readonly kind: "offsetsCommitted"; readonly groupId: string; readonly partitions: number }
   | { readonly kind: "commitFailed"; readonly groupId: string; readonly error: Error };
 

@@ -5,6 +5,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { OffsetFetchResponse } from "../../proto/kafka/generated/messages.ts";
 import { listOffsetsAt } from "../cluster/list-offsets.ts";
 import { brokerError, ClientError, hasBrokerCode } from "../errors.ts";
+import { withoutMark } from "../group/start-mark.ts";
 import { quote } from "../options/read-options.ts";
 import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
@@ -124,7 +125,8 @@ function toOffsets(
       const { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch } = row;
       if (row.errorCode !== ErrorCode.NONE)
         return brokerError(`${what} in ${topic}-${partition}`, row.errorCode, row);
-      if (offset >= 0) offsets.push({ topic, partition, offset, leaderEpoch, metadata: row.metadata ?? "" });
+      if (offset >= 0)
+        offsets.push({ topic, partition, offset, leaderEpoch, metadata: withoutMark(row.metadata ?? "") });
     }
   }
   return sortPartitions(offsets);

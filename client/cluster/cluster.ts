@@ -19,6 +19,7 @@ import { closedError, Sleeper } from "../timers.ts";
 import { AddressWatch } from "./address-watch.ts";
 import { BrokerChoice } from "./broker-choice.ts";
 import { type LeaderHint, MetadataCache, type TopicInfo } from "./metadata-cache.ts";
+import { TopicIds } from "./topic-ids.ts";
 
 /** If a broker has not responded after this time, the request is also sent to another one. */
 const nextBrokerAfterMs = 400;
@@ -38,6 +39,7 @@ export class Cluster {
   readonly connections: ConnectionPool;
   readonly addresses: AddressWatch;
   readonly sleeper: Sleeper;
+  readonly topicIds: TopicIds;
   readonly #env: ClientEnv;
   readonly #options: ConnectionOptions;
   readonly #bootstrap: readonly Address[];
@@ -63,6 +65,7 @@ export class Cluster {
     this.sleeper = new Sleeper(env.clock);
     this.addresses = new AddressWatch(env, options, this.#bootstrap, this);
     this.connections = new ConnectionPool(env, options, this.sleeper, this.addresses);
+    this.topicIds = new TopicIds(env.clock, this.connections, this.cache);
     const maxMs = Math.min(refreshBackoffMaxMs, options.retryBackoffMaxMs);
     const baseMs = Math.min(options.retryBackoffMs, refreshBackoffMinMs, maxMs);
     this.#backoff = new Backoff({ baseMs, maxMs, factor: refreshBackoffFactor }, env.random);
@@ -134,6 +137,13 @@ export class Cluster {
     if (this.isClosed) return Promise.reject(closedError());
     this.#startRefresh();
     return this.#nextRefresh.promise;
+  }
+
+  /** Refreshes the metadata unless it is recent, and waits a moment for that. Never rejects. */
+  async freshen(): Promise<void> {
+    const { clock } = this.#env;
+    if (clock.monotonicMs() - this.#lastRefreshMs < quietMs) return;
+    await withTimeout(clock, quietMs, this.refreshed()).catch(() => {});
   }
 
   /**
@@ -278,8 +288,10 @@ export class Cluster {
       const body = { topics, allowAutoTopicCreation: false };
       const timeoutMs = Math.min(metadataTimeoutMs, this.#options.requestTimeoutMs);
       const response = await this.toAny(apis.Metadata, body, { timeoutMs });
+      const trusted = this.topicIds.isDisputed(response) ? await this.topicIds.confirmed(response) : response;
+      if (trusted.topics.length < response.topics.length) this.requestRefresh();
       this.#lastProblem = null;
-      this.#update(response);
+      this.#update(trusted);
     } catch (error) {
       if (this.isClosed) return;
       this.#lastProblem = asError(error);

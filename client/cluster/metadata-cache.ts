@@ -1,6 +1,7 @@
 // core: what a client knows of the cluster: its brokers, topics and partition leaders. A partition's leader
 // is never replaced by one from an older epoch, since brokers can lag behind (KIP-320, KIP-951).
 
+import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { type BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
   MetadataResponse,
@@ -131,6 +132,11 @@ export class MetadataCache {
     this.#topics.delete(name);
     this.#errors.delete(name);
   }
+}
+
+/** False if one of the ids is unknown, as it is with old brokers. */
+export function areDifferentTopics(one: Uuid | null | undefined, other: Uuid | null | undefined): boolean {
+  return (one ?? zeroUuid) !== zeroUuid && (other ?? zeroUuid) !== zeroUuid && one !== other;
 }
 
 /** Fills in a partition that the response does not contain. */

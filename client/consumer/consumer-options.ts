@@ -50,8 +50,8 @@ export interface ConsumerSettings extends ConnectionOptions, GroupSettings {
   readonly isolation: "readUncommitted" | "readCommitted";
   /**
    * What to do if the position is out of range or the group has no committed offset (`auto.offset.reset`):
-   * continue from the start or end of the log, or throw. Partitions that are added while a group is reading
-   * the topic are read from the beginning, even with `"latest"`.
+   * continue from the start or end of the log, or throw. Partitions and topics that are created after a
+   * group has subscribed are read from the beginning, even with `"latest"`.
    * @default "latest" with a `groupId`, otherwise "error"
    */
   readonly offsetReset: "error" | "earliest" | "latest";

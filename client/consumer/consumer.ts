@@ -131,6 +131,10 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
             check,
             topicOf,
             isInstanceIdGenerated,
+            startRole: {
+              isResetDefaulted: options.offsetReset === undefined,
+              writesMarks: !role.offsetResetOf,
+            },
           });
     this.#runs = new ConsumerRuns({ env, settings, assigned, group: this.#group });
     this.#ranges = new OpenRanges({ env, settings, onInvalid, schemas });
@@ -247,9 +251,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Adds the id of the topic that each offset was read from. Use it on offsets for `transaction.sendOffsets`,
-   * so that they cannot be committed for a recreated topic with the same name. Throws `ClientError` NO_GROUP
-   * or INVALID_OPTION.
+   * Adds the id of the topic that each offset was read from. Commits do that themselves; call it
+   * earlier if the consumer may read a recreated topic of the same name before you commit the offsets. Throws
+   * `ClientError` NO_GROUP or INVALID_OPTION.
    */
   withTopicIds(offsets: readonly OffsetCommit[]): OffsetCommit[] {
     return this.#needGroup("withTopicIds").committer.withTopicIds(offsets, "withTopicIds");
@@ -310,18 +314,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   async seek(partition: TopicPartition, to: From): Promise<void> {
     const reader = this.#assigned.get(partition, "seek");
     const target = startTargetOf(to, "seek: the position");
-    if ("offset" in target) {
-      if (this.#retriesBySeek && reader.isInHand(target.offset)) reader.seekInSameTopic(target.offset, -1);
-      else reader.seek(target.offset, -1);
-    } else {
-      const { topic, partition: number } = partition;
-      const [found, end] = await this.#check.lookUp([
-        { topic, partition: number, timestamp: target.timestamp },
-        { topic, partition: number, timestamp: listOffsetsAt.latest },
-      ]);
-      const start = found!.offset < 0 ? end! : found!;
-      reader.seek(start.offset, start.leaderEpoch);
-    }
+    const isRetry = this.#retriesBySeek && "offset" in target && reader.isInHand(target.offset);
+    if (isRetry) reader.seekInSameTopic(target.offset, -1);
+    else await this.#check.seek(reader, target);
     this.#assigned.notifyAndFetch();
   }
 

@@ -153,6 +153,12 @@ export class RecordFetcher {
       return false;
     }
     const { cache } = this.#cluster;
+    const topic = cache.topic(reader.topic);
+    if (topic !== null && !reader.isOfTopic(topic.topicId)) {
+      // Buffered records are of the old topic, and can still be read.
+      if (reader.bufferedBytes === 0) this.#locate(reader, () => this.#check.replaced(reader));
+      return false;
+    }
     const info = cache.partition(reader.topic, reader.partition);
     if (info === null || cache.broker(info.leader) === null) {
       if (isDenialCode(cache.errorOf(reader.topic))) {
@@ -160,11 +166,6 @@ export class RecordFetcher {
         this.#onArrival();
       }
       this.#cluster.requestRefresh();
-      return false;
-    }
-    if (!reader.isOfTopic(cache.topic(reader.topic)?.topicId ?? null)) {
-      // Buffered records are of the old topic, and can still be read.
-      if (reader.bufferedBytes === 0) this.#locate(reader, () => this.#check.replaced(reader));
       return false;
     }
     if (!reader.isValidFor(info.leaderEpoch)) {

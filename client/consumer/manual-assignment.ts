@@ -102,7 +102,7 @@ export class ManualAssignment<T extends AnyTopic> {
 
   /** Resolves times and ends of logs to offsets. */
   async #locate(ranges: readonly PartitionRange[]): Promise<AssignedPartition[]> {
-    const { check, env, settings } = this.#deps;
+    const { check, env, settings, cluster } = this.#deps;
     const queries: OffsetQuery[] = [];
     const ask = ({ topic, partition }: PartitionRange, timestamp: number): OffsetQuery => {
       const query = { topic: topic.name, partition, timestamp };
@@ -137,6 +137,7 @@ export class ManualAssignment<T extends AnyTopic> {
           leaderEpoch: start.leaderEpoch,
           end: end?.offset ?? null,
           assignmentId: ++this.#assignmentIds,
+          topicId: cluster.cache.topic(topic.name)?.topicId,
         },
         env.codecs,
         settings,
@@ -154,6 +155,7 @@ export class ManualAssignment<T extends AnyTopic> {
       await cluster.refreshed().catch(() => {});
       for (const topic of this.#wholeTopics) {
         try {
+          this.#dropPartitions(topic);
           await this.#addPartitions(topic);
         } catch (error) {
           if (cluster.isClosed) return;
@@ -161,6 +163,23 @@ export class ManualAssignment<T extends AnyTopic> {
         }
       }
     }
+  }
+
+  /** Gives up the partitions that a recreated topic no longer has, once their records have been processed. */
+  #dropPartitions(whole: WholeTopic): void {
+    const { assigned, cluster } = this.#deps;
+    const count = this.#partitionsOf(whole.topic);
+    const surplus = assigned.all.filter(({ reader }) => {
+      return reader.topic === whole.topic.name && reader.partition >= count;
+    });
+    const isDone = ({ reader }: AssignedPartition): boolean =>
+      cluster.topicIds.isReplaced(reader.topicId ?? undefined) &&
+      reader.failure === null &&
+      reader.bufferedBytes === 0 &&
+      reader.processedOffset === reader.position;
+    if (surplus.length === 0 || !surplus.every(isDone) || !this.#wholeTopics.includes(whole)) return;
+    whole.partitions = count;
+    assigned.set(assigned.all.filter((item) => !surplus.includes(item)));
   }
 
   /** New partitions are read from the beginning. */

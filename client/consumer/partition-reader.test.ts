@@ -282,7 +282,9 @@ describe("a position and a new leader", () => {
       true,
       false,
     ]);
-    reader.seek(0, -1);
+    reader.seekAsAsked(5);
+    expect(reader.isOfTopic("b")).toBe(false);
+    reader.seekAsAsked(0);
     expect(reader.isOfTopic("b")).toBe(true);
   });
 
@@ -291,8 +293,7 @@ describe("a position and a new leader", () => {
     reader.isOfTopic("a");
     reader.skipTo(20, 0);
     reader.seekInSameTopic(5, 0);
-    reader.seek(0, -1);
-    reader.isOfTopic("b");
+    reader.seek(0, -1, "b");
     expect([reader.topicIdAt(0), reader.topicIdAt(20)]).toEqual(["b", "a"]);
   });
 });

@@ -10,9 +10,10 @@
 // are ignored.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import type { FetchResponsePartitionData } from "../../proto/kafka/generated/messages.ts";
-import { asError } from "../errors.ts";
+import { asError, hasClientCode } from "../errors.ts";
 import { BatchBuffer, type TakenBatch } from "./batch-buffer.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
+import { ReaderTopic, type TopicEnd } from "./reader-topic.ts";
 
 type ReaderState = "held" | "locating" | "ready" | "fetching" | "backing off" | "failed";
 
@@ -28,12 +29,12 @@ export interface ReaderStart {
   readonly end: number | null;
   /** Different for each assignment of the same partition. */
   readonly assignmentId?: number;
-}
-
-/** How far a topic was read. */
-interface TopicEnd {
-  readonly topicId: string;
-  readonly position: number;
+  /** The topic that the offset belongs to; without it, the one that the first fetch finds. */
+  readonly topicId?: string | null | undefined;
+  /** An earlier topic of this name that the consumer has read. */
+  readonly replaced?: TopicEnd | null;
+  /** The group assigns by topic id, so the partition of a recreated topic may go to another member. */
+  readonly isAssignedById?: boolean;
 }
 
 /**
@@ -49,6 +50,7 @@ export class PartitionReader {
   readonly partition: number;
   /** Reading stops before this offset; null if unbounded. */
   readonly end: number | null;
+  readonly isAssignedById: boolean;
   readonly #assignmentId: number;
   readonly #isCommittedOnly: boolean;
   readonly #buffer: BatchBuffer;
@@ -67,14 +69,7 @@ export class PartitionReader {
   #isWaiting = false;
   /** Newest leader epoch whose log is known to contain the position (KIP-320); -1 if there is none. */
   #validatedEpoch = -1;
-  /** The topic whose offsets these are; null until the first fetch. */
-  #topicId: string | null = null;
-  /** The topic before the last seek, and how far it was read. */
-  #beforeSeek: TopicEnd | null = null;
-  /** The last topic that was replaced, with the furthest position in any replaced topic. */
-  #replaced: TopicEnd | null = null;
-  /** The furthest position that reading has reached in this topic. */
-  #furthest = -1;
+  readonly #topic: ReaderTopic;
   #highWatermark = -1;
   #logStart = -1;
   /** How far the broker lets this consumer read: high watermark or last stable offset. */
@@ -107,6 +102,8 @@ export class PartitionReader {
     this.topic = start.topic;
     this.partition = start.partition;
     this.end = start.end;
+    this.isAssignedById = start.isAssignedById ?? false;
+    this.#topic = new ReaderTopic(start.topicId ?? null, start.replaced ?? null);
     this.#assignmentId = start.assignmentId ?? 0;
     this.#isCommittedOnly = settings.isolation === "readCommitted";
     this.#position = start.offset;
@@ -256,15 +253,27 @@ export class PartitionReader {
     if (this.#state === "held") this.#state = this.#stateAtRest();
   }
 
-  /**
-   * Sets the position and clears any failure. The offset applies to whichever topic has this name at the next
-   * fetch.
-   */
-  seek(offset: number, leaderEpoch: number): void {
-    const position = Math.max(this.#position, this.#furthest);
-    if (this.#topicId !== null) this.#beforeSeek = { topicId: this.#topicId, position };
-    this.#topicId = null;
+  /** Sets the position to an offset of the topic with this id, and clears any failure. */
+  seek(offset: number, leaderEpoch: number, topicId = this.#topic.id): void {
+    this.#topic.reach(this.#position);
     this.seekInSameTopic(offset, leaderEpoch);
+    this.#enterTopic(topicId);
+  }
+
+  /**
+   * Seeks to an offset that the application chose. It belongs to the topic that was read so far, unless the
+   * application knows of a replacement, or the offset is 0 or beyond that topic's end. Returns false, and
+   * keeps the position, if the offset is of a topic that the reader has already left.
+   */
+  seekAsAsked(offset: number): boolean {
+    const isStale = this.#topic.isStale(offset, this.#position);
+    const isBeyond = this.#highWatermark >= 0 && offset > Math.max(this.#highWatermark, this.#position);
+    const isOpen = offset === 0 || isBeyond || hasClientCode(this.#failure, "TOPIC_REPLACED");
+    const wasOpen = this.#topic.isOpen;
+    if (isStale) this.seek(this.#position, this.#positionEpoch);
+    else this.seek(offset, -1);
+    if (!isStale && (isOpen || wasOpen)) this.#topic.open();
+    return !isStale;
   }
 
   /** Sets the position to an offset of the topic that was read so far, even if that has been replaced. */
@@ -387,7 +396,7 @@ export class PartitionReader {
   /** Moves the position past records that are not handed out. */
   skipTo(offset: number, leaderEpoch: number): void {
     this.#position = Math.max(this.#position, offset);
-    this.#furthest = Math.max(this.#furthest, offset);
+    this.#topic.reach(offset);
     this.#positionEpoch = leaderEpoch;
   }
 
@@ -397,6 +406,7 @@ export class PartitionReader {
     this.#inHand = to;
     this.#handedOut = nextOffset;
     this.#handOuts++;
+    this.#topic.recordsReturned();
     this.skipTo(nextOffset, leaderEpoch);
   }
 
@@ -466,33 +476,34 @@ export class PartitionReader {
     if (this.#inHand === "run") this.seekInSameTopic(this.#processed, -1);
   }
 
-  /** False if the topic was recreated since the first fetch. */
+  /** False if the position belongs to another topic of the same name. */
   isOfTopic(topicId: string | null): boolean {
-    if (this.#topicId !== null) return this.#topicId === topicId;
-    this.#topicId = topicId;
-    if (this.#beforeSeek !== null && this.#beforeSeek.topicId !== topicId) {
-      const position = Math.max(this.#beforeSeek.position, this.#replaced?.position ?? -1);
-      this.#replaced = { topicId: this.#beforeSeek.topicId, position };
-      this.#furthest = -1;
-      this.#firstPosition = this.#position;
-    }
+    if (!this.#topic.accepts(topicId)) return false;
+    this.#enterTopic(topicId);
     return true;
+  }
+
+  #enterTopic(topicId: string | null): void {
+    if (this.#topic.enter(topicId)) this.#firstPosition = this.#position;
+  }
+
+  /** The topic that the position belongs to; null if unknown. */
+  get topicId(): string | null {
+    return this.#topic.id;
+  }
+
+  get topicEnd(): TopicEnd | null {
+    return this.#topic.endAt(this.#position);
   }
 
   /** Whether it has moved on to a new topic of the same name. */
   get hasChangedTopic(): boolean {
-    return this.#replaced !== null;
+    return this.#topic.hasChanged;
   }
 
-  /**
-   * The id of the topic that an offset belongs to; null if unknown. The application may still hold an offset
-   * from a replaced topic, which is detectable until the new topic has been read that far.
-   */
+  /** The id of the topic that an offset belongs to; null if unknown. */
   topicIdAt(offset: number): string | null {
-    const replaced = this.#replaced;
-    const reached = Math.max(this.#position, this.#furthest);
-    const isOld = replaced !== null && offset > reached && offset <= replaced.position;
-    return isOld ? replaced.topicId : this.#topicId;
+    return this.#topic.idAt(offset, this.#position);
   }
 
   /** Whether the record was handed out and is not known to be processed. */

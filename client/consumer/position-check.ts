@@ -7,6 +7,8 @@ import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsets, listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
 import type { PartitionInfo } from "../cluster/metadata-cache.ts";
 import { brokerError, ClientError, LogTruncationError, OffsetOutOfRangeError } from "../errors.ts";
+import { emitEvent } from "../events.ts";
+import type { TopicPartition } from "../topic-partition.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
@@ -18,6 +20,8 @@ export class PositionCheck {
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
   readonly #settings: ConsumerSettings;
+  /** By topic name: the id of the last recreated topic that was reported, and its reported partitions. */
+  readonly #reported = new Map<string, { topicId: string | null; partitions: Set<number> }>();
 
   constructor(
     env: ClientEnv,
@@ -77,25 +81,65 @@ export class PositionCheck {
     }
   }
 
+  /** Moves the position to where the application asks. Rejects like `lookUp`. */
+  async seek(reader: PartitionReader, target: { offset: number } | { timestamp: number }): Promise<void> {
+    const { topic, partition } = reader;
+    if ("offset" in target) {
+      if (reader.seekAsAsked(target.offset)) return;
+      const facts = { topic, partition, offset: target.offset };
+      this.#env.log.warn(facts, "ignoring a seek to an offset of a topic that has since been recreated");
+      return;
+    }
+    const [[found, end]] = await Promise.all([
+      this.lookUp([
+        { topic, partition, timestamp: target.timestamp },
+        { topic, partition, timestamp: listOffsetsAt.latest },
+      ]),
+      // The answer is about the topic that has the name now, of which a paused reader may not have heard.
+      this.#cluster.freshen(),
+    ]);
+    const start = found!.offset < 0 ? end! : found!;
+    reader.seek(start.offset, start.leaderEpoch, this.#cluster.cache.topic(topic)?.topicId);
+  }
+
   /**
-   * Handles a recreated topic, whose offsets refer to different records. Continues from the log start, since
-   * none of the new topic has been read, or throws ClientError TOPIC_REPLACED.
+   * Handles metadata with another topic id than the reader's. If the topic was recreated, its offsets refer
+   * to different records: continues from the log start, since none of the new topic has been read, or throws
+   * ClientError TOPIC_REPLACED. Throws a retriable error if the metadata may be stale.
    */
   async replaced(reader: PartitionReader): Promise<void> {
     const { topic, partition, version, position } = reader;
-    if (this.#settings.offsetReset === "error") {
-      const what = `read ${topic}-${partition} at offset ${position}`;
+    const { cache, topicIds } = this.#cluster;
+    const what = `read ${topic}-${partition} at offset ${position}`;
+    const present = cache.topic(topic)!;
+    if (!(await topicIds.isGone(topic, reader.topicId!, cache.brokers)))
+      throw brokerError(what, ErrorCode.INCONSISTENT_TOPIC_ID);
+    if (reader.version !== version) return;
+    if (this.#settings.offsetReset === "error")
       throw new ClientError("TOPIC_REPLACED", `${what}: the topic was deleted and created again`);
+    if (reader.isAssignedById) {
+      // Reading on would repeat the records of the new partition's owner. The group revokes this one.
+      reader.seek(-1, -1);
+      return;
     }
+    if (partition >= present.partitions.length) throw brokerError(what, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
     const [start] = await this.lookUp([{ topic, partition, timestamp: listOffsetsAt.earliest }]);
     if (reader.version !== version) return;
-    this.#env.log.warn(
-      { topic, partition, to: start!.offset },
-      "the topic was recreated; reading it from the beginning",
-    );
-    reader.seek(start!.offset, start!.leaderEpoch);
-    // Do not wait for the next fetch: the partition may be paused and get committed in the meantime.
-    reader.isOfTopic(this.#cluster.cache.topic(topic)?.topicId ?? null);
+    reader.seek(start!.offset, start!.leaderEpoch, present.topicId);
+    this.reportRecreated(reader, present.topicId);
+  }
+
+  /** Emits one event per partition, and logs one warning per topic. */
+  reportRecreated({ topic, partition }: TopicPartition, topicId: string | null): void {
+    let reported = this.#reported.get(topic);
+    if (reported?.topicId !== topicId) {
+      reported = { topicId, partitions: new Set() };
+      this.#reported.set(topic, reported);
+      this.#env.log.warn({ topic }, "the topic was recreated; reading it from the beginning");
+    }
+    if (reported.partitions.has(partition)) return;
+    reported.partitions.add(partition);
+    emitEvent(this.#settings.onEvent, { kind: "topicRecreated", topic, partition });
   }
 
   /**
@@ -117,6 +161,10 @@ export class PositionCheck {
       const what = `read ${topic}-${partition} at offset ${fetchOffset}`;
       throw brokerError(what, ErrorCode.OFFSET_NOT_AVAILABLE);
     }
+    // Old versions of Fetch name the topic, so the refusal may come from its successor.
+    await this.#cluster.freshen();
+    if (reader.version !== version || !reader.isOfTopic(this.#cluster.cache.topic(topic)?.topicId ?? null))
+      return;
     if (this.#settings.offsetReset === "error") {
       throw new OffsetOutOfRangeError({ topic, partition, offset: fetchOffset }, start!.offset, end!.offset);
     }

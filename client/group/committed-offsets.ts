@@ -3,11 +3,13 @@
 import { limits } from "../../base/limits.ts";
 import { Mailbox } from "../../base/mailbox.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { brokerError, ClientError, hasBrokerCode } from "../errors.ts";
 import type { Sleeper } from "../timers.ts";
 import { groupByTopic, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
+import type { CommitGuard, TopicFaults } from "./commit-guard.ts";
 import type { CoordinatorConnection } from "./coordinator-connection.ts";
 import {
   actionFor,
@@ -16,7 +18,9 @@ import {
   type MemberIdentity,
   noAction,
 } from "./membership.ts";
-import { type CommitEntry, type CommittedOffset, commitTopics } from "./offset-commit.ts";
+import { type CommitEntry, type CommittedOffset, commitTopics, withoutMarks } from "./offset-commit.ts";
+import { isOfEarlierTopic, withoutMark } from "./start-mark.ts";
+import type { TopicLookup } from "./topic-lookup.ts";
 
 /** First version of OffsetFetch that returns all offsets of a group. */
 const allOffsetsFrom = 2;
@@ -27,7 +31,8 @@ interface CommittedOffsetsDeps {
   readonly sleeper: Sleeper;
   readonly identity: () => MemberIdentity;
   readonly groupId: string;
-  readonly refreshMetadata: () => void;
+  readonly guard: CommitGuard;
+  readonly topics: TopicLookup;
 }
 
 interface RetryOptions {
@@ -91,6 +96,45 @@ export class CommittedOffsets {
     return found;
   }
 
+  /** See `TopicLookup.idsAt`. Rejects like `fetch`. */
+  async topicIds(
+    names: ReadonlySet<string>,
+    options: RetryOptions,
+  ): Promise<ReadonlyMap<string, Uuid | null>> {
+    const { topics, coordinator } = this.#deps;
+    let ids = new Map<string, Uuid | null>();
+    if (names.size === 0) return ids;
+    await this.#retry("look up the topics", options, async () => {
+      try {
+        ids = await topics.idsAt(coordinator, names);
+        return noAction;
+      } catch (error) {
+        return actionForFailure(error);
+      }
+    });
+    return ids;
+  }
+
+  /** Null if the offset was read from an earlier topic than the one with this id. */
+  ofTopic(committed: CommittedOffset | null | undefined, topicId: Uuid | null): CommittedOffset | null {
+    const { guard, topics, groupId } = this.#deps;
+    if (committed === null || committed === undefined) return null;
+    if (!isOfEarlierTopic(committed.metadata, topics.clusterId, topicId)) return committed;
+    guard.reportDropped(groupId, { ...committed, topicId: `before ${topicId}` });
+    return null;
+  }
+
+  /** Like `ofTopic`, for the application. */
+  visible(committed: CommittedOffset | null | undefined, topicId: Uuid | null): CommittedOffset | null {
+    const valid = this.ofTopic(committed, topicId);
+    return valid === null ? null : { ...valid, metadata: withoutMark(valid.metadata) };
+  }
+
+  /** The offsets of a deleted topic are deleted with it. In its successor they would skip records. */
+  withoutReplaced(entries: readonly CommitEntry[]): CommitEntry[] {
+    return this.#deps.guard.withoutGone(this.#deps.groupId, entries);
+  }
+
   /**
    * Returns the committed entries. `entries` is called before each attempt, so that partitions that were
    * given up meanwhile are not among them.
@@ -115,20 +159,30 @@ export class CommittedOffsets {
     options: CommitOptions,
     numberOf: () => number,
   ): Promise<readonly CommitEntry[]> {
+    const { guard, coordinator, groupId } = this.#deps;
     let sent: readonly CommitEntry[] = [];
     await this.#retry("commit offsets", options, () =>
       this.#queue.post(async () => {
-        const number = numberOf();
-        sent = entries().filter((entry) => !this.#isSuperseded(entry, number, options));
-        if (sent.length === 0) return noAction;
-        const action = await this.#commitAsMember(sent);
-        if (action.kind === "none") {
-          if (this.#fixedCommits > 0) for (const entry of sent) this.#noteCommit(entry, number, options);
-          options.onCommitted(sent);
+        let faults: TopicFaults;
+        try {
+          faults = await guard.inspect(coordinator, entries());
+        } catch (error) {
+          return actionForFailure(error);
         }
+        const number = numberOf();
+        const due = entries().filter((entry) => !this.#isSuperseded(entry, number, options));
+        const settled = due.filter(({ topicId }) => faults.get(topicId) !== "disputed");
+        sent = guard.withoutGone(groupId, settled, faults);
+        const action = sent.length === 0 ? noAction : await this.#commitAsMember(sent);
         const isRefused = action.kind === "rejoin" || action.kind === "lost" || action.kind === "staleEpoch";
         if (isRefused) options.onRefused(action);
-        return action;
+        if (action.kind !== "none") return action;
+        if (this.#fixedCommits > 0) for (const entry of sent) this.#noteCommit(entry, number, options);
+        // Dropped offsets count too, or they would be due at every commit.
+        options.onCommitted(settled);
+        const disputed = due.find(({ topicId }) => faults.get(topicId) === "disputed");
+        if (disputed === undefined) return action;
+        return { kind: "retry", error: brokerError(`topic ${disputed.topic}`, ErrorCode.UNKNOWN_TOPIC_ID) };
       }),
     );
     return sent;
@@ -169,7 +223,7 @@ export class CommittedOffsets {
   }
 
   async #commitOnce(what: string, entries: readonly CommitEntry[]): Promise<ErrorAction> {
-    const { coordinator, identity, groupId } = this.#deps;
+    const { coordinator, identity, groupId, guard } = this.#deps;
     const { memberId, generationOrMemberEpoch, groupInstanceId } = identity();
     const body = (version: number) => ({
       groupId,
@@ -185,14 +239,17 @@ export class CommittedOffsets {
         for (const row of partitions) {
           const { partitionIndex, errorCode } = row;
           const action = actionFor(`${what}: ${name}-${partitionIndex}`, errorCode, row);
-          // The topic was replaced, and a later attempt leaves it out; or the coordinator lags behind.
-          if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) this.#deps.refreshMetadata();
-          // Retrying the commit for a deleted topic would delay a rebalance.
-          const isDeleted = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && action.kind === "retry";
-          worst = worse(worst, isDeleted ? { kind: "fail", error: action.error } : action);
+          const isUnknown = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+          // The topic is gone, and the next attempt leaves it out; or the coordinator lags behind.
+          if (isUnknown || errorCode === ErrorCode.UNKNOWN_TOPIC_ID) guard.doubt();
+          // An offset without a topic id was not read by this consumer, so the name may be wrong.
+          const isFinal = isUnknown && action.kind === "retry" && entries.some(lacksTopicId(name));
+          worst = worse(worst, isFinal ? { kind: "fail", error: action.error } : action);
         }
       }
-      return worst;
+      const isTooLarge = worst.kind === "fail" && hasBrokerCode(worst.error, "OFFSET_METADATA_TOO_LARGE");
+      const plain = isTooLarge ? withoutMarks(entries) : null;
+      return plain === null ? worst : await this.#commitOnce(what, plain);
     } catch (error) {
       return actionForFailure(error);
     }
@@ -204,7 +261,8 @@ export class CommittedOffsets {
   ): Promise<ErrorAction> {
     const { coordinator, identity, groupId } = this.#deps;
     // Waits for open transactions that commit offsets: their records must not be read twice (KIP-447).
-    const requireStable = true;
+    // The list of all offsets is not used to resume reading, so it neither waits nor needs a membership.
+    const requireStable = partitions !== null;
     const { memberId, generationOrMemberEpoch: memberEpoch, protocol } = identity();
     const what = `fetch committed offsets of group ${groupId}`;
     const topics =
@@ -216,7 +274,7 @@ export class CommittedOffsets {
     const body = (version: number) => {
       if (version < 7) return { groupId, topics };
       if (version < 8) return { groupId, topics, requireStable };
-      const isMember = version >= 9 && protocol === "consumer" && memberId !== "";
+      const isMember = version >= 9 && partitions !== null && protocol === "consumer" && memberId !== "";
       const group = isMember ? { groupId, topics, memberId, memberEpoch } : { groupId, topics };
       return { groups: [group], requireStable };
     };
@@ -267,6 +325,10 @@ export class CommittedOffsets {
 /** Whether the member belongs to the group, but has no generation or epoch at the moment. */
 export function isBetweenGenerations({ protocol, generationOrMemberEpoch: epoch }: MemberIdentity): boolean {
   return protocol !== null && (epoch < 0 || (protocol === "consumer" && epoch === 0));
+}
+
+function lacksTopicId(name: string): (entry: CommitEntry) => boolean {
+  return ({ topic, topicId = zeroUuid }) => topic === name && topicId === zeroUuid;
 }
 
 const severities: readonly ErrorAction["kind"][] = [

@@ -1,7 +1,6 @@
 // shell: one consumer's offset commits, both periodic and explicit. It never commits for a partition that
 // another member owns, or an offset from a replaced topic.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
@@ -17,7 +16,6 @@ import {
   CommitPositions,
   type CommittedOffset,
   type GroupOffsets,
-  isOfReplacedTopic,
   type OffsetCommit,
   readCommit,
 } from "./offset-commit.ts";
@@ -30,8 +28,6 @@ interface CommitterDeps {
   readonly offsets: CommittedOffsets;
   readonly sleeper: Sleeper;
   readonly identity: () => MemberIdentity;
-  /** As of the last metadata. */
-  readonly topicIdOf: (topic: string) => Uuid | undefined;
   /** False with manual assignment, where the application may commit any offset. */
   readonly isMember: () => boolean;
   readonly onRefused: (action: ErrorAction) => void;
@@ -107,14 +103,13 @@ export class OffsetCommitter {
     const entries = commits.map((one) => {
       const entry = readCommit(one, call);
       const topicId = entry.topicId ?? this.#deps.assigned.find(entry)?.topicIdAt(entry.offset) ?? undefined;
-      return { ...entry, topicId };
+      return this.positions.marked({ ...entry, topicId });
     });
     return this.#withoutReplaced(entries);
   }
 
-  /** The offsets of a deleted topic are deleted with it. In its successor they would skip records. */
   #withoutReplaced(entries: readonly CommitEntry[]): CommitEntry[] {
-    return entries.filter((entry) => !isOfReplacedTopic(entry, this.#deps.topicIdOf(entry.topic)));
+    return this.#deps.offsets.withoutReplaced(entries);
   }
 
   // ---- With transactions ----
@@ -180,9 +175,11 @@ export class OffsetCommitter {
    * TIMED_OUT.
    */
   async committed(partitions: readonly TopicPartition[]): Promise<(CommittedOffset | null)[]> {
-    const { offsets, settings } = this.#deps;
+    const { offsets, settings, assigned } = this.#deps;
     const found = await offsets.fetch(partitions, { timeoutMs: settings.apiTimeoutMs });
-    return partitions.map((partition) => found.get(topicPartitionKey(partition)) ?? null);
+    return partitions.map((one) =>
+      offsets.visible(found.get(topicPartitionKey(one)), assigned.find(one)?.topicId ?? null),
+    );
   }
 
   /**

@@ -270,7 +270,8 @@ export class ConsumerMembership implements Membership {
     const names = await this.#namesOf([...kept, ...added]);
     topics.keepNames(new Set(names.keys()));
     const known = added.filter((item) => names.has(item.topicId));
-    const isAssigned = await partitions.assign(withNames(known, names), revokeTimeoutMs, () => !isLost);
+    const ids = new Map(known.map(({ topicId }) => [names.get(topicId)!, topicId]));
+    const isAssigned = await partitions.assign(withNames(known, names), revokeTimeoutMs, () => !isLost, ids);
     if (isLost || !isAssigned) return;
     const owned = topicPartitionKeys(partitions.all);
     const isOwned = ({ topicId, partition }: IdPartition): boolean =>

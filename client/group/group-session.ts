@@ -14,6 +14,7 @@ import type { AnyTopic } from "../topics/topic.ts";
 import { assignorsOf } from "./assignors/known-assignors.ts";
 import { ClassicMemberState } from "./classic-member-state.ts";
 import { ClassicMembership } from "./classic-membership.ts";
+import { CommitGuard } from "./commit-guard.ts";
 import { CommittedOffsets } from "./committed-offsets.ts";
 import { OffsetCommitter } from "./committer.ts";
 import { ConsumerMemberState } from "./consumer-member-state.ts";
@@ -21,9 +22,9 @@ import { ConsumerMembership, ProtocolRefusedError } from "./consumer-membership.
 import { CoordinatorConnection } from "./coordinator-connection.ts";
 import { classicHeartbeatIntervalOf, rebalanceTimeoutOf, type Subscription } from "./group-options.ts";
 import type { MemberIdentity, Membership, MembershipEvents } from "./membership.ts";
-import type { GroupMetadata } from "./offset-commit.ts";
+import { type GroupMetadata, withCompleter } from "./offset-commit.ts";
 import { OwnedPartitions } from "./owned-partitions.ts";
-import { StartOffsets } from "./start-offsets.ts";
+import { StartOffsets, type StartRole } from "./start-offsets.ts";
 import { TopicLookup } from "./topic-lookup.ts";
 
 /**
@@ -54,6 +55,7 @@ interface GroupSessionDeps {
   readonly topicOf: (name: string) => AnyTopic;
   /** True if no other consumer will ever use its `groupInstanceId`, so it always leaves permanently. */
   readonly isInstanceIdGenerated: boolean;
+  readonly startRole: StartRole;
 }
 
 const noMember = {
@@ -91,8 +93,8 @@ export class GroupSession {
       retryTopics: () => this.#retryTopics.keys(),
     });
     const identity = (): MemberIdentity => this.identity;
-    const refreshMetadata = (): void => cluster.requestRefresh();
-    const offsets = new CommittedOffsets({ env, coordinator, sleeper, identity, groupId, refreshMetadata });
+    const guard = new CommitGuard(env, cluster, settings.onEvent);
+    const offsets = new CommittedOffsets({ env, coordinator, sleeper, identity, groupId, guard, topics });
     const committer = new OffsetCommitter({
       env,
       settings,
@@ -101,12 +103,13 @@ export class GroupSession {
       offsets,
       sleeper,
       identity: () => this.identity,
-      topicIdOf: (topic) => cluster.cache.topic(topic)?.topicId,
       isMember: () => this.#membership !== null,
       onRefused: (action) => this.#membership?.member.commitRefused(action),
     });
     const isRetryTopic = (topic: string): boolean => this.#retryTopics.has(topic);
     const starts = new StartOffsets({
+      ...deps.startRole,
+      groupId,
       env,
       cluster,
       settings,
@@ -129,6 +132,7 @@ export class GroupSession {
       offsets,
       positions: committer.positions,
       starts,
+      check,
       topicOf: (name) => this.#topicOf(name),
       isRetryTopic,
       commit: (partitions, timeoutMs) => committer.commitProcessed(partitions, timeoutMs),
@@ -142,7 +146,8 @@ export class GroupSession {
 
   get metadata(): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
-    return { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
+    const group = { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
+    return withCompleter(group, (offsets) => this.committer.withTopicIds(offsets, "sendOffsets"));
   }
 
   /** The topics that are subscribed to by name. */

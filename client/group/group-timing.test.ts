@@ -201,7 +201,7 @@ describe("a member of a consumer group", () => {
     isBlind = false;
     await stage.until(() => share(one) === 2);
     stage.write("t", 0, 1);
-    await stage.until(() => one.seen.length === 3);
+    await stage.until(() => one.seen.length === 3 && one.log.length > 1);
     expect(one.log).toEqual(["+t0", "+x0"]);
     await stage.close();
   });

@@ -4,6 +4,7 @@ import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
+import { withoutMark } from "./start-mark.ts";
 
 export interface OffsetCommit extends TopicPartition {
   /** Offset of the next record to read. */
@@ -24,6 +25,8 @@ export interface CommitEntry extends OffsetCommit {
   readonly leaderEpoch: number;
   /** The topic that it was read from, if that is known. */
   readonly topicId?: Uuid | undefined;
+  /** Stored instead of empty metadata; see start-mark.ts. */
+  readonly mark?: string | undefined;
 }
 
 /** A consumer's identity within its group. */
@@ -35,6 +38,23 @@ export interface GroupMetadata {
   readonly generationOrMemberEpoch: number;
   readonly memberId: string;
   readonly groupInstanceId: string | null;
+}
+
+const offsetCompleter = Symbol("completes offsets");
+
+type Completer = (offsets: readonly CommitEntry[]) => readonly CommitEntry[];
+
+/** Lets a transaction ask the consumer for the topic ids of offsets. The application sees no difference. */
+export function withCompleter(group: GroupMetadata, complete: Completer): GroupMetadata {
+  return Object.defineProperty(group, offsetCompleter, { value: complete });
+}
+
+/** Adds what the consumer behind `group` knows about the offsets, if it came from `groupMetadata()`. */
+export function completeOffsets(
+  group: GroupMetadata,
+  offsets: readonly CommitEntry[],
+): readonly CommitEntry[] {
+  return (group as { [offsetCompleter]?: Completer })[offsetCompleter]?.(offsets) ?? offsets;
 }
 
 /** Offsets of a group, to be committed with a transaction. */
@@ -67,17 +87,31 @@ interface CommitPosition extends TopicPartition {
   readonly hasChangedTopic?: boolean;
 }
 
+/** What the brokers have stored for a partition. */
+interface Stored {
+  /** -1 if there is none. */
+  readonly offset: number;
+  readonly topicId?: Uuid | undefined;
+  readonly metadata: string;
+}
+
 export class CommitPositions {
-  readonly #acknowledged = new Map<
-    string,
-    { offset: number; positionId: number; topicId: Uuid | undefined }
-  >();
+  /** Returns the mark for offsets of a topic, or "". */
+  markFor: (topic: string, topicId: Uuid | undefined) => string = () => "";
+  readonly #acknowledged = new Map<string, Stored & { readonly positionId: number }>();
   /** Partitions that were given up while the application still held uncommitted records from them. */
   readonly #cutOff = new Map<string, TopicPartition>();
 
-  /** The committed offset of a partition when it is assigned; -1 if there is none. */
-  add(partition: TopicPartition, offset: number, positionId: number, topicId?: Uuid): void {
-    this.#acknowledged.set(topicPartitionKey(partition), { offset, positionId, topicId });
+  /** The committed offset of a partition when it is assigned. */
+  add(partition: TopicPartition, offset: number, positionId: number, stored: Partial<Stored> = {}): void {
+    const { topicId, metadata = "" } = stored;
+    this.#acknowledged.set(topicPartitionKey(partition), { offset, positionId, topicId, metadata });
+  }
+
+  /** Adds the mark, if this consumer writes one. */
+  marked(entry: CommitEntry): CommitEntry {
+    const mark = this.markFor(entry.topic, entry.topicId);
+    return mark === "" ? entry : { ...entry, mark };
   }
 
   /** The partitions are given up. */
@@ -103,11 +137,13 @@ export class CommitPositions {
       const { topic, partition, offset, leaderEpoch, positionId, topicId } = position;
       if (offset < 0) continue;
       const known = this.#acknowledged.get(topicPartitionKey(position));
+      const entry = this.marked({ topic, partition, offset, leaderEpoch, metadata: "", topicId });
       const isDue =
         known === undefined ||
         (position.hasChangedTopic === true && known.topicId !== topicId) ||
+        (offset === known.offset && hasOutdatedMark(known, entry)) ||
         (known.positionId === positionId ? offset > known.offset : offset !== known.offset);
-      if (isDue) entries.push({ topic, partition, offset, leaderEpoch, metadata: "", topicId });
+      if (isDue) entries.push(entry);
     }
     return entries;
   }
@@ -122,14 +158,25 @@ export class CommitPositions {
   ): void {
     for (const entry of entries) {
       const positionId = positionIdOf(entry);
-      if (positionId !== null) this.add(entry, entry.offset, positionId, entry.topicId);
+      const stored = { topicId: entry.topicId, metadata: metadataOf(entry) };
+      if (positionId !== null) this.add(entry, entry.offset, positionId, stored);
     }
   }
 }
 
-/** Whether the offset was read from a topic that was deleted, and the topic `presentId` has its name now. */
-export function isOfReplacedTopic({ topicId = zeroUuid }: CommitEntry, presentId: Uuid = zeroUuid): boolean {
-  return topicId !== zeroUuid && presentId !== zeroUuid && topicId !== presentId;
+function metadataOf({ metadata, mark }: CommitEntry): string {
+  return metadata || (mark ?? "");
+}
+
+/** The subscription has changed since the commit, or the commit had no mark. */
+function hasOutdatedMark({ metadata }: Stored, { mark }: CommitEntry): boolean {
+  return mark !== undefined && mark !== metadata && withoutMark(metadata) === "";
+}
+
+/** For brokers whose `offset.metadata.max.bytes` is too small for marks. Null if there are none. */
+export function withoutMarks(entries: readonly CommitEntry[]): CommitEntry[] | null {
+  if (entries.every(({ mark }) => mark === undefined)) return null;
+  return entries.map((entry) => ({ ...entry, mark: undefined }));
 }
 
 interface CommitTopic {
@@ -150,11 +197,11 @@ export function commitTopics(entries: readonly CommitEntry[]): CommitTopic[] {
   return [...topics.values()].map((ofTopic) => ({
     name: ofTopic[0]!.topic,
     topicId: ofTopic[0]!.topicId ?? zeroUuid,
-    partitions: ofTopic.map(({ partition, offset, leaderEpoch, metadata }) => ({
-      partitionIndex: partition,
-      committedOffset: offset,
-      committedLeaderEpoch: leaderEpoch,
-      committedMetadata: metadata ?? "",
+    partitions: ofTopic.map((entry) => ({
+      partitionIndex: entry.partition,
+      committedOffset: entry.offset,
+      committedLeaderEpoch: entry.leaderEpoch,
+      committedMetadata: metadataOf(entry),
     })),
   }));
 }
@@ -165,8 +212,16 @@ export function readCommit(given: OffsetCommit, call: string): CommitEntry {
   const isTopic = typeof topic === "string" && topic !== "";
   const isPartition = Number.isInteger(partition) && partition >= 0;
   if (isTopic && isPartition && Number.isSafeInteger(offset) && offset >= 0) {
-    const { leaderEpoch, topicId } = given as Partial<CommitEntry>;
-    return { topic, partition, offset, metadata: metadata ?? "", leaderEpoch: leaderEpoch ?? -1, topicId };
+    const { leaderEpoch, topicId, mark } = given as Partial<CommitEntry>;
+    const entry = {
+      topic,
+      partition,
+      offset,
+      metadata: metadata ?? "",
+      leaderEpoch: leaderEpoch ?? -1,
+      topicId,
+    };
+    return typeof mark === "string" ? { ...entry, mark } : entry;
   }
   const shown = `${quote(topic)}, partition ${quote(partition)}, offset ${quote(offset)}`;
   const text = `${call}: ${shown}; it should be a topic's name, and whole numbers of 0 or more`;

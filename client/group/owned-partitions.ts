@@ -3,11 +3,15 @@
 // then may another member own it. A new partition starts at the committed offset, or according to
 // `offsetReset`, and returns records once the listeners have finished.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import { areDifferentTopics } from "../cluster/metadata-cache.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import { PartitionReader } from "../consumer/partition-reader.ts";
+import type { PositionCheck } from "../consumer/position-check.ts";
+import type { TopicEnd } from "../consumer/reader-topic.ts";
 import { asError, ClientError, isRetriable } from "../errors.ts";
 import { emitEvent, type GroupEvent } from "../events.ts";
 import type { RevokedListener } from "../run/run-source.ts";
@@ -16,12 +20,16 @@ import type { AnyTopic } from "../topics/topic.ts";
 import type { CommittedOffsets } from "./committed-offsets.ts";
 import type { OnPartitions } from "./group-options.ts";
 import type { CommitPositions, CommittedOffset } from "./offset-commit.ts";
-import type { StartOffsets } from "./start-offsets.ts";
+import type { Start, StartOffsets } from "./start-offsets.ts";
 
 /** After this time, partitions whose start offset is known begin without the others. */
 const startWaitMs = 3_000;
 /** Time limit for one attempt to look up or commit offsets. */
 const attemptMs = 30_000;
+const formerTopicsMax = 10_000;
+
+/** By name; null for a topic that does not exist. */
+type TopicIdsByName = ReadonlyMap<string, Uuid | null>;
 
 interface OwnedPartitionsDeps {
   readonly env: ClientEnv;
@@ -32,6 +40,7 @@ interface OwnedPartitionsDeps {
   readonly offsets: CommittedOffsets;
   readonly positions: CommitPositions;
   readonly starts: StartOffsets;
+  readonly check: PositionCheck;
   readonly topicOf: (name: string) => AnyTopic;
   /** Retry topics of a run are always read from the log start. */
   readonly isRetryTopic: (topic: string) => boolean;
@@ -43,10 +52,13 @@ export class OwnedPartitions {
   readonly #deps: OwnedPartitionsDeps;
   /** Runs of handlers. */
   readonly #runs = new Set<RevokedListener>();
+  /** By name: how far partitions were read that this member has given up. */
+  readonly #formerTopics = new Map<string, TopicEnd>();
   #assignmentIds = 0;
 
   constructor(deps: OwnedPartitionsDeps) {
     this.#deps = deps;
+    deps.positions.markFor = (topic, topicId) => deps.starts.markFor(topic, topicId);
   }
 
   get all(): TopicPartition[] {
@@ -105,20 +117,24 @@ export class OwnedPartitions {
   /**
    * Resolves with true once the partitions may return records. Resolves with false if `isMember` became false
    * in the meantime; the partitions may then already count as owned, and are lost with the others. Rejects
-   * with BrokerError if the committed offsets cannot be fetched.
+   * with BrokerError if the committed offsets cannot be fetched. Pass `assignedIds` if the group assigns
+   * by topic id.
    */
   async assign(
     partitions: readonly TopicPartition[],
     timeoutMs: number,
     isMember: () => boolean,
+    assignedIds: TopicIdsByName | null = null,
   ): Promise<boolean> {
     const { settings, assigned, cluster, topicOf } = this.#deps;
     for (const { topic } of partitions) cluster.track(topic);
-    const committed = await this.#fetchCommitted(partitions, isMember);
-    if (committed === null || !isMember()) return false;
+    const found = await this.#fetchCommitted(partitions, assignedIds, isMember);
+    if (found === null || !isMember()) return false;
     const added = partitions.map((partition) => {
-      const start = committed.get(topicPartitionKey(partition)) ?? null;
-      return { reader: this.#readerFrom(partition, start), topic: topicOf(partition.topic) };
+      const topicId = found.ids.get(partition.topic) ?? null;
+      const start = this.#deps.offsets.ofTopic(found.committed.get(topicPartitionKey(partition)), topicId);
+      const reader = this.#readerFrom(partition, start, { topicId, isAssignedById: assignedIds !== null });
+      return { reader, topic: topicOf(partition.topic) };
     });
     const keys = topicPartitionKeys(partitions);
     const kept = assigned.all.filter(({ reader }) => !keys.has(topicPartitionKey(reader)));
@@ -148,29 +164,41 @@ export class OwnedPartitions {
     this.#emit("partitionsRevoked", partitions);
   }
 
-  #readerFrom({ topic, partition }: TopicPartition, start: CommittedOffset | null): PartitionReader {
+  #readerFrom(
+    { topic, partition }: TopicPartition,
+    start: CommittedOffset | null,
+    identity: { readonly topicId: Uuid | null; readonly isAssignedById: boolean },
+  ): PartitionReader {
     const { env, settings, positions } = this.#deps;
-    const offset = start?.offset ?? -1;
-    const leaderEpoch = start?.leaderEpoch ?? -1;
+    const { offset = -1, leaderEpoch = -1, metadata = "" } = start ?? {};
     const assignmentId = ++this.#assignmentIds;
+    const former = this.#formerTopics.get(topic) ?? null;
+    const replaced = areDifferentTopics(former?.topicId, identity.topicId) ? former : null;
     const reader = new PartitionReader(
-      { topic, partition, offset, leaderEpoch, end: null, assignmentId },
+      { topic, partition, offset, leaderEpoch, end: null, assignmentId, replaced, ...identity },
       env.codecs,
       settings,
     );
     reader.hold();
-    positions.add(reader, offset, reader.positionId);
+    positions.add(reader, offset, reader.positionId, { topicId: identity.topicId ?? undefined, metadata });
     return reader;
   }
 
+  /** The ids come first: if a topic is replaced in between, its reader notices that at the first fetch. */
   async #fetchCommitted(
     partitions: readonly TopicPartition[],
+    assignedIds: TopicIdsByName | null,
     isMember: () => boolean,
-  ): Promise<ReadonlyMap<string, CommittedOffset | null> | null> {
-    const { env, offsets, cluster } = this.#deps;
+  ): Promise<{ ids: TopicIdsByName; committed: ReadonlyMap<string, CommittedOffset | null> } | null> {
+    const { env, offsets, cluster, starts } = this.#deps;
+    const options = { timeoutMs: attemptMs, shouldContinue: isMember };
+    // Until then, commits would have no mark.
+    await this.#wait(starts.ready, startWaitMs);
     while (isMember()) {
       try {
-        return await offsets.fetch(partitions, { timeoutMs: attemptMs, shouldContinue: isMember });
+        const ids =
+          assignedIds ?? (await offsets.topicIds(new Set(partitions.map(({ topic }) => topic)), options));
+        return { ids, committed: await offsets.fetch(partitions, options) };
       } catch (error) {
         if (!isRetriable(error) || cluster.isClosed) throw error;
         const facts = { reason: asError(error).message };
@@ -195,12 +223,19 @@ export class OwnedPartitions {
     const byLeader = Map.groupBy(searched, ({ topic, partition }) => {
       return cluster.cache.partition(topic, partition)?.leader ?? -1;
     });
-    const searches = [...byLeader.values()].map((ofLeader) => this.#findStartsOf(ofLeader));
-    await this.#wait(Promise.all(searches), startWaitMs);
+    const found: Start[] = [];
+    const searches = Promise.all(
+      [...byLeader.values()].map((ofLeader) => this.#findStartsOf(ofLeader, found)),
+    );
+    const report = (): void => this.#deps.starts.reportSkipped(found.splice(0));
+    await this.#wait(searches, startWaitMs);
+    report();
+    void searches.then(report);
   }
 
-  async #findStartsOf(readers: readonly PartitionReader[]): Promise<void> {
-    const { env, cluster, settings, starts, assigned } = this.#deps;
+  /** Adds the starts that it applies to `applied`. Never rejects. */
+  async #findStartsOf(readers: readonly PartitionReader[], applied: Start[]): Promise<void> {
+    const { env, cluster, settings, starts, assigned, check } = this.#deps;
     const versions = new Map(readers.map((reader) => [reader, reader.version]));
     // A seek by the application, or the loss of the partition, makes the search pointless.
     const isOpen = (reader: PartitionReader): boolean => reader.version === versions.get(reader);
@@ -210,7 +245,11 @@ export class OwnedPartitions {
       try {
         const found = await starts.find(open);
         for (const [index, reader] of open.entries()) {
-          if (isOpen(reader)) reader.seek(found[index]!.offset, found[index]!.leaderEpoch);
+          if (!isOpen(reader)) continue;
+          const start = found[index]!;
+          reader.seek(start.offset, start.leaderEpoch);
+          applied.push(start);
+          if (reader.hasChangedTopic && start.skipped === 0) check.reportRecreated(reader, reader.topicId);
         }
         assigned.notifyAndFetch();
         this.#commitStarts(open);
@@ -242,10 +281,20 @@ export class OwnedPartitions {
     const { assigned, cluster, positions } = this.#deps;
     const removed = topicPartitionKeys(partitions);
     const left = assigned.all.filter(({ reader }) => !removed.has(topicPartitionKey(reader)));
-    positions.remove(partitions.map((one) => assigned.find(one)).filter((reader) => reader !== null));
+    const readers = partitions.map((one) => assigned.find(one)).filter((reader) => reader !== null);
+    positions.remove(readers);
+    for (const reader of readers) this.#rememberTopic(reader);
     assigned.set(left);
     const topics = new Set(left.map(({ reader }) => reader.topic));
     for (const { topic } of partitions) if (!topics.has(topic)) cluster.untrack(topic);
+  }
+
+  #rememberTopic({ topic, topicEnd }: PartitionReader): void {
+    const known = this.#formerTopics.get(topic);
+    if (topicEnd === null || (known?.topicId === topicEnd.topicId && known.position >= topicEnd.position))
+      return;
+    if (this.#formerTopics.size >= formerTopicsMax) this.#formerTopics.clear();
+    this.#formerTopics.set(topic, topicEnd);
   }
 
   /** The next iteration throws the error of a listener. The member stays in the group. */

@@ -318,12 +318,14 @@ describe("the consumer protocol", () => {
     const { memberId } = one.consumer.groupMetadata();
     const epoch = () => stage.groups.shard.store.group("g")!.consumer!.members.get(memberId)!.memberEpoch;
     const old = epoch();
+    // After this, the next commit need not wait for metadata.
+    await stage.world.run(one.consumer.commit([{ topic: "t", partition: 0, offset: 1 }]));
     // A second member raises the epoch. The commit starts before the heartbeat response with it arrives.
     stage.read({ autoCommit: false });
     await stage.until(() => epoch() > old);
     await stage.world.run(one.consumer.commit());
     const commits = stage.cluster.requests.filter(({ api }) => api === "OffsetCommit");
-    expect(commits.map(({ body }) => body.generationIdOrMemberEpoch)).toEqual([old, epoch()]);
+    expect(commits.map(({ body }) => body.generationIdOrMemberEpoch)).toEqual([old, old, epoch()]);
     expect(stage.groups.committed("g", "t", 0)).toBe(2);
     expect(one.log).toEqual(["+t0"]);
     await stage.close();

@@ -20,6 +20,30 @@ class LatestStage extends GroupStage {
     this.write(topic, partition, count, this.cluster.client.clock.wallMs() + minutes * minuteMs);
   }
 
+  /** Creates or recreates a topic with one record, whose timestamp is ancient. */
+  create(topic: string): void {
+    this.cluster.topics.delete(topic);
+    this.cluster.addTopic(topic, 1);
+    this.write(topic);
+  }
+
+  async runOnce(subscribe: readonly string[] | RegExp | BrokerPattern): Promise<void> {
+    const one = this.begin(subscribe);
+    await this.settled([one]);
+    await this.world.run(one.consumer.close());
+  }
+
+  /** Of partition 0 of "t". */
+  storedMetadata(): string {
+    const [topic] = this.groups.shard.offsets.fetch("g", [{ name: "t", partitionIndexes: [0] }]);
+    return topic!.partitions[0]!.metadata ?? "";
+  }
+
+  warnings(): string[] {
+    const lines = this.world.logs.tail(2_000).split("\n");
+    return lines.filter((line) => line.includes(" client warn "));
+  }
+
   /** Waits until each member has a position in all of its partitions. */
   async settled(readings: readonly Reading[], topic = "t"): Promise<void> {
     await this.until(
@@ -153,13 +177,133 @@ describe.each(["classic", "consumer"] as const)(
 
     it("starts at the end of an old partition that the group never committed", async () => {
       const stage = new LatestStage(protocol);
-      stage.writeNow("t", 0, 2, -100);
-      stage.groups.commit("g", "t", 0, 5);
+      const before = stage.begin(["t"], false);
+      await stage.settled([before]);
+      await stage.world.run(before.consumer.commit([{ topic: "t", partition: 0, offset: 3 }]));
+      await stage.world.run(before.consumer.close());
+      stage.writeNow("t", 1);
       const one = stage.begin();
       await stage.settled([one]);
       stage.writeNow("t", 1);
-      await stage.seen([one], ["t 1 3"]);
+      await stage.seen([one], ["t 1 4"]);
+      expect(stage.warnings()).toMatchObject([expect.stringContaining("skipping existing records")]);
       await stage.close();
+    });
+
+    it("takes the highest committed partition for the last old one if another client committed", async () => {
+      const stage = new LatestStage(protocol, 3);
+      stage.groups.commit("g", "t", 1, 3);
+      await stage.seen([stage.begin()], ["t 2 0", "t 2 1", "t 2 2"]);
+      await stage.close();
+    });
+
+    it("reads a topic that matches the pattern and has no offsets if another client committed", async () => {
+      const stage = new LatestStage(protocol, 1);
+      stage.groups.commit("g", "t", 0, 3);
+      stage.create("t-new");
+      await stage.seen([stage.begin(/^t/)], ["t-new 0 0"]);
+      await stage.close();
+    });
+
+    const subscriptions = [
+      ["t", "t-new", "t-again"],
+      /^t/,
+      ...(protocol === "consumer" ? [{ re2: "t.*" }] : []),
+    ];
+    it.each(subscriptions.map((one) => [one]))(
+      "reads all that came into being while it was stopped: %o",
+      async (subscription) => {
+        const stage = new LatestStage(protocol);
+        stage.create("t-again");
+        await stage.runOnce(subscription);
+        stage.cluster.addPartitions("t", 1);
+        stage.write("t", 2);
+        stage.create("t-new");
+        stage.create("t-again");
+        await stage.world.runFor(20 * minuteMs);
+        await stage.seen([stage.begin(subscription)], ["t 2 0", "t-again 0 0", "t-new 0 0"]);
+        expect(stage.warnings()).toEqual([]);
+        await stage.close();
+      },
+    );
+
+    it.each([[["t", "u"]], [/^[tu]/]])("skips an old topic that %o adds, with one warning", async (wider) => {
+      const stage = new LatestStage(protocol);
+      stage.cluster.addTopic("u", 3);
+      await stage.runOnce(/^t/);
+      for (const partition of [0, 1, 2]) stage.writeNow("u", partition, 2);
+      const one = stage.begin(wider);
+      await stage.settled([one], "u");
+      await stage.seen([one], []);
+      expect(stage.warnings()).toMatchObject([expect.stringMatching(/skipping existing.*records\W+6/)]);
+      await stage.close();
+    });
+
+    it("remembers a change of the subscription although no offset has moved", async () => {
+      const stage = new LatestStage(protocol);
+      await stage.runOnce(["t"]);
+      await stage.runOnce(["t", "later"]);
+      stage.create("later");
+      await stage.seen([stage.begin(["t", "later"])], ["later 0 0"]);
+      await stage.close();
+    });
+
+    it("tells new topics from old ones if a mark has no room for all", async () => {
+      const stage = new LatestStage(protocol);
+      for (let n = 0; n < 60; n++) stage.create(`t${n}`);
+      await stage.runOnce(/^t/);
+      stage.create("t-new");
+      stage.create("t30");
+      await stage.seen([stage.begin(/^t/)], ["t-new 0 0", "t30 0 0"]);
+      expect(stage.storedMetadata().length).toBeLessThan(600);
+      await stage.close();
+    });
+
+    it("reports that it skips a recreated topic that took all its offsets with it", async () => {
+      const stage = new LatestStage(protocol);
+      await stage.runOnce(["t"]);
+      stage.create("t");
+      const one = stage.begin();
+      await stage.seen([one], []);
+      expect(one.events.filter(({ kind }) => kind === "startedAtEnd")).toMatchObject([
+        { partitions: [{ topic: "t", partition: 0, offset: 1, skipped: 1 }] },
+      ]);
+      await stage.close();
+    });
+
+    it("warns about skipped records if offsetReset was not set", async () => {
+      const stage = new LatestStage(protocol);
+      await stage.settled([stage.read({ offsetReset: undefined as never })]);
+      await stage.world.runFor(100);
+      expect(stage.warnings()).toHaveLength(1);
+      await stage.close();
+    });
+
+    it("does not use an offset whose mark names an earlier topic, unless it was mirrored", async () => {
+      for (const isMirrored of [false, true]) {
+        const stage = new LatestStage(protocol, 1);
+        await stage.runOnce(["t"]);
+        const mark = stage.storedMetadata();
+        stage.create("t");
+        stage.write("t", 0, 3);
+        stage.groups.commit("g", "t", 0, 3, isMirrored ? mark.replace(/ \w+/, " other") : mark);
+        await stage.seen([stage.begin()], isMirrored ? ["t 0 3"] : ["t 0 0", "t 0 1", "t 0 2", "t 0 3"]);
+        await stage.close();
+      }
+    });
+
+    it("hides its marks, keeps the application's metadata, and commits nothing unasked", async () => {
+      const stage = new LatestStage(protocol, 1);
+      const { consumer } = stage.begin(["t"], false);
+      await stage.world.runFor(5_000);
+      expect(stage.cluster.count("OffsetCommit")).toBe(0);
+      await stage.world.run(consumer.commit());
+      expect(stage.storedMetadata()).not.toBe("");
+      expect(await stage.world.run(consumer.committed())).toMatchObject([{ offset: 3, metadata: "" }]);
+      await stage.world.run(consumer.commit([{ topic: "t", partition: 0, offset: 3, metadata: "mine" }]));
+      await stage.world.run(consumer.close());
+      await stage.runOnce(["t"]);
+      expect(stage.storedMetadata()).toBe("mine");
     });
 
     it("starts at the end of a topic that it subscribes to later", async () => {

@@ -5,8 +5,10 @@ import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import { metadataOf, topicIdsIn } from "../cluster/topic-ids.ts";
 import { brokerError } from "../errors.ts";
 import { compareText } from "../topic-partition.ts";
+import type { CoordinatorConnection } from "./coordinator-connection.ts";
 import { matchTopics, type Subscription } from "./group-options.ts";
 
 /** A snapshot of a topic. */
@@ -19,6 +21,8 @@ export interface TopicShape {
 const topicIdsFrom = 12;
 
 export class TopicLookup {
+  /** As of the last response. */
+  clusterId: string | null = null;
   readonly #cluster: Cluster;
   readonly #timeoutMs: number;
   readonly #retryTopics: () => Iterable<string>;
@@ -85,6 +89,19 @@ export class TopicLookup {
     }
   }
 
+  /**
+   * The ids that the coordinator has for these topics, or null. It deletes a topic's offsets with the topic,
+   * so those that it returns afterwards are not of an earlier one. Rejects like `coordinator.request`.
+   */
+  async idsAt(
+    coordinator: CoordinatorConnection,
+    names: ReadonlySet<string>,
+  ): Promise<Map<string, Uuid | null>> {
+    const answer = await coordinator.request("control", apis.Metadata, metadataOf(names));
+    this.clusterId = answer.clusterId;
+    return topicIdsIn(answer.topics);
+  }
+
   /** The names of these topic ids, where known. */
   names(topicIds: readonly Uuid[]): ReadonlyMap<Uuid, string> {
     const names = new Map<Uuid, string>();
@@ -103,15 +120,19 @@ export class TopicLookup {
     for (const { topicId, name, errorCode } of (await this.#ask(asked, topicIdsFrom)).topics) {
       if (name !== null && errorCode === ErrorCode.NONE) this.#nameById.set(topicId, name);
     }
+    // The next attempt then goes to another broker.
+    if (unknown.some((topicId) => !this.#nameById.has(topicId))) this.#cluster.requestRefresh();
   }
 
   keepNames(topicIds: ReadonlySet<Uuid>): void {
     for (const id of this.#nameById.keys()) if (!topicIds.has(id)) this.#nameById.delete(id);
   }
 
-  #ask(topics: { name: string | null; topicId?: Uuid }[] | null, minVersion = 4) {
+  async #ask(topics: { name: string | null; topicId?: Uuid }[] | null, minVersion = 4) {
     const body = { topics, allowAutoTopicCreation: false };
     const options = { timeoutMs: this.#timeoutMs, versions: { min: minVersion } };
-    return this.#cluster.toAny(apis.Metadata, body, options);
+    const answer = await this.#cluster.toAny(apis.Metadata, body, options);
+    this.clusterId = answer.clusterId;
+    return answer;
   }
 }

@@ -21,15 +21,16 @@ import {
   isRetriable,
   mayHaveBeenWritten,
 } from "../errors.ts";
+import { CommitGuard } from "../group/commit-guard.ts";
 import { CoordinatorConnection } from "../group/coordinator-connection.ts";
 import {
   type CommitEntry,
   commitTopics,
+  completeOffsets,
   type GroupMetadata,
-  isOfReplacedTopic,
   type TransactionOffsets,
+  withoutMarks,
 } from "../group/offset-commit.ts";
-import { TopicLookup } from "../group/topic-lookup.ts";
 import { groupByTopic, type TopicPartition } from "../topic-partition.ts";
 import type { ProducerIdentity } from "./batch.ts";
 import type { ProducerSettings } from "./producer-options.ts";
@@ -83,12 +84,14 @@ export class TransactionRequests {
   readonly #settings: ProducerSettings;
   readonly #transactionalId: string;
   readonly #coordinator: CoordinatorConnection;
+  readonly #guard: CommitGuard;
   /** By group id. */
   readonly #groups = new Map<string, CoordinatorConnection>();
 
   constructor(env: ClientEnv, cluster: Cluster, settings: ProducerSettings) {
     this.#env = env;
     this.#cluster = cluster;
+    this.#guard = new CommitGuard(env, cluster, settings.onEvent);
     this.#settings = settings;
     this.#transactionalId = settings.transactionalId!;
     const key = this.#transactionalId;
@@ -154,9 +157,11 @@ export class TransactionRequests {
     const untilMs = clock.monotonicMs() + this.#settings.maxBlockMs;
     const backoff = this.#backoff();
     let isAdded = isNewProtocol;
+    let completed: readonly CommitEntry[] | null = null;
     for (;;) {
       try {
         const member = typeof group === "function" ? group() : group;
+        completed ??= completeOffsets(member, offsets);
         if (!isAdded) await this.#addGroup(identity, member.groupId, scope);
         isAdded = true;
         const shouldContinue = (): boolean => {
@@ -164,7 +169,7 @@ export class TransactionRequests {
           if (typeof group === "function") group();
           return scope.shouldContinue();
         };
-        return await this.#commitOffsetsAs(member, { identity, isNewProtocol }, offsets, {
+        return await this.#commitOffsetsAs(member, { identity, isNewProtocol }, completed, {
           ...scope,
           shouldContinue,
         });
@@ -204,37 +209,33 @@ export class TransactionRequests {
     const versions = isNewProtocol
       ? { min: firstNewOffsetVersion }
       : { min: firstOffsetVersion, max: firstNewOffsetVersion - 1 };
-    let left = offsets;
-    await this.#repeat({ what, coordinator, ...scope }, async () => {
+    const commit = async (entries: readonly CommitEntry[]): Promise<void> => {
       try {
-        await this.#send(
-          coordinator,
-          what,
-          apis.TxnOffsetCommit,
-          { ...body, topics: commitTopics(left) },
-          versions,
-          (answer) =>
-            mainFault(
-              answer.topics.flatMap(({ name, partitions }) =>
-                partitions.map(({ partitionIndex, errorCode: code }) => {
-                  return { code, at: `${name}-${partitionIndex}` };
-                }),
-              ),
+        const request = { ...body, topics: commitTopics(entries) };
+        await this.#send(coordinator, what, apis.TxnOffsetCommit, request, versions, (answer) =>
+          mainFault(
+            answer.topics.flatMap(({ name, partitions }) =>
+              partitions.map(({ partitionIndex, errorCode: code }) => {
+                return { code, at: `${name}-${partitionIndex}` };
+              }),
             ),
+          ),
         );
       } catch (error) {
-        if (hasBrokerCode(error, "UNKNOWN_TOPIC_ID")) left = await this.#withoutReplaced(left);
-        throw error;
+        if (isOf(error, ["UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"])) this.#guard.doubt();
+        const plain = hasBrokerCode(error, "OFFSET_METADATA_TOO_LARGE") ? withoutMarks(entries) : null;
+        if (plain === null) throw error;
+        await commit(plain);
       }
+    };
+    await this.#repeat({ what, coordinator, ...scope }, async () => {
+      const faults = await this.#guard.inspect(coordinator, offsets);
+      if ([...faults.values()].includes("disputed")) throw brokerError(what, ErrorCode.UNKNOWN_TOPIC_ID);
+      // The transaction may have ended, or the partitions may have been lost, in the meantime.
+      if (!scope.shouldContinue())
+        throw new ClientError("TRANSACTION_ABORTED", `${what}: the transaction was aborted`);
+      await commit(this.#guard.withoutGone(groupId, offsets, faults));
     });
-  }
-
-  /** The refusal alone does not show that a topic was replaced: the coordinator may lag behind. */
-  async #withoutReplaced(offsets: readonly CommitEntry[]): Promise<readonly CommitEntry[]> {
-    const timeoutMs = this.#settings.requestTimeoutMs;
-    const lookup = new TopicLookup(this.#cluster, { timeoutMs, retryTopics: () => [] });
-    const topics = await lookup.shapes([...new Set(offsets.map(({ topic }) => topic))]);
-    return offsets.filter((entry) => !isOfReplacedTopic(entry, topics.get(entry.topic)?.topicId));
   }
 
   /**

@@ -29,7 +29,7 @@ async function replace(topic: string): Promise<void> {
   await create(topic, values("new", 8));
 }
 
-it.each(["commit", "commit-list", "transaction", "transaction-list"])(
+it.each(["commit", "commit-list", "transaction", "transaction-list", "transaction-plain"])(
   "commits no offset of the old topic for the new one: %s",
   async (topic) => {
     await create(topic, values("old", 5));
@@ -43,7 +43,8 @@ it.each(["commit", "commit-list", "transaction", "transaction-list"])(
       await consumer.commit(topic === "commit" ? undefined : list);
     } else {
       const group = consumer.groupMetadata();
-      const offsets = topic === "transaction" ? consumer : { offsets: consumer.withTopicIds(list), group };
+      const explicit = topic === "transaction-list" ? consumer.withTopicIds(list) : list;
+      const offsets = topic === "transaction" ? consumer : { offsets: explicit, group };
       const producer = cluster.producer({ transactionalId: topic });
       await producer.transaction((tx) => tx.sendOffsets(offsets));
     }
