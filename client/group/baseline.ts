@@ -89,9 +89,8 @@ export class Baseline {
 
   /** The metadata for an offset of this topic; empty if the subscription does not include it. */
   markFor(topic: string, topicId: Uuid | undefined): string {
-    if (!this.#includes(topic)) return "";
     const key = `${topic} ${topicId}`;
-    const mark = this.#marks.get(key) ?? this.#writeMark(topic, topicId);
+    const mark = this.#marks.get(key) ?? (this.#includes(topic) ? this.#writeMark(topic, topicId) : "");
     this.#marks.set(key, mark);
     return mark;
   }
