@@ -53,6 +53,7 @@ export {
   encodeProducerRecord,
   type OnAllDelivered,
 } from "./producer/record.ts";
+export { errorHeaders } from "./run/failure-headers.ts";
 export {
   deadLetter,
   type FailureChain,
@@ -62,7 +63,7 @@ export {
   skip,
   stop,
 } from "./run/failure-policy.ts";
-export { errorHeaders, FailureTopics } from "./run/retry-topics.ts";
+export { FailureTopics } from "./run/retry-topics.ts";
 export type { BoundCodec, CodecBinding, EarlyBytes, RecordHeaders } from "./schemas/bound-codec.ts";
 export type {
   NewSchema,

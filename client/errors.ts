@@ -366,10 +366,15 @@ export function isRefusal(error: unknown): error is ClientError {
 
 /** The REGISTRY_UNAVAILABLE that an error is or was caused by, or null. It never makes a record a bad one. */
 export function registryOutageIn(error: unknown): ClientError | null {
+  return causeIn(error, (cause) => hasClientCode(cause, "REGISTRY_UNAVAILABLE")) as ClientError | null;
+}
+
+/** The error itself or the first of its causes that matches; null if none does. */
+export function causeIn(error: unknown, matches: (cause: Error) => boolean): Error | null {
   let cause = error;
   // Causes can form a cycle.
   for (let depth = 0; depth < 10 && cause instanceof Error; depth++) {
-    if (cause instanceof ClientError && cause.code === "REGISTRY_UNAVAILABLE") return cause;
+    if (matches(cause)) return cause;
     cause = cause.cause;
   }
   return null;

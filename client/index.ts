@@ -7,7 +7,7 @@ import { realClientEnv } from "../base/real/client-env.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
 import { AdminClient } from "./admin/admin.ts";
 import type { AdminOptions } from "./admin/admin-calls.ts";
-import { type CloseOptions, ConsumerClient } from "./consumer/consumer.ts";
+import { type CloseOptions, ConsumerClient, stopGraceMs } from "./consumer/consumer.ts";
 import type { ConsumerOptions as ConsumerClientOptions } from "./consumer/consumer-options.ts";
 import { ClientError } from "./errors.ts";
 import { quote } from "./options/read-options.ts";
@@ -126,6 +126,7 @@ export type {
   TopicRecord,
 } from "./producer/record.ts";
 export type { OffsetSource, Transaction } from "./producer/transaction.ts";
+export type { RecordOrigin } from "./run/failure-headers.ts";
 export {
   type DeadLetterOptions,
   deadLetter,
@@ -140,7 +141,6 @@ export {
   stop,
 } from "./run/failure-policy.ts";
 export type { PipelineOutput } from "./run/pipeline-options.ts";
-export type { RecordOrigin } from "./run/retry-topics.ts";
 export {
   type BatchContext,
   type EachBatch,
@@ -220,7 +220,7 @@ export class Producer extends ProducerClient {
  *   topics: [flights],
  *   closeOnSignal: true,
  * });
- * await consumer.subscribe([flights]);
+ * await consumer.subscribe();
  * for await (const { key, value } of consumer) console.log(`${key}: ${value}`);
  */
 export class Consumer<T extends AnyTopic = RawTopic> extends ConsumerClient<T> {
@@ -232,7 +232,7 @@ export class Consumer<T extends AnyTopic = RawTopic> extends ConsumerClient<T> {
     checkCloseOnSignal("new Consumer", closeOnSignal);
     super(clientEnv(), clientOptions as ConsumerClientOptions<T>);
     if (!closeOnSignal || options.signal?.aborted) return;
-    this.#ignoreSignals = onStopSignal(() => void this.close());
+    this.#ignoreSignals = onStopSignal(() => void this.close({ graceMs: stopGraceMs }));
     // Aborting `signal` closes the consumer without calling `close` below.
     options.signal?.addEventListener("abort", this.#ignoreSignals, { once: true });
   }
@@ -282,8 +282,8 @@ export type PipelineOptions<T extends AnyTopic = RawTopic> = PipelineClientOptio
  * in the same transaction, so `readCommitted` consumers never see duplicates, even across restarts,
  * rebalances and broker failures. Resolves once `signal` is aborted.
  *
- * Rejects with a `HandlerError` if `each` fails permanently; with `ClientError` PRODUCER_FENCED if another
- * instance has the same `transactionalId`, TRANSACTION_ABORTED if the brokers reject a result, or
+ * Rejects with a `HandlerError` if `eachRecord` fails permanently; with `ClientError` PRODUCER_FENCED if
+ * another instance has the same `transactionalId`, TRANSACTION_ABORTED if the brokers reject a result, or
  * INVALID_OPTION; or with any error that `consumer.records` throws.
  *
  * @example
@@ -291,7 +291,7 @@ export type PipelineOptions<T extends AnyTopic = RawTopic> = PipelineClientOptio
  *   bootstrap: "localhost:9092",
  *   groupId: "shouting",
  *   from: [topic("words", { value: string() })],
- *   each: ({ key, value }, output) => output.send({ topic: "loud-words", key, value: value.toUpperCase() }),
+ *   eachRecord: ({ value }, output) => output.send({ topic: "loud-words", value: value.toUpperCase() }),
  *   closeOnSignal: true,
  * });
  */

@@ -14,7 +14,7 @@ import { SchemaGate } from "./schema-gate.ts";
 export interface AssignedPartition {
   readonly reader: PartitionReader;
   /** The definition that decodes its records. */
-  readonly topic: AnyTopic;
+  topic: AnyTopic;
 }
 
 interface AssignedPartitionsEnv {

@@ -45,6 +45,11 @@ export class TopicTable<T extends AnyTopic> {
     this.#given = topics === null ? null : new Map(topics.map((item) => [item.name, item]));
   }
 
+  /** Null without the `topics` option. */
+  get given(): readonly T[] | null {
+    return this.#given === null ? null : [...this.#given.values()];
+  }
+
   /** Null if the topic has no definition. */
   known(name: string): T | null {
     return this.#given?.get(name) ?? this.#named.get(name) ?? null;

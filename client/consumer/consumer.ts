@@ -2,6 +2,7 @@
 // (`subscribe`). The fetcher fills a reader per partition in the background, and iterations drain the
 // readers. Each partition's records come in offset order, and none is skipped unless `offsetReset` or
 // `onInvalid` allows it.
+import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -10,6 +11,7 @@ import { ClientError } from "../errors.ts";
 import { readSubscription, type SubscriptionInput } from "../group/group-options.ts";
 import { GroupSession } from "../group/group-session.ts";
 import type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from "../group/offset-commit.ts";
+import { whole } from "../options/read-options.ts";
 import { ConsumerRuns } from "../run/consumer-runs.ts";
 import type { RunOptions } from "../run/run-options.ts";
 import { BoundTopics } from "../schemas/bound-topics.ts";
@@ -45,7 +47,17 @@ export interface CloseOptions {
    * @default false
    */
   readonly leaveGroup?: boolean;
+  /**
+   * How long to wait for the record that a `for await` loop is processing, in ms. After that, the record is
+   * not committed. The default is short because the loop itself may be the caller.
+   * @default 500
+   */
+  readonly graceMs?: number;
 }
+
+/** The `graceMs` of a close that a signal has caused, which no loop is waiting for. */
+export const stopGraceMs = 10_000;
+const graceRule = whole(0, 3_600_000, 500);
 
 /** Internal options for consumers that other parts of Ottla create. */
 interface ConsumerRole {
@@ -88,6 +100,10 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   readonly #ranges: OpenRanges;
   readonly #schemas: BoundTopics;
   readonly #signal: AbortSignal | null;
+  readonly #clock: Clock;
+  /** Resolves with the first of `#graceTimers`, one for each call of `close`. */
+  readonly #graceOver = Promise.withResolvers<void>();
+  #graceTimers: Timer[] | null = [];
   #isClosed = false;
   #closing = Promise.resolve();
 
@@ -111,6 +127,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const isClosed = (): boolean => this.#isClosed;
     const topicOf = (name: string): AnyTopic => topics.known(name) ?? rawTopic(name);
     const { groupId } = settings;
+    this.#clock = env.clock;
     this.#cluster = cluster;
     this.#topics = topics;
     this.#check = check;
@@ -139,7 +156,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#runs = new ConsumerRuns({ env, settings, assigned, group: this.#group });
     this.#ranges = new OpenRanges({ env, settings, onInvalid, schemas });
     this.#signal = options.signal ?? null;
-    if (this.#signal?.aborted) this.#close(false);
+    if (this.#signal?.aborted) this.#abort();
     else this.#signal?.addEventListener("abort", this.#abort, { once: true });
   }
 
@@ -161,16 +178,23 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   /**
    * Joins the group, or changes the subscription. Pass an array of names and typed topics, a RegExp that the
    * client re-evaluates periodically, or `{ re2 }`, which the broker evaluates (consumer protocol only).
-   * Topics matched by a pattern yield raw bytes unless the `topics` option defines them.
+   * Topics matched by a pattern yield raw bytes unless the `topics` option defines them. Without an
+   * argument, it subscribes to the topics of that option.
    *
    * Resolves before the consumer has joined; the iteration throws errors that the group returns later.
    * Rejects with `ClientError` NO_GROUP, INVALID_OPTION, CLOSED, or MIXED_ASSIGNMENT after `assign`.
    */
-  async subscribe(topics: SubscriptionInput<T>): Promise<void> {
+  async subscribe(given?: SubscriptionInput<T>): Promise<void> {
     if (this.#isClosed) throw closedError();
     const group = this.#needGroup("subscribe");
+    const topics = given === undefined ? this.#topics.given : given;
+    if (given === undefined && topics === null)
+      throw new ClientError(
+        "INVALID_OPTION",
+        "subscribe: pass topics, or set the consumer's option `topics`",
+      );
     this.#refuseMix(!this.#assigned.isOfGroup && this.#assigned.all.length > 0, "subscribe");
-    group.subscribe(readSubscription(topics, (item) => this.#topics.find(item, "subscribe").name));
+    group.subscribe(readSubscription(topics!, (item) => this.#topics.find(item, "subscribe").name));
     group.committer.start();
   }
 
@@ -184,23 +208,29 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   /**
    * Gives up all partitions and leaves the group. First it waits up to ten seconds for records that are being
-   * processed, and commits (unless `autoCommit` is off). Call `subscribe` to rejoin. Never rejects.
+   * processed, and commits (unless `autoCommit` is off). Call `subscribe` to rejoin. In a `run` handler, it
+   * resolves early, like `close`. Never rejects.
    */
   async unsubscribe(): Promise<void> {
-    await this.#group?.unsubscribe();
+    if (this.#group !== null) await this.#runs.waitFor(this.#group.unsubscribe());
   }
 
   /**
    * Commits offsets for the group. Without arguments, it commits every record returned so far, so call it
-   * after you have processed the current one; during `run`, it commits only processed records. If you pass
-   * offsets, each must be the offset of the next record to read.
+   * after you have processed the current one. If you pass offsets, each must be the offset of the next record
+   * to read.
+   *
+   * During `run`, it commits the processed records and those of the handler that calls it. It stops before an
+   * earlier record that is unfinished; the rest follows with a later commit, or when the run ends.
    *
    * Rejects with a `ClientError` (NO_GROUP, INVALID_OPTION, TIMED_OUT, CLOSED, or COMMIT_FENCED if another
    * member has the partition) or a `BrokerError`.
    */
   async commit(offsets?: readonly OffsetCommit[]): Promise<void> {
-    if (this.#isClosed) throw closedError();
+    // Handlers, loops and `onRevoked` can still commit while the consumer is closing.
+    if (this.#isClosed && this.#group?.isLeavingAtClose !== false) throw closedError();
     const { committer } = this.#needGroup("commit");
+    if (this.#runs.commits !== null) return await this.#runs.commits.commit(offsets);
     await (offsets === undefined ? committer.commitHandedOut() : committer.commitOffsets(offsets));
   }
 
@@ -241,13 +271,14 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   /**
    * Returns the uncommitted offsets that cover the records returned so far. `"processed"` excludes the record
-   * that a loop is currently processing. `transaction.sendOffsets(consumer)` calls this.
+   * that a loop or handler is processing. `transaction.sendOffsets(consumer)` calls this.
    *
    * Throws a `ClientError`: COMMIT_FENCED if a partition was reassigned before its records were committed, so
    * that another member will read them again; INVALID_OPTION if `autoCommit` is on; or NO_GROUP.
    */
   offsetsToCommit(of: "returned" | "processed" = "returned"): GroupOffsets {
-    return this.#needGroup("offsetsToCommit").committer.offsetsToCommit(of);
+    const { committer } = this.#needGroup("offsetsToCommit");
+    return this.#runs.commits?.offsetsToCommit(of) ?? committer.offsetsToCommit(of);
   }
 
   /**
@@ -266,13 +297,17 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   /**
    * Rewinds each partition to its committed offset, or to its starting position if there is none. Call it
-   * after an aborted transaction, so that its records are read again.
+   * after an aborted transaction, so that its records are read again. During `run`, a partition is rewound
+   * once its handlers have ended, and their transactions fail until then.
    *
    * Rejects with `ClientError` NO_GROUP, TIMED_OUT or CLOSED, or with a `BrokerError`.
    */
   async seekToCommitted(): Promise<void> {
     if (this.#isClosed) throw closedError();
-    await this.#needGroup("seekToCommitted").committer.seekToCommitted();
+    const { committer } = this.#needGroup("seekToCommitted");
+    const { runner } = this.#runs;
+    if (runner === null) await committer.seekToCommitted();
+    else runner.rewinds.rewindUncommitted(runner.runningCall()?.partition ?? null);
     this.#assigned.notifyAndFetch();
   }
 
@@ -321,16 +356,24 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   }
 
   /**
-   * Stops returning records from these partitions until you call `resume` or they are reassigned. Throws
-   * `ClientError` NOTHING_ASSIGNED if one is not assigned.
+   * Stops returning records from these partitions, and starting handlers for them, until you call `resume` or
+   * they are assigned again. Throws `ClientError` NOTHING_ASSIGNED if one is not assigned.
    */
   pause(partitions: readonly TopicPartition[]): void {
-    for (const partition of partitions) this.#assigned.get(partition, "pause").pause();
+    for (const reader of partitions.map((partition) => this.#assigned.get(partition, "pause")))
+      reader.pause();
+    this.#runs.runner?.pauseChanged(partitions);
   }
 
-  /** Resumes paused partitions. Throws `ClientError` NOTHING_ASSIGNED if a partition is not assigned. */
+  /**
+   * Resumes paused partitions. A group member ignores those that it has lost meanwhile; without a group, a
+   * partition that is not assigned throws `ClientError` NOTHING_ASSIGNED.
+   */
   resume(partitions: readonly TopicPartition[]): void {
-    for (const partition of partitions) this.#assigned.get(partition, "resume").resume();
+    const assigned = this.#assigned;
+    for (const partition of partitions)
+      (this.#group === null ? assigned.get(partition, "resume") : assigned.find(partition))?.resume();
+    this.#runs.runner?.pauseChanged(partitions);
     this.#assigned.notifyAndFetch();
   }
 
@@ -403,21 +446,27 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   /**
    * Ends every iteration at once. A group member commits processed records (unless `autoCommit` is off),
    * calls `onRevoked` and leaves the group. Then the connections are closed. This takes a few seconds at
-   * most, even if no broker responds; only handlers of `run` can take longer, up to `closeTimeoutMs`. Never
-   * rejects.
+   * most, even if no broker responds; only handlers of `run` can take longer, up to `closeTimeoutMs`.
+   *
+   * In a `run` handler, it resolves once the other handlers have ended. The consumer closes after that
+   * handler, whose record is committed if it succeeds. Rejects only with `ClientError` INVALID_OPTION.
    */
   async close(options: CloseOptions = {}): Promise<void> {
-    this.#close(options.leaveGroup === true);
-    await this.#closing;
+    const { graceMs = graceRule.defaultValue! } = options;
+    const problem = graceRule.problem(graceMs);
+    if (problem !== null) throw new ClientError("INVALID_OPTION", `close: graceMs should be ${problem}`);
+    this.#close(options.leaveGroup === true, graceMs);
+    await this.#runs.waitFor(this.#closing);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
 
-  readonly #abort = (): void => this.#close(false);
+  readonly #abort = (): void => this.#close(false, stopGraceMs);
 
-  #close(isForGood: boolean): void {
+  #close(isForGood: boolean, graceMs: number): void {
+    this.#graceTimers?.push(this.#clock.after(graceMs, this.#graceOver.resolve));
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#signal?.removeEventListener("abort", this.#abort);
@@ -428,7 +477,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     await this.#runs.stop();
     this.#assigned.close();
     this.#schemas.close();
-    await this.#group?.close(isForGood);
+    await this.#group?.close(isForGood, this.#graceOver.promise);
+    for (const timer of this.#graceTimers ?? []) timer.cancel();
+    this.#graceTimers = null;
     await Promise.all([this.#ranges.close(), this.#fetcher.close()]);
     this.#cluster.close();
   }

@@ -405,8 +405,8 @@ export class PartitionReader {
     if (this.#inHand === "nothing" || this.#inHand === "left") this.#processed = this.#position;
     this.#inHand = to;
     this.#handedOut = nextOffset;
-    this.#handOuts++;
     this.#topic.recordsReturned();
+    if (to === "loop") this.#handOuts++;
     this.skipTo(nextOffset, leaderEpoch);
   }
 
@@ -420,7 +420,12 @@ export class PartitionReader {
    * still being processed.
    */
   handOuts(isProcessed = false): number {
-    return isProcessed && this.#inHand !== "nothing" ? this.#handOuts - 1 : this.#handOuts;
+    return isProcessed && ["loop", "left"].includes(this.#inHand) ? this.#handOuts - 1 : this.#handOuts;
+  }
+
+  /** A run reads ahead, so only the records that reach its handlers count as handed out. */
+  countUncommitted(): void {
+    this.#handOuts++;
   }
 
   /** Records that everything covered by this token has been committed. */

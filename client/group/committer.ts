@@ -51,16 +51,16 @@ export class OffsetCommitter {
   }
 
   /**
-   * Commits all records that were handed out until this call; during a run only those that are processed.
-   * Rejects with ClientError COMMIT_FENCED, TIMED_OUT or with BrokerError.
+   * Commits all records that were handed out until this call, or those that a run chooses. Rejects with
+   * ClientError COMMIT_FENCED if `needed` (by default any partition) is lost, TIMED_OUT or with BrokerError.
    */
-  async commitHandedOut(): Promise<void> {
+  async commitHandedOut(offsetOf = committableOf, needed?: TopicPartition): Promise<void> {
     const { assigned, settings } = this.#deps;
-    const asked = new Map(assigned.all.map(({ reader }) => [reader, reader.committableOffset]));
+    const asked = new Map(assigned.all.map(({ reader }) => [reader, offsetOf(reader)]));
     // More records may be handed out before a second attempt. The application did not ask to commit those.
     const due = (): CommitEntry[] =>
-      this.#due((reader) => Math.min(asked.get(reader) ?? -1, reader.committableOffset), null);
-    const ownership = this.#ownershipOf(due());
+      this.#due((reader) => Math.min(asked.get(reader) ?? -1, offsetOf(reader)), null);
+    const ownership = this.#ownershipOf(needed === undefined ? due() : [needed]);
     await this.#commit(due, {
       timeoutMs: settings.apiTimeoutMs,
       isFixed: true,
@@ -69,10 +69,17 @@ export class OffsetCommitter {
     ownership.check();
   }
 
-  /** Commits all records processed so far in these partitions, or in all partitions if null. */
-  async commitProcessed(partitions: readonly TopicPartition[] | null, timeoutMs: number): Promise<void> {
+  /** Commits the records processed so far in these partitions, or in all if null, up to the `limits`. */
+  async commitProcessed(
+    partitions: readonly TopicPartition[] | null,
+    timeoutMs: number,
+    limits: readonly OffsetCommit[] = [],
+  ): Promise<void> {
     const only = partitions === null ? null : topicPartitionKeys(partitions);
-    const due = (): CommitEntry[] => this.#due((reader) => reader.processedOffset, only);
+    const limitOf = new Map(limits.map((limit) => [this.#deps.assigned.find(limit), limit.offset]));
+    const offsetOf = (reader: PartitionReader): number =>
+      Math.min(reader.processedOffset, limitOf.get(reader) ?? (limits.length > 0 ? -1 : Infinity));
+    const due = (): CommitEntry[] => this.#due(offsetOf, only);
     await this.#commit(due, { timeoutMs, isFixed: false });
   }
 
@@ -115,7 +122,7 @@ export class OffsetCommitter {
   // ---- With transactions ----
 
   /** See `ConsumerClient.offsetsToCommit`. */
-  offsetsToCommit(of: "returned" | "processed"): GroupOffsets {
+  offsetsToCommit(of: "returned" | "processed", offsetOf = committableOf): GroupOffsets {
     const { assigned, settings, identity, groupId, isMember } = this.#deps;
     if (settings.autoCommit) {
       const text = "sendOffsets: autoCommit is true; it should be false if transactions commit the offsets";
@@ -128,10 +135,7 @@ export class OffsetCommitter {
       throw new ClientError("COMMIT_FENCED", text);
     }
     const isProcessed = of === "processed";
-    const offsets = this.#due(
-      (reader) => (isProcessed ? reader.processedOffset : reader.committableOffset),
-      null,
-    );
+    const offsets = this.#due(isProcessed ? (reader) => reader.processedOffset : offsetOf, null);
     const ownership = this.#ownershipOf(offsets);
     const positionIdOf = this.#positionIds(offsets);
     const handOuts = assigned.all.map(({ reader }) => ({ reader, count: reader.handOuts(isProcessed) }));
@@ -186,10 +190,10 @@ export class OffsetCommitter {
    * Remembers the partitions, to check later whether this member has owned them all the time. One that was
    * lost and came back does not count: its owner in between may have committed a later offset.
    */
-  #ownershipOf(entries: readonly CommitEntry[]) {
+  #ownershipOf(entries: readonly TopicPartition[]) {
     const { assigned, isMember } = this.#deps;
     const readers = new Map(entries.map((entry) => [topicPartitionKey(entry), assigned.find(entry)]));
-    const isOwned = (entry: CommitEntry): boolean => {
+    const isOwned = (entry: TopicPartition): boolean => {
       const reader = assigned.find(entry);
       return !isMember() || (reader !== null && reader === readers.get(topicPartitionKey(entry)));
     };
@@ -274,6 +278,10 @@ export class OffsetCommitter {
       }
     }
   }
+}
+
+function committableOf(reader: PartitionReader): number {
+  return reader.committableOffset;
 }
 
 /** COMMIT_FENCED for errors that mean that the member was removed from the group. */

@@ -209,6 +209,26 @@ export function matchTopics(
   return topics.filter(({ name, isInternal }) => !isInternal && fresh.test(name)).map((topic) => topic.name);
 }
 
+/** Syntax that means the same in RE2 and in JavaScript. */
+const portablePattern = /^(?:[\w.*+?|^$,{})\]-]|\((?!\?)|\(\?:|\[(?![:\]]|\^\])|\\[dDwW._-])*$/;
+
+/**
+ * Returns a test for the names that the subscription's pattern matches, or null if it has none. A broker's
+ * pattern that JavaScript would read differently is not known to match anything.
+ */
+export function patternOf(subscription: Subscription): ((topic: string) => boolean) | null {
+  if (subscription.kind === "names") return null;
+  try {
+    if (subscription.kind === "brokerPattern" && !portablePattern.test(subscription.re2)) return () => false;
+    const pattern =
+      subscription.kind === "pattern" ? subscription.pattern : new RegExp(`^(?:${subscription.re2})$`);
+    return (name) => matchTopics(pattern, [{ name, isInternal: false }]).length > 0;
+  } catch {
+    // The broker reports what is wrong with it.
+    return () => false;
+  }
+}
+
 export function hasSameNames(one: readonly string[], other: readonly string[]): boolean {
   const names = new Set(one);
   return names.size === new Set(other).size && other.every((name) => names.has(name));

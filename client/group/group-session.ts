@@ -9,6 +9,7 @@ import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import type { PositionCheck } from "../consumer/position-check.ts";
 import { asError, ClientError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
+import type { TopicPattern } from "../run/retry-topics.ts";
 import type { RetryTopic } from "../run/run-source.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { assignorsOf } from "./assignors/known-assignors.ts";
@@ -20,7 +21,12 @@ import { OffsetCommitter } from "./committer.ts";
 import { ConsumerMemberState } from "./consumer-member-state.ts";
 import { ConsumerMembership, ProtocolRefusedError } from "./consumer-membership.ts";
 import { CoordinatorConnection } from "./coordinator-connection.ts";
-import { classicHeartbeatIntervalOf, rebalanceTimeoutOf, type Subscription } from "./group-options.ts";
+import {
+  classicHeartbeatIntervalOf,
+  patternOf,
+  rebalanceTimeoutOf,
+  type Subscription,
+} from "./group-options.ts";
 import type { MemberIdentity, Membership, MembershipEvents } from "./membership.ts";
 import { type GroupMetadata, withCompleter } from "./offset-commit.ts";
 import { OwnedPartitions } from "./owned-partitions.ts";
@@ -36,8 +42,6 @@ const topicCheckMs = 1_500;
 const closeTimes = {
   /** The request or rebalance that the membership has started. */
   membershipMs: 250,
-  /** For the record that a loop is processing. */
-  loopMs: 500,
   /** For running handlers. */
   runsMs: 10_000,
   commitMs: 2_000,
@@ -68,6 +72,12 @@ const noMember = {
 export class GroupSession {
   readonly partitions: OwnedPartitions;
   readonly committer: OffsetCommitter;
+  /** Null unless the subscription is a pattern. */
+  pattern: TopicPattern | null = null;
+  /** Set by a run, which recognizes retry topics that a pattern matches before it has added them. */
+  originalOf: (topic: string) => string | null = () => null;
+  /** The consumer has made its last commit. */
+  isLeavingAtClose = false;
   readonly #deps: GroupSessionDeps;
   readonly #coordinator: CoordinatorConnection;
   readonly #topics: TopicLookup;
@@ -106,7 +116,7 @@ export class GroupSession {
       isMember: () => this.#membership !== null,
       onRefused: (action) => this.#membership?.member.commitRefused(action),
     });
-    const isRetryTopic = (topic: string): boolean => this.#retryTopics.has(topic);
+    const isRetryTopic = (topic: string): boolean => this.#originalOf(topic) !== null;
     const starts = new StartOffsets({
       ...deps.startRole,
       groupId,
@@ -155,9 +165,13 @@ export class GroupSession {
     return this.#subscription?.kind === "names" ? this.#subscription.topics : [];
   }
 
+  #originalOf(name: string): string | null {
+    return this.#retryTopics.get(name) ?? this.originalOf(name);
+  }
+
   #topicOf(name: string): AnyTopic {
-    const original = this.#retryTopics.get(name);
-    if (original === undefined) return this.#deps.topicOf(name);
+    const original = this.#originalOf(name);
+    if (original === null) return this.#deps.topicOf(name);
     return { ...this.#deps.topicOf(original), name };
   }
 
@@ -172,6 +186,7 @@ export class GroupSession {
       throw new ClientError("INVALID_OPTION", text);
     }
     this.#subscription = subscription;
+    this.pattern = patternOf(subscription);
     this.#starts.subscribed(subscription);
     // If the member is still leaving, `unsubscribe` rejoins once it has left.
     if (this.#leaving !== null) return;
@@ -184,12 +199,16 @@ export class GroupSession {
    * offset is committed. Throws ClientError NOTHING_ASSIGNED.
    */
   addRetryTopics(topics: readonly RetryTopic[]): void {
-    if (this.#membership === null) {
+    if (!this.#deps.assigned.isOfGroup) {
       throw new ClientError("NOTHING_ASSIGNED", "run: this consumer has not subscribed");
     }
     const isNew = topics.some(({ name }) => !this.#retryTopics.has(name));
     for (const { name, original } of topics) this.#retryTopics.set(name, original);
-    if (isNew) this.#membership.member.subscriptionChanged();
+    // A pattern may have matched them before the run began.
+    for (const item of this.#deps.assigned.all)
+      if (topics.some(({ name }) => name === item.reader.topic))
+        item.topic = this.#topicOf(item.reader.topic);
+    if (isNew) this.#membership?.member.subscriptionChanged();
   }
 
   /**
@@ -225,8 +244,11 @@ export class GroupSession {
     assigned.notify();
   }
 
-  /** Ends runs and loops, commits, calls listeners and leaves, in bounded time. Never rejects. */
-  async close(isForGood: boolean): Promise<void> {
+  /**
+   * Ends runs and loops, commits, calls listeners and leaves, in bounded time. It waits for the record that a
+   * loop is processing until `graceOver` resolves. Never rejects.
+   */
+  async close(isForGood: boolean, graceOver: Promise<void>): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const { assigned, settings } = this.#deps;
@@ -234,15 +256,15 @@ export class GroupSession {
     const membership = this.#membership;
     membership?.member.stop();
     if (membership !== null) await this.#wait(membership.ended, closeTimes.membershipMs);
-    await this.#wait(assigned.waitForLastLoop(), closeTimes.loopMs);
+    await Promise.race([assigned.waitForLastLoop(), graceOver]);
     await partitions.endRuns(Math.min(closeTimes.runsMs, rebalanceTimeoutOf(settings)));
     if (settings.autoCommit) {
       const { commitMs } = closeTimes;
       await this.#wait(committer.commitProcessed(partitions.all, commitMs), commitMs);
     }
-    if (membership === null) return;
-    await partitions.callRevokedAtClose(closeTimes.listenerMs);
-    await this.#leave(membership.member, isForGood, "closed");
+    if (membership !== null) await partitions.callRevokedAtClose(closeTimes.listenerMs);
+    this.isLeavingAtClose = true;
+    if (membership !== null) await this.#leave(membership.member, isForGood, "closed");
   }
 
   async #leave(member: Membership, isForGood: boolean, reason: string): Promise<void> {

@@ -44,6 +44,7 @@ interface FlushWindow {
 export class ProducerClient implements AsyncDisposable {
   readonly #env: ClientEnv;
   readonly #settings: ProducerSettings;
+  readonly #recordBytesMax: number;
   readonly #cluster: Cluster;
   readonly #accumulator: Accumulator;
   readonly #memory: BufferPool;
@@ -61,11 +62,17 @@ export class ProducerClient implements AsyncDisposable {
 
   /**
    * Connects with the first record, or at once if there are `expectedTopics`. Throws ClientError
-   * INVALID_OPTION.
+   * INVALID_OPTION. `recordBytesMax` lets a single record exceed `maxRequestBytes`, as a dead letter may.
    */
-  constructor(env: ClientEnv, options: ProducerOptions, expectedTopics: readonly string[] = []) {
+  constructor(
+    env: ClientEnv,
+    options: ProducerOptions,
+    expectedTopics: readonly string[] = [],
+    recordBytesMax?: number,
+  ) {
     this.#env = env;
     this.#settings = readProducerOptions(options);
+    this.#recordBytesMax = recordBytesMax ?? this.#settings.maxRequestBytes;
     this.#cluster = new Cluster(env, this.#settings);
     this.#accumulator = new Accumulator(this.#settings, env.random);
     this.#memory = new BufferPool(env.clock, this.#settings);
@@ -258,7 +265,7 @@ export class ProducerClient implements AsyncDisposable {
       topic = bound;
     }
     const encoded = encodeTopicRecord(topic, record, this.#env.clock.wallMs(), onResult);
-    checkRecordSize(encoded, this.#settings.maxRequestBytes);
+    checkRecordSize(encoded, this.#recordBytesMax);
     return this.#reserve(window, encoded.bytes, encoded.topic, [encoded]);
   }
 

@@ -363,11 +363,12 @@ export class TransactionSession implements SenderTransaction {
 
   /**
    * Commits offsets with the transaction. Rejects with ClientError COMMIT_FENCED if the group has given the
-   * partitions to another member, and with what the brokers refuse.
+   * partitions to another member, and with what the brokers refuse. They are sent after `ready`.
    */
-  addOffsets(offsets: TransactionOffsets): Promise<void> {
+  addOffsets(offsets: TransactionOffsets, ready?: Promise<unknown>): Promise<void> {
     const open = this.#open!;
-    const added = open.lastOffsets.then(() => this.#addOffsets(open, offsets));
+    const before = ready === undefined ? open.lastOffsets : Promise.all([open.lastOffsets, ready]);
+    const added = before.then(() => this.#addOffsets(open, offsets));
     open.lastOffsets = added.catch(() => {});
     return added;
   }

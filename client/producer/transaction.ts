@@ -3,6 +3,7 @@
 import { BrokerError, type ErrorName } from "../../proto/errors.ts";
 import { asError, ClientError, hasClientCode, isRetriable } from "../errors.ts";
 import { type GroupOffsets, readCommit } from "../group/offset-commit.ts";
+import { currentCall, type OffsetClaim, runOf } from "../run/current-call.ts";
 import { closedError } from "../timers.ts";
 import type { RawPart } from "../topics/codecs.ts";
 import type { Delivery, OnAllDelivered, OnDelivered, ProducerRecord, TopicRecord } from "./record.ts";
@@ -56,6 +57,9 @@ export class Transaction {
   /** Resolves when all offsets that were given so far have their result. */
   #offsets: Promise<unknown> = Promise.resolve();
   readonly #onCommitted: (() => void)[] = [];
+  readonly #claims: OffsetClaim[] = [];
+  #mayBeCommitted = false;
+  readonly #begunBy = currentCall();
   #aborting: Promise<void> | null = null;
 
   /** Throws ClientError WRONG_TRANSACTION_STATE, PRODUCER_FENCED. */
@@ -154,8 +158,8 @@ export class Transaction {
 
   /**
    * Commits a group's offsets with the transaction. Pass a consumer to commit every record that it has
-   * returned so far, or pass explicit offsets. In a `run` handler, pass explicit offsets: the consumer's
-   * exclude records whose handlers have not returned yet.
+   * returned so far, or pass explicit offsets. In a `run` handler, the consumer's offsets include the
+   * record in hand. Either form is refused if an earlier record of the partition is unfinished.
    *
    * You need not await it, because `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member
    * now owns the partitions, with INVALID_OPTION, or with the broker's error.
@@ -168,11 +172,18 @@ export class Transaction {
   }
 
   async #sendOffsets(from: OffsetSource | GroupOffsets): Promise<void> {
-    const { offsets: given, group, onCommitted } = "offsetsToCommit" in from ? from.offsetsToCommit() : from;
-    const offsets = given.map((one) => readCommit(one, "sendOffsets"));
+    const given = "offsetsToCommit" in from ? from.offsetsToCommit() : from;
+    const { group, onCommitted } = given;
+    const offsets = given.offsets.map((one) => readCommit(one, "sendOffsets"));
     if (offsets.length === 0) return;
+    const claim = runOf(given)?.claim({ offsets, group }, this.#begunBy) ?? null;
+    if (claim !== null) this.#claims.push(claim);
     if (onCommitted !== undefined) this.#onCommitted.push(onCommitted);
-    await this.#host.session.addOffsets({ offsets, group });
+    try {
+      await this.#host.session.addOffsets(claim ?? { offsets, group }, claim?.ready);
+    } finally {
+      claim?.sent();
+    }
   }
 
   /**
@@ -201,6 +212,7 @@ export class Transaction {
         throw error;
       }
       const reason = this.#errorFor(asError(error));
+      this.#mayBeCommitted = reason.mayHaveBeenWritten;
       this.#aborting = this.#abort(reason);
       await this.#aborting;
       throw reason;
@@ -241,6 +253,9 @@ export class Transaction {
   #end(state: "committed" | "aborted" | "uncertain"): void {
     this.#state = state;
     this.#host.end();
+    // A producer that was fenced while it committed cannot find out the outcome.
+    for (const claim of this.#claims)
+      claim.ended(this.#mayBeCommitted && state === "aborted" ? "uncertain" : state);
   }
 
   /**

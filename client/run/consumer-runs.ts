@@ -2,29 +2,20 @@
 // that it needs for failed records.
 
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { AdminClient } from "../admin/admin.ts";
-import { ensureTopic } from "../admin/ensure-topic.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import { plainRecordsOf } from "../consumer/indexed-records.ts";
 import { ClientError } from "../errors.ts";
 import type { GroupSession } from "../group/group-session.ts";
-import { type ConnectionConfig, pickConnection } from "../options/connection-options.ts";
-import { ProducerClient } from "../producer/producer.ts";
+import type { TransactionOffsets } from "../group/offset-commit.ts";
 import type { TopicPartition } from "../topic-partition.ts";
+import type { CurrentCall, OffsetClaim } from "./current-call.ts";
+import type { TopicPattern } from "./retry-topics.ts";
+import { RunClients } from "./run-clients.ts";
+import { RunCommits } from "./run-commits.ts";
 import type { RunOptions } from "./run-options.ts";
-import type {
-  RetryTopic,
-  RevokedListener,
-  RunBatch,
-  RunProducer,
-  RunSource,
-  RunTopics,
-} from "./run-source.ts";
+import type { RetryTopic, RevokedListener, RunBatch, RunSource, RunTopics } from "./run-source.ts";
 import { Runner } from "./runner.ts";
-
-/** How long a run that has ended waits for records on their way to other topics. */
-const closeProducerMs = 5_000;
 
 interface ConsumerRunsDeps {
   readonly env: ClientEnv;
@@ -36,29 +27,46 @@ interface ConsumerRunsDeps {
 
 export class ConsumerRuns<R> {
   readonly #deps: ConsumerRunsDeps;
-  #running: Runner<R> | null = null;
+  #running: { readonly runner: Runner<R>; readonly commits: RunCommits<R> | null } | null = null;
 
   constructor(deps: ConsumerRunsDeps) {
     this.#deps = deps;
   }
 
+  /** Null unless a run is in progress. */
+  get runner(): Runner<R> | null {
+    return this.#running?.runner ?? null;
+  }
+
+  /** Null unless a run is in progress and the consumer has a group. */
+  get commits(): RunCommits<R> | null {
+    return this.#running?.commits ?? null;
+  }
+
   /** See `ConsumerClient.run`. */
   async run(options: RunOptions<R>): Promise<void> {
     if (this.#running !== null) throw new ClientError("ALREADY_READING", "run: another run is in progress");
-    const { env, settings } = this.#deps;
+    const { env, settings, assigned, group } = this.#deps;
     const clients = new RunClients(env, settings);
     const source = new ConsumerRunSource<R>(this.#deps);
     const topics: RunTopics = {
       ensureTopic: clients.ensureTopic,
+      makeRoom: clients.makeRoom,
       addRetryTopics: (retryTopics) => this.#addRetryTopics(retryTopics),
     };
     const { producer } = clients;
     const runner = new Runner<R>({ env, source, producer, topics, onEvent: settings.onEvent }, options);
-    this.#running = runner;
+    if (group !== null) {
+      const { committer } = group;
+      source.commits = new RunCommits({ groupId: settings.groupId!, committer, assigned, runner });
+      group.originalOf = (topic) => runner.originalOf(topic);
+    }
+    this.#running = { runner, commits: source.commits };
     try {
-      await runner.start(this.#topicNames());
+      await runner.start(source.topicNames());
     } finally {
       this.#running = null;
+      if (group !== null) group.originalOf = () => null;
       source.close();
       await clients.close();
     }
@@ -66,14 +74,18 @@ export class ConsumerRuns<R> {
 
   /** Resolves once running handlers have ended, within the limits of the run. Never rejects. */
   async stop(): Promise<void> {
-    await this.#running?.stop();
+    await this.runner?.stop();
   }
 
-  /** The topics known so far; a pattern may match more later. */
-  #topicNames(): readonly string[] {
-    const { assigned, group } = this.#deps;
-    const names = assigned.all.map(({ reader }) => reader.topic);
-    return [...new Set([...(group?.topicNames ?? []), ...names])];
+  /**
+   * Resolves like `leaving`, which waits for all handlers. If a handler is the caller, it resolves once the
+   * others have ended, and the rest happens after that handler.
+   */
+  async waitFor(leaving: Promise<void>): Promise<void> {
+    const { runner } = this;
+    const call = runner?.runningCall() ?? null;
+    if (call !== null) await runner!.waitForOthers(call);
+    if (call === null || call.isOver) await leaving;
   }
 
   #addRetryTopics(topics: readonly RetryTopic[]): void {
@@ -86,10 +98,25 @@ export class ConsumerRuns<R> {
 
 /** The records of a consumer. Only what the runner reports as processed is committed. */
 class ConsumerRunSource<R> implements RunSource<R> {
+  commits: RunCommits<R> | null = null;
   readonly #deps: ConsumerRunsDeps;
 
   constructor(deps: ConsumerRunsDeps) {
     this.#deps = deps;
+  }
+
+  get groupId(): string | null {
+    return this.#deps.settings.groupId;
+  }
+
+  topicNames(): readonly string[] {
+    const { assigned, group } = this.#deps;
+    const names = assigned.all.map(({ reader }) => reader.topic);
+    return [...new Set([...(group?.topicNames ?? []), ...names])];
+  }
+
+  pattern(): TopicPattern | null {
+    return this.#deps.group?.pattern ?? null;
   }
 
   async next({ signal }: { readonly signal?: AbortSignal | undefined }): Promise<RunBatch<R> | null> {
@@ -102,7 +129,9 @@ class ConsumerRunSource<R> implements RunSource<R> {
       topic,
       partition,
       positionId,
-      isCurrent: () => assigned.find(reader) === reader && reader.positionId === positionId,
+      topicId: reader.topicIdAt(nextOffset) ?? undefined,
+      isCurrent: () =>
+        reader.positionId === positionId && reader.state !== "held" && assigned.find(reader) === reader,
       records: plainRecordsOf(records),
       decode: (index) => batch.decode(index) as R | null,
       nextOffset,
@@ -124,6 +153,10 @@ class ConsumerRunSource<R> implements RunSource<R> {
     this.#deps.assigned.notifyAndFetch();
   }
 
+  isPausedByApplication(partition: TopicPartition): boolean {
+    return this.#deps.assigned.find(partition)?.isPaused === true;
+  }
+
   polled(): void {
     this.#deps.assigned.polled();
   }
@@ -140,69 +173,39 @@ class ConsumerRunSource<R> implements RunSource<R> {
     if (this.#deps.settings.autoCommit) await this.commit();
   }
 
+  async commitBelow(limits: Parameters<RunSource<R>["commitBelow"]>[0]): Promise<void> {
+    const { settings, group } = this.#deps;
+    if (!settings.autoCommit) await group?.committer.commitProcessed(limits, settings.apiTimeoutMs, limits);
+  }
+
+  uncommitted(partition: TopicPartition): void {
+    if (!this.#deps.settings.autoCommit) this.#deps.assigned.find(partition)?.countUncommitted();
+  }
+
+  claim(offsets: TransactionOffsets, begunBy: CurrentCall | undefined): OffsetClaim | null {
+    return this.commits?.claim(offsets, begunBy) ?? null;
+  }
+
+  async rewind(
+    ...[partition, { offset, offsetsInDoubt }]: Parameters<RunSource<R>["rewind"]>
+  ): Promise<void> {
+    const { assigned, group, settings } = this.#deps;
+    // The coordinator responds once the transactions have ended.
+    const [committed] = offsetsInDoubt.length === 0 ? [] : await group!.committer.committed([partition]);
+    const reader = assigned.find(partition);
+    if (reader?.positionId !== partition.positionId) return;
+    const uncommitted = settings.autoCommit
+      ? reader.processedOffset
+      : Math.min(offset, reader.processedOffset);
+    const inDoubt = offsetsInDoubt.find((one) => one === committed?.offset) ?? -1;
+    reader.seekInSameTopic(Math.max(uncommitted, inDoubt), -1);
+    reader.committed(reader.handOuts());
+    assigned.notifyAndFetch();
+  }
+
   /** What the run has not processed is read again by the next iteration or run. */
   close(): void {
     for (const { reader } of this.#deps.assigned.all) reader.endRun();
     this.#deps.assigned.notifyAndFetch();
-  }
-}
-
-/**
- * A producer and an admin client with the connection options of the consumer. They connect when they are
- * first needed: a run without failed records has no other connections.
- */
-export class RunClients {
-  readonly #env: ClientEnv;
-  readonly #connection: ConnectionConfig;
-  #producer: ProducerClient | null = null;
-  #admin: AdminClient | null = null;
-  #isClosed = false;
-
-  constructor(env: ClientEnv, options: ConnectionConfig) {
-    this.#env = env;
-    this.#connection = pickConnection(options);
-  }
-
-  readonly producer: RunProducer = {
-    send: async (record) => {
-      this.#checkOpen();
-      this.#producer ??= new ProducerClient(this.#env, { ...this.#connection, acks: "all" });
-      return await this.#producer.send(record);
-    },
-  };
-
-  /** Throws ClientError CLOSED. */
-  admin(): AdminClient {
-    this.#checkOpen();
-    this.#admin ??= new AdminClient(this.#env, this.#connection);
-    return this.#admin;
-  }
-
-  /** Rejects with ClientError UNKNOWN_TOPIC when `like` does not exist, or with the broker's error. */
-  readonly ensureTopic: RunTopics["ensureTopic"] = async ({ name, like }) => {
-    const admin = this.admin();
-    try {
-      const [existing] = await admin.describeTopics([name]);
-      return { partitions: existing!.partitions.length };
-    } catch (error) {
-      const isMissing = error instanceof ClientError && error.code === "UNKNOWN_TOPIC";
-      if (!isMissing) throw error;
-    }
-    const [original] = await admin.describeTopics([like]);
-    const { partitions } = original!;
-    const replicationFactor = Math.max(1, ...partitions.map(({ replicas }) => replicas.length));
-    await ensureTopic(admin, { name, partitions: partitions.length, replicationFactor });
-    const [created] = await admin.describeTopics([name]);
-    return { partitions: created!.partitions.length };
-  };
-
-  /** Never rejects. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await Promise.all([this.#producer?.close({ timeoutMs: closeProducerMs }), this.#admin?.close()]);
-  }
-
-  #checkOpen(): void {
-    if (this.#isClosed) throw new ClientError("CLOSED", "run: it has ended");
   }
 }

@@ -179,7 +179,7 @@ describe("a revoked or lost partition", () => {
     expect(handler.begun).toEqual(["a"]);
   });
 
-  it("is processed again after a seek, and handlers from before it are ignored", async () => {
+  it("is processed again after a seek, once the handlers from before it have ended", async () => {
     const { fake, consumer, handler, run, world } = setUp(["a", "b"]);
     run();
     await world.runFor(100);
@@ -187,9 +187,10 @@ describe("a revoked or lost partition", () => {
     consumer.own(topicPartition);
     fake.append("t", { value: "c" });
     await world.runFor(100);
-    expect([handler.begun, old.context.signal.aborted]).toEqual([["a", "a"], true]);
+    expect(handler.begun).toEqual(["a"]);
     old.end.resolve();
     await world.runFor(100);
+    expect(handler.begun).toEqual(["a", "a"]);
     expect(consumer.owned.get("t 0")!.processed).toBe(0);
   });
 

@@ -7,23 +7,26 @@ import { sleep } from "../../base/with-timeout.ts";
 import {
   asError,
   ClientError,
+  causeIn,
   HandlerError,
   hasBrokerCode,
+  hasClientCode,
   isRetriable,
   registryOutageIn,
 } from "../errors.ts";
 import { emitEvent, type FailedRecordInfo, type OnClientEvent } from "../events.ts";
-import { type FailureStep, nextStep, outageRetryMs } from "./failure-policy.ts";
-import { type Job, type JobRecord, retryStateOf } from "./jobs.ts";
 import {
+  batchBytesOf,
   errorHeaders,
-  type FailureTopics,
   type RawHeader,
   type RecordOrigin,
   retryHeaders,
-} from "./retry-topics.ts";
+} from "./failure-headers.ts";
+import { type FailureStep, nextStep, outageRetryMs } from "./failure-policy.ts";
+import { type Job, type JobRecord, retryStateOf } from "./jobs.ts";
+import type { FailureTopics } from "./retry-topics.ts";
 import { FailedRecordError, type RunSettings } from "./run-options.ts";
-import type { RunProducer, RunRecord, RunTopics } from "./run-source.ts";
+import type { RetryTopic, RunProducer, RunRecord, RunTopics } from "./run-source.ts";
 
 /** What happens to a job whose handler failed. */
 type FailureOutcome =
@@ -33,6 +36,13 @@ type FailureOutcome =
   /** The partition was given up meanwhile: its next owner reads the records again. */
   | { readonly kind: "abandoned" }
   | { readonly kind: "stop"; readonly error: HandlerError };
+
+/** A commit that cannot be made right. The record is not at fault, so the run ends, whatever its policy. */
+export class CommitRefusedError extends ClientError {
+  constructor(message: string) {
+    super("INVALID_OPTION", message);
+  }
+}
 
 /** Records of one batch that are written to another topic at the same time. */
 const parallelWritesMax = 500;
@@ -67,6 +77,8 @@ export class FailureHandler<R> {
     const { attempts, partition, decodeError } = job;
     const cause = causeOf(thrown);
     const error = asError(cause);
+    if (causeIn(cause, (one) => one instanceof CommitRefusedError) !== null)
+      return stopAt(job, "its offset cannot be committed", cause);
     const outage = job.processed < job.records.length ? registryOutageIn(cause) : null;
     if (outage !== null) {
       if (!outage.retriable || decodeError !== null) return stopAt(job, "it needs a schema registry", cause);
@@ -150,6 +162,7 @@ export class FailureHandler<R> {
     const moved = {
       record: record.raw,
       original: job.partition.runTopic.original,
+      topic: job.partition.topic,
       partition: job.partition.partition,
       origin,
       attempts: attempts + job.attempts,
@@ -165,8 +178,12 @@ export class FailureHandler<R> {
 
 /** The run ends at the first unprocessed record of the job. */
 function stopAt<R>(job: Job<R>, what: string, cause: unknown): FailureOutcome {
+  return { kind: "stop", error: handlerError(job, what, cause) };
+}
+
+export function handlerError<R>(job: Job<R>, what: string, cause: unknown): HandlerError {
   const { topic, partition, offset, attempts } = failedRecordOf(job, asError(cause));
-  return { kind: "stop", error: new HandlerError({ topic, partition, offset, attempts }, what, cause) };
+  return new HandlerError({ topic, partition, offset, attempts }, what, cause);
 }
 
 function failedRecordOf<R>(job: Job<R>, error: Error): FailedRecordInfo {
@@ -193,12 +210,15 @@ interface FailedRecordWriterDeps {
   readonly producer: RunProducer;
   readonly topics: RunTopics;
   readonly onEvent: OnClientEvent | null;
+  readonly source: { readonly groupId: string | null };
 }
 
 interface MovedRecord {
   readonly record: RunRecord;
   /** Name of the topic that it was first read from. */
   readonly original: string;
+  /** Where it was read this time. */
+  readonly topic: string;
   readonly partition: number;
   readonly origin: RecordOrigin;
   /** How many times handlers were called for it, in all topics. */
@@ -209,6 +229,7 @@ interface MovedRecord {
 const backoffTimes = { baseMs: 100, maxMs: 10_000 };
 /** How many times a deleted topic is recreated for one record. */
 const recreationsMax = 5;
+const refusalsMax = 8;
 
 /**
  * Writes records to retry and dead-letter topics, creating them if necessary. Retries transient errors until
@@ -224,7 +245,20 @@ export class FailedRecordWriter {
     this.#failureTopics = failureTopics;
   }
 
-  /** Creates the retry and dead-letter topics for these source topics, and subscribes to the retry topics. */
+  /** Subscribes to the retry topics of these topics. They are created when they are first written to. */
+  add(names: readonly string[]): void {
+    this.#subscribe(this.#failureTopics.add(names));
+  }
+
+  #subscribe(retryTopics: readonly RetryTopic[]): void {
+    if (retryTopics.length === 0) return;
+    this.#deps.topics.addRetryTopics(retryTopics.map(({ name, original }) => ({ name, original })));
+  }
+
+  /**
+   * Like `add`, and creates the retry and dead-letter topics now, so that a missing permission shows at the
+   * start. Those of a topic that is missing or out of reach can wait.
+   */
   async prepare(names: readonly string[]): Promise<void> {
     const retryTopics = this.#failureTopics.add(names);
     const ensured = retryTopics.map(({ name, original }) => this.#ensureTopic(name, original));
@@ -233,9 +267,11 @@ export class FailedRecordWriter {
       const name = this.#failureTopics.deadLetterTopic(original);
       if (name !== null) ensured.push(this.#ensureTopic(name, original));
     }
-    await Promise.all(ensured);
-    if (retryTopics.length === 0) return;
-    await this.#deps.topics.addRetryTopics(retryTopics.map(({ name, original }) => ({ name, original })));
+    const unlessPassing = (error: unknown): void => {
+      if (!isUnknownTopic(error) && !isRetriable(error)) throw error;
+    };
+    await Promise.all(ensured.map((one) => one.catch(unlessPassing)));
+    this.#subscribe(retryTopics);
   }
 
   /**
@@ -251,7 +287,8 @@ export class FailedRecordWriter {
     const name = this.#failureTopics.retryTopic(original, to.level);
     const headers = (): RawHeader[] => {
       const dueMs = this.#deps.env.clock.wallMs() + to.delayMs;
-      return retryHeaders(record.headers, { origin, attempts, dueMs }, failed.error);
+      const group = this.#deps.source.groupId;
+      return retryHeaders(record.headers, { origin, attempts, dueMs, group, to: name }, failed.error);
     };
     await this.#write(moved, name, headers, signal);
     return name;
@@ -259,8 +296,9 @@ export class FailedRecordWriter {
 
   async toDeadLetterTopic(moved: MovedRecord, signal: AbortSignal): Promise<string> {
     const name = this.#failureTopics.deadLetterTopic(moved.original)!;
+    const facts = { ...moved, group: this.#deps.source.groupId, to: name };
     const headers = (isShort: boolean): RawHeader[] =>
-      errorHeaders(moved.record.headers, moved, moved.failed.error, isShort);
+      errorHeaders(moved.record.headers, facts, moved.failed.error, isShort);
     await this.#write(moved, name, headers, signal);
     return name;
   }
@@ -274,18 +312,23 @@ export class FailedRecordWriter {
     const { producer, onEvent, env } = this.#deps;
     const { key, value } = moved.record;
     const backoff = new Backoff(backoffTimes, env.random);
-    let isShort = false;
+    /** How often the topic has refused the record as too large. */
+    let refusals = 0;
     let recreations = 0;
     for (;;) {
       if (signal.aborted) throw new AbandonedError();
       try {
-        const { partitions } = await this.#ensureTopic(topic, moved.original);
+        const { partitions } = await this.#ensureTopic(topic, moved.topic);
         const partition = moved.partition % Math.max(1, partitions);
-        await producer.send({ topic, partition, key, value, headers: headersOf(isShort) });
+        // First without the error's text, and then with more room.
+        const record = { topic, partition, key, value, headers: headersOf(refusals === 1) };
+        if (refusals >= 2) await this.#deps.topics.makeRoom(topic, batchBytesOf(record));
+        await producer.send(record);
         return;
       } catch (error) {
-        if (isTooLarge(error) && !isShort) {
-          isShort = true;
+        // A new limit takes a moment to reach the leader.
+        if (isTooLarge(error) && refusals < refusalsMax && !isRefusedRoom(error)) {
+          if (++refusals > 2) await sleep(env.clock, backoff.nextMs(), signal);
           continue;
         }
         const isDeleted = isUnknownTopic(error) && recreations++ < recreationsMax;
@@ -321,7 +364,11 @@ function isUnknownTopic(error: unknown): boolean {
   return isUnknown || hasBrokerCode(error, "UNKNOWN_TOPIC_OR_PARTITION");
 }
 
-function isTooLarge(error: unknown): boolean {
+function isRefusedRoom(error: unknown): boolean {
+  return hasClientCode(error, "RECORD_TOO_LARGE") && error.cause !== undefined;
+}
+
+export function isTooLarge(error: unknown): boolean {
   const isRefused = error instanceof ClientError && error.code === "RECORD_TOO_LARGE";
   return (
     isRefused || hasBrokerCode(error, "MESSAGE_TOO_LARGE") || hasBrokerCode(error, "RECORD_LIST_TOO_LARGE")

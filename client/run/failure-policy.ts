@@ -162,8 +162,8 @@ function naming<F extends (...given: never[]) => string>(defaultValue: F) {
  * again after each topic's delay. Later records do not wait, so the record loses its place in key or
  * partition order. Requires a group.
  *
- * Missing retry topics are created, with as many partitions as the original topic. Every run with the same
- * names reads them, so groups that read the same topic each need a `name` of their own.
+ * Missing retry topics are created, with as many partitions as the original topic. Groups can share them:
+ * each handles only the retries that it has written (`ottla-retry-group`).
  *
  * The record keeps its partition, key, value and headers. It also gets headers with the topic, partition,
  * offset and timestamp of the original record (`ottla-retry-topic`, `-partition`, `-offset`, `-timestamp`),
@@ -179,7 +179,9 @@ export function retryTopics(
   return new FailurePolicy([{ kind: "retryTopics", delaysMs: [...delaysMs], name }]);
 }
 
-const deadLetterRules: OptionRules<DeadLetterOptions> = { topic: naming((name: string) => `${name}-dlq`) };
+export const defaultDeadLetterTopic = (name: string): string => `${name}-dlq`;
+
+const deadLetterRules: OptionRules<DeadLetterOptions> = { topic: naming(defaultDeadLetterTopic) };
 
 /**
  * Writes the record to a dead-letter topic and continues. A missing topic is created.

@@ -219,7 +219,7 @@ describe("dead letters", () => {
   it("that are too large are written without message and stack", async () => {
     const { fake, world, processed } = setUp(["bad"], { onError: deadLetter() });
     fake.onSend = ({ headers }) => {
-      if (headers.length > 6) throw new ClientError("RECORD_TOO_LARGE", "send: too large");
+      if (headers.length > 7) throw new ClientError("RECORD_TOO_LARGE", "send: too large");
     };
     await world.runFor(1_000);
     expect([processed(), fake.values("t-dlq")]).toEqual([1, ["bad"]]);
@@ -378,7 +378,7 @@ describe("retry topics", () => {
     expect([attempts, fake.committed.get("t-retry-1 0")]).toEqual([[2], 1]);
   });
 
-  it("of a topic that is created later are created before its records are processed", async () => {
+  it("of a topic that is created later are subscribed to, and created when they are needed", async () => {
     const { fake, consumer, world } = setUp([], { onError: retryTopics({ delaysMs: [1_000] }) });
     await world.runFor(100);
     fake.addTopic("u", 1);
@@ -386,6 +386,7 @@ describe("retry topics", () => {
     consumer.own({ topic: "u", partition: 0 });
     await world.runFor(5_000);
     expect(consumer.retryTopics.map(({ name }) => name)).toEqual(["t-retry-1", "u-retry-1"]);
+    expect(fake.made).toEqual(["t-retry-1", "u-retry-1"]);
     expect(consumer.owned.get("u-retry-1 0")!.processed).toBe(1);
   });
 

@@ -1,117 +1,49 @@
-// shell: handler calls and the partitions that they belong to. Whatever a handler reports after it has
-// settled, or after its partition was lost, is ignored. Shutting down a partition takes a bounded time,
-// regardless of its handlers.
-import type { Clock } from "../../base/ports/clock.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+// shell: calls of a run's handler, and their contexts. Whatever a handler reports after it has settled, or
+// after its partition was lost, is ignored.
+import type { Uuid } from "../../base/uuid.ts";
 import { asError, ClientError } from "../errors.ts";
-import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
-import { HandledPartition, type Job, offsetAfter, retryStateOf } from "./jobs.ts";
-import type { RecordOrigin, RunTopic } from "./retry-topics.ts";
+import { type CurrentCall, type OffsetClaims, withCall } from "./current-call.ts";
+import type { RecordOrigin } from "./failure-headers.ts";
+import { type HandledPartition, type Job, offsetAfter, retryStateOf } from "./jobs.ts";
 import type { BatchContext, HandlerBatch, RecordContext, RunSettings } from "./run-options.ts";
-import type { RunBatch } from "./run-source.ts";
 import type { Work, WorkQueue } from "./work-queue.ts";
 
-/** The partitions of a run. Each appears once, with the position id that was read last. */
-export class HandledPartitions<R> {
-  readonly #clock: Clock;
-  readonly #queue: WorkQueue<Job<R>>;
-  readonly #times: Pick<RunSettings<R>, "graceMs" | "closeTimeoutMs">;
-  readonly #partitions = new Map<string, HandledPartition<R>>();
-  /** The last retired position id of each partition. A retired id is never used again. */
-  readonly #retiredIds = new Map<string, number>();
-
-  constructor(
-    clock: Clock,
-    queue: WorkQueue<Job<R>>,
-    times: Pick<RunSettings<R>, "graceMs" | "closeTimeoutMs">,
-  ) {
-    this.#clock = clock;
-    this.#queue = queue;
-    this.#times = times;
-  }
-
-  /**
-   * The partition that the batch belongs to; null if its position id is retired or about to be. A partition
-   * with another position id has to be retired before.
-   */
-  open(batch: RunBatch<R>, runTopic: RunTopic): HandledPartition<R> | null {
-    const key = topicPartitionKey(batch);
-    if (this.#retiredIds.get(key) === batch.positionId) return null;
-    const known = this.#partitions.get(key);
-    if (known !== undefined) return known.isClosed || known.positionId !== batch.positionId ? null : known;
-    const partition = new HandledPartition<R>(batch, runTopic);
-    this.#partitions.set(key, partition);
-    return partition;
-  }
-
-  find(partition: TopicPartition): HandledPartition<R> | null {
-    return this.#partitions.get(topicPartitionKey(partition)) ?? null;
-  }
-
-  all(): HandledPartition<R>[] {
-    return [...this.#partitions.values()];
-  }
-
-  /**
-   * Excludes partitions that are only waiting for a retry, so that they do not keep others from being read.
-   */
-  heldBytes(nowMs: number): number {
-    let bytes = 0;
-    for (const partition of this.#partitions.values()) {
-      const untilMs = this.#queue.delayedUntilMs(partition);
-      if (untilMs === null || untilMs <= nowMs) bytes += partition.prefix.heldBytes;
-    }
-    return bytes;
-  }
-
-  hasRunningHandlers(): boolean {
-    for (const partition of this.#partitions.values()) {
-      for (const call of partition.calls) if (!call.isOver) return true;
-    }
-    return false;
-  }
-
-  /**
-   * Starts no more work for these partitions, and resolves once their handlers have ended, or after
-   * `closeTimeoutMs`.
-   */
-  async drain(partitions: readonly HandledPartition<R>[]): Promise<void> {
-    for (const partition of partitions) this.#queue.close(partition);
-    const busy = partitions.filter((partition) => partition.running > 0);
-    if (busy.length === 0) return;
-    const ended = busy.map((partition) => new Promise<void>((resolve) => partition.onIdle.add(resolve)));
-    const grace = this.#clock.after(this.#times.graceMs, () => {
-      for (const partition of busy) partition.abort();
-    });
-    await withTimeout(this.#clock, this.#times.closeTimeoutMs, Promise.all(ended));
-    grace.cancel();
-  }
-
-  /** Ignores the outcome of its handlers from now on. */
-  retire(partition: HandledPartition<R>): void {
-    if (partition.isRetired) return;
-    partition.isRetired = true;
-    this.#queue.drop(partition);
-    const key = topicPartitionKey(partition);
-    this.#retiredIds.set(key, partition.positionId);
-    if (this.#partitions.get(key) === partition) this.#partitions.delete(key);
-    partition.abort();
-    partition.notifyIfIdle();
-  }
+/** What the calls of one run have in common. */
+export interface CallHost<R> {
+  readonly claims: OffsetClaims;
+  readonly commit: () => Promise<void>;
+  /** The first `count` records of the call's job are processed. */
+  processed(call: HandlerCall<R>, count: number): void;
 }
 
 /** The context of an `eachRecord` handler. */
-export class HandlerCall<R> implements RecordContext {
+export class HandlerCall<R> implements RecordContext, CurrentCall {
   readonly attempt: number;
   readonly commit: () => Promise<void>;
+  readonly run: OffsetClaims;
+  readonly job: Job<R>;
+  /** Of its work, within the partition. */
+  readonly index: number;
+  /** How many records of the job were processed before this call. */
+  readonly first: number;
+  /** How many records of the job the application has declared finished by committing them. */
+  committed = 0;
   /** The handler has settled. */
   isOver = false;
-  protected readonly job: Job<R>;
+  /** The handler waits for the consumer to close or to unsubscribe. */
+  isLeaving = false;
+  usesTransaction = false;
+  isCommittedByTransaction = false;
+  /** Its transaction was aborted with the results of records that already count as processed. */
+  hasAbortedOthers = false;
   #controller: AbortController | null = null;
 
-  constructor(job: Job<R>, commit: () => Promise<void>) {
+  constructor({ job, index }: Work<Job<R>>, host: CallHost<R>) {
     this.job = job;
-    this.commit = commit;
+    this.index = index;
+    this.first = job.processed;
+    this.commit = host.commit;
+    this.run = host.claims;
     const isRetryTopic = job.partition.runTopic.level > 0;
     const before = isRetryTopic ? retryStateOf(job, job.records[job.processed]!).attempts : 0;
     this.attempt = before + job.attempts;
@@ -127,7 +59,47 @@ export class HandlerCall<R> implements RecordContext {
   }
 
   get origin(): RecordOrigin {
-    return retryStateOf(this.job, this.job.records[this.job.processed]!).origin;
+    return retryStateOf(this.job, this.job.records[this.first]!).origin;
+  }
+
+  get partition(): HandledPartition<R> {
+    return this.job.partition;
+  }
+
+  get topicId(): Uuid | undefined {
+    return this.job.records[0]!.batch.topicId;
+  }
+
+  get firstOffset(): number {
+    return this.job.records[this.first]!.raw.offset;
+  }
+
+  /** The offset after its records. */
+  get end(): number {
+    return offsetAfter(this.job, this.job.records.length);
+  }
+
+  /** What a commit without offsets covers: the records that it has marked as processed, or else all. */
+  get committableEnd(): number {
+    return this.job.processed > this.first ? offsetAfter(this.job, this.job.processed) : this.end;
+  }
+
+  /** True if the handler was told to leave the rest of its records, so that its return finishes none. */
+  get mayHaveStopped(): boolean {
+    return false;
+  }
+
+  /** The application commits its records below the offset. */
+  finishUpTo(end: number): void {
+    this.committed = Math.max(this.committed, this.countBelow(end));
+  }
+
+  /** How many records of the job lie below the offset or are processed. */
+  countBelow(end: number): number {
+    const { records, processed } = this.job;
+    let count = processed;
+    while (count < records.length && records[count]!.raw.offset < end) count++;
+    return count;
   }
 
   abort(): void {
@@ -137,12 +109,16 @@ export class HandlerCall<R> implements RecordContext {
 
 /** The context of an `eachBatch` handler. */
 export class BatchHandlerCall<R> extends HandlerCall<R> implements BatchContext {
-  readonly #onProcessed: (end: number) => void;
+  readonly #host: CallHost<R>;
+  #sawStale = false;
 
-  /** `onProcessed`: the records of the job below that offset are processed. */
-  constructor(job: Job<R>, commit: () => Promise<void>, onProcessed: (end: number) => void) {
-    super(job, commit);
-    this.#onProcessed = onProcessed;
+  constructor(work: Work<Job<R>>, host: CallHost<R>) {
+    super(work, host);
+    this.#host = host;
+  }
+
+  override get mayHaveStopped(): boolean {
+    return this.#sawStale;
   }
 
   /** The records that are not processed yet. */
@@ -163,14 +139,14 @@ export class BatchHandlerCall<R> extends HandlerCall<R> implements BatchContext 
       throw new ClientError("INVALID_OPTION", text);
     }
     if (this.isOver || partition.isRetired) return;
-    let count = processed;
-    while (count < records.length && records[count]!.raw.offset <= offset) count++;
-    if (count === processed) return;
-    this.job.processed = count;
-    this.#onProcessed(offsetAfter(this.job, count));
+    const count = this.countBelow(offset + 1);
+    if (count > processed) this.#host.processed(this, count);
   };
 
-  readonly isStale = (): boolean => this.isOver || this.job.partition.isClosed;
+  readonly isStale = (): boolean => {
+    this.#sawStale ||= this.isOver || this.job.partition.isClosed;
+    return this.#sawStale;
+  };
 }
 
 /** Merges in small batches that are queued behind this one, so that the handler gets them together. */
@@ -215,8 +191,11 @@ export async function callHandler<R>(
   call: HandlerCall<R>,
 ): Promise<{ readonly error: unknown } | null> {
   try {
-    if (call instanceof BatchHandlerCall) await settings.eachBatch!(call.batch(), call);
-    else await settings.eachRecord!(job.records[job.processed]!.value as R, call);
+    await withCall(call, () =>
+      call instanceof BatchHandlerCall
+        ? settings.eachBatch!(call.batch(), call)
+        : settings.eachRecord!(job.records[job.processed]!.value as R, call),
+    );
     return null;
   } catch (error) {
     return { error };

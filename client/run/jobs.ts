@@ -3,7 +3,9 @@
 // once; a record that cannot be decoded is a job of its own, and goes through the failure policy alone.
 import { asError } from "../errors.ts";
 import type { TopicPartition } from "../topic-partition.ts";
-import { type RetryState, type RunTopic, readRetryHeaders, remainingDelayMs } from "./retry-topics.ts";
+import { type RetryState, readRetryHeaders, remainingDelayMs } from "./failure-headers.ts";
+import { ManualCommits } from "./manual-commits.ts";
+import type { RunTopic } from "./retry-topics.ts";
 import type { RunBatch, RunRecord } from "./run-source.ts";
 import { type NewWork, PartitionWork, queueOf, type RunOrder } from "./work-queue.ts";
 
@@ -37,12 +39,21 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   readonly calls = new Set<{ readonly isOver: boolean; abort(): void }>();
   /** Called once each, when no work is running. */
   readonly onIdle = new Set<() => void>();
-  /** The consumer returns no more records of it. */
+  readonly commits = new ManualCommits();
+  /** Batches from its next position, which wait until its handlers have ended. */
+  readonly waitingBatches: RunBatch<R>[] = [];
+  /** The offset after the furthest record that a handler was called for. */
+  startedEnd = -1;
+  /** The run has told the consumer to return no more records of it. */
   isPaused = false;
   /** It holds so many records that no more are asked for until half of them are processed. */
   isFull = false;
   /** The signals of its handlers are aborted. */
   isAborted = false;
+  /** Its position has changed, and it is retired once its handlers have ended. */
+  isSuperseded = false;
+  /** A transaction has failed, and its uncommitted records are read again once its handlers have ended. */
+  isRewinding = false;
   /** The partition was lost, or the time for its handlers is over: their outcome is ignored. */
   isRetired = false;
 
@@ -86,6 +97,13 @@ export function jobsOf<R>(
   return options.batchRecords === null
     ? recordJobs(partition, batch, options)
     : batchJobs(partition, batch, options, options.batchRecords);
+}
+
+/** The batch without the records that `isLeftOut` accepts, which count as processed. */
+export function withoutRecords<R>(batch: RunBatch<R>, isLeftOut: (raw: RunRecord) => boolean): RunBatch<R> {
+  const kept = [...batch.records.entries()].filter(([, raw]) => !isLeftOut(raw));
+  if (kept.length === batch.records.length) return batch;
+  return { ...batch, records: kept.map(([, raw]) => raw), decode: (index) => batch.decode(kept[index]![0]) };
 }
 
 function recordJobs<R>(

@@ -9,16 +9,17 @@ import {
   type DeferredRecord,
   decodeConsumerRecord,
 } from "../consumer/consumer-record.ts";
-import { asError, HandlerError, hasClientCode, isRetriable, registryOutageIn } from "../errors.ts";
+import { asError, HandlerError, isRetriable, registryOutageIn } from "../errors.ts";
 import { emitEvent, type FailedRecordInfo } from "../events.ts";
 import type { ProducerRecord } from "../producer/record.ts";
 import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
+import { batchBytesOf, errorHeaders } from "./failure-headers.ts";
 import { nextStep, outageRetryMs } from "./failure-policy.ts";
 import type { PipelineSettings } from "./pipeline-options.ts";
 import { Output } from "./pipeline-output.ts";
-import { errorHeaders, FailureTopics } from "./retry-topics.ts";
+import { FailureTopics, type TopicPattern } from "./retry-topics.ts";
 import type { RunTopics } from "./run-source.ts";
 
 /** Results to be written, or the wait before another attempt. */
@@ -31,7 +32,8 @@ interface HandlerDeps<T extends AnyTopic> {
   readonly settings: PipelineSettings<T>;
   /** For the results. */
   readonly schemas: BoundTopics;
-  readonly ensureTopic: RunTopics["ensureTopic"];
+  readonly topics: Pick<RunTopics, "ensureTopic" | "makeRoom">;
+  readonly pattern: TopicPattern | null;
   readonly maxRequestBytes: number;
 }
 
@@ -53,9 +55,20 @@ export class PipelineHandler<T extends AnyTopic> {
   /** Number of partitions by the name of a dead-letter topic. */
   readonly #deadLetterTopics = new Map<string, number>();
 
+  /** By dead-letter topic: the size of the largest record that was written to it. */
+  readonly #largest = new Map<string, number>();
+
   constructor(deps: HandlerDeps<T>) {
+    const { onError, groupId } = deps.settings;
     this.#deps = deps;
-    this.#failureTopics = new FailureTopics(deps.settings.onError);
+    this.#failureTopics = new FailureTopics(onError, { groupId, pattern: () => deps.pattern });
+  }
+
+  /** A broker has refused a record as too large. Returns true if a dead-letter topic has more room now. */
+  async makeRoom(): Promise<boolean> {
+    const { topics } = this.#deps;
+    const raised = await Promise.all([...this.#largest].map(([name, bytes]) => topics.makeRoom(name, bytes)));
+    return raised.includes(true);
   }
 
   /** Forgets the attempts in these partitions, which other members now own. */
@@ -70,6 +83,9 @@ export class PipelineHandler<T extends AnyTopic> {
   async handle(raw: DeferredRecord): Promise<Handled> {
     const key = topicPartitionKey(raw);
     if (this.#awaited.has(key)) return waitForRegistry;
+    const topics = this.#failureTopics;
+    if (topics.mayHaveCopies(raw.topic) && topics.isCopy(raw.topic, raw.headers))
+      return { kind: "processed", results: [] };
     const before = this.#failed.get(key);
     let attempts = before?.offset === raw.offset ? before.attempts : 0;
     const output = this.#createOutput();
@@ -79,7 +95,7 @@ export class PipelineHandler<T extends AnyTopic> {
       if (record === null) return { kind: "processed", results: [] };
       canRetry = true;
       attempts++;
-      await this.#deps.settings.each(record as never, output);
+      await this.#deps.settings.eachRecord(record as never, output);
     } catch (thrown) {
       return await this.#fail(raw, thrown, { attempts, canRetry });
     } finally {
@@ -184,26 +200,20 @@ export class PipelineHandler<T extends AnyTopic> {
     const topic = this.#failureTopics.deadLetterTopic(raw.topic)!;
     let partitions = this.#deadLetterTopics.get(topic);
     if (partitions === undefined) {
-      partitions = (await this.#deps.ensureTopic({ name: topic, like: raw.topic })).partitions;
+      partitions = (await this.#deps.topics.ensureTopic({ name: topic, like: raw.topic })).partitions;
       this.#deadLetterTopics.set(topic, partitions);
     }
-    const { key, value, partition } = raw;
-    const recordOf = (isShort: boolean): ProducerRecord => {
-      const headers = errorHeaders(
-        raw.headers,
-        { origin: raw, attempts: failed.attempts },
-        failed.error,
-        isShort,
-      );
-      return { topic, partition: partition % partitions, key, value, headers };
+    const facts = { origin: raw, attempts: failed.attempts, group: this.#deps.settings.groupId, to: topic };
+    const letterOf = (isShort: boolean) => {
+      const headers = errorHeaders(raw.headers, facts, failed.error, isShort);
+      return { topic, partition: raw.partition % partitions, key: raw.key, value: raw.value, headers };
     };
-    const output = this.#createOutput();
-    try {
-      output.send(recordOf(false));
-    } catch (error) {
-      if (!hasClientCode(error, "RECORD_TOO_LARGE")) throw error;
-      output.send(recordOf(true));
-    }
-    return output.finish()[0]!;
+    const { maxRequestBytes } = this.#deps;
+    const full = letterOf(false);
+    const short = letterOf(true);
+    const fitsOnlyShort = batchBytesOf(full) > maxRequestBytes && batchBytesOf(short) <= maxRequestBytes;
+    const letter = fitsOnlyShort ? short : full;
+    this.#largest.set(topic, Math.max(this.#largest.get(topic) ?? 0, batchBytesOf(letter)));
+    return letter;
   }
 }

@@ -28,9 +28,11 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
   readonly from: SubscriptionInput<T>;
   /**
    * Called for one record at a time. Write results with `output`. If it throws or rejects, none of its
-   * results are written, and `onError` applies.
+   * results are written, and `onError` applies. Required.
    */
-  readonly each: (record: RecordOf<T>, output: PipelineOutput) => unknown;
+  readonly eachRecord?: ((record: RecordOf<T>, output: PipelineOutput) => unknown) | undefined;
+  /** @deprecated Use `eachRecord`, as in `consumer.run`. */
+  readonly each?: ((record: RecordOf<T>, output: PipelineOutput) => unknown) | undefined;
   /**
    * What happens to a record whose handler failed: `retry`, `deadLetter`, `skip` and `stop`, joined by
    * `.orElse()`. The dead letter is written in the same transaction. `retryTopics` is only for
@@ -73,8 +75,8 @@ export interface PipelineOptions<T extends AnyTopic = RawTopic> extends Connecti
 }
 
 /** What `pipeline` checks itself. Consumer and producer check the rest. */
-export interface PipelineSettings<T extends AnyTopic>
-  extends Pick<PipelineOptions<T>, "groupId" | "from" | "each"> {
+export interface PipelineSettings<T extends AnyTopic> extends Pick<PipelineOptions<T>, "groupId" | "from"> {
+  readonly eachRecord: NonNullable<PipelineOptions<T>["eachRecord"]>;
   readonly connection: ConnectionConfig;
   readonly onError: FailureChain;
   readonly shouldRetry: ((error: unknown) => boolean) | null;
@@ -98,7 +100,7 @@ const functionProblem = (value: unknown): string | null =>
 const rules: OptionRules<Omit<PipelineSettings<AnyTopic>, "connection">> = {
   groupId: text(undefined),
   from: given,
-  each: { defaultValue: undefined, problem: functionProblem },
+  eachRecord: { defaultValue: undefined, problem: functionProblem },
   onError: policyRule,
   shouldRetry: { defaultValue: null, problem: functionProblem },
   transactionalId: { ...text(undefined), defaultValue: null },
@@ -115,7 +117,10 @@ const rules: OptionRules<Omit<PipelineSettings<AnyTopic>, "connection">> = {
 /** Throws ClientError INVALID_OPTION. */
 export function readPipelineOptions<T extends AnyTopic>(options: PipelineOptions<T>): PipelineSettings<T> {
   const allRules = { ...connectionRules, ...rules } as unknown as OptionRules<PipelineSettings<T>>;
-  const settings = readOptions(caller, allRules, options);
+  const { each, ...others } = options;
+  if (each !== undefined && others.eachRecord !== undefined)
+    fail("each and eachRecord are the same; pass one");
+  const settings = readOptions(caller, allRules, { ...others, eachRecord: others.eachRecord ?? each });
   const { onError, commitIntervalMs, transactionTimeoutMs } = settings;
   if (onError.stages.some(({ kind }) => kind === "retryTopics"))
     fail("onError has retryTopics, which only consumer.run supports; use retry or deadLetter");

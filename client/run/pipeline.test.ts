@@ -340,7 +340,7 @@ describe("a pipeline", () => {
 
     const wrong: [Partial<PipelineOptions<RawTopic>>, RegExp][] = [
       [{ onError: retryTopics({ delaysMs: [1] }) }, /retryTopics, which only consumer.run supports/],
-      [{ each: undefined as never }, /the option "each" must be given/],
+      [{ each: undefined as never }, /the option "eachRecord" must be given/],
       [{ commitIntervalMs: 20_000 }, /the first should be much less/],
       [{ consumer: { autoCommit: true } as never }, /consumer.autoCommit is true; pipeline sets it itself/],
       [{ commitInterval: 5 } as never, /did you mean "commitIntervalMs"/],

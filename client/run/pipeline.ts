@@ -9,8 +9,13 @@ import { randomUuid } from "../../base/uuid.ts";
 import { ConsumerClient } from "../consumer/consumer.ts";
 import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import { type ConsumerRecord, type DeferredRecord, TopicTable } from "../consumer/consumer-record.ts";
-import { asError, hasClientCode, isRetriable } from "../errors.ts";
-import type { GroupSettings, SubscriptionInput } from "../group/group-options.ts";
+import { asError, causeIn, hasClientCode, isRetriable } from "../errors.ts";
+import {
+  type GroupSettings,
+  patternOf,
+  readSubscription,
+  type SubscriptionInput,
+} from "../group/group-options.ts";
 import type { GroupMetadata } from "../group/offset-commit.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { readProducerOptions } from "../producer/producer-options.ts";
@@ -19,16 +24,19 @@ import { closedError } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { WakeSignal } from "../wake-signal.ts";
-import { RunClients } from "./consumer-runs.ts";
+import { isTooLarge } from "./failed-records.ts";
 import { type Handled, PipelineHandler } from "./pipeline-handler.ts";
 import { type PipelineOptions, type PipelineSettings, readPipelineOptions } from "./pipeline-options.ts";
 import { PipelineTransactions } from "./pipeline-transactions.ts";
 import { newInstanceId, removePredecessors } from "./predecessors.ts";
+import { movedRecordBytesMax, RunClients } from "./run-clients.ts";
 
 /** Wait before records are read again. */
 const backoffTimes = { baseMs: 20, maxMs: 5_000 };
 /** How long a pipeline that should end waits for its handler, and for brokers that do not respond. */
 const stopTimeoutMs = 10_000;
+/** How long a topic's new size limit may take to reach its leaders. */
+const newLimitMs = 10_000;
 
 /**
  * Resolves once `signal` is aborted and the last transaction is committed. Throws ClientError INVALID_OPTION.
@@ -72,6 +80,7 @@ class Pipeline<T extends AnyTopic> {
   readonly #retries = new Map<string, Timer>();
   /** Why the consumer cannot continue. */
   #readingError: unknown = null;
+  #madeRoomAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(env: ClientEnv, settings: PipelineSettings<T>) {
     const { connection, commitIntervalMs, transactionalId } = settings;
@@ -110,7 +119,8 @@ class Pipeline<T extends AnyTopic> {
       env,
       settings,
       schemas: this.#schemas,
-      ensureTopic: this.#clients.ensureTopic,
+      topics: this.#clients,
+      pattern: Array.isArray(settings.from) ? null : patternOf(readSubscription(settings.from, String)),
       maxRequestBytes: readProducerOptions({ ...connection, ...settings.producer, bootstrap })
         .maxRequestBytes,
     });
@@ -146,7 +156,8 @@ class Pipeline<T extends AnyTopic> {
     const { producer, connection, groupId, transactionTimeoutMs } = this.#settings;
     const transactionalId = this.#settings.transactionalId ?? `${groupId}-${randomUuid(this.#env.random)}`;
     const fixed = { bootstrap: connection.bootstrap, transactionalId, transactionTimeoutMs };
-    return new ProducerClient(this.#env, { ...connection, ...producer, ...fixed });
+    // The handler's results are checked against `maxRequestBytes` before they get here.
+    return new ProducerClient(this.#env, { ...connection, ...producer, ...fixed }, [], movedRecordBytesMax);
   }
 
   // ---- Its life ----
@@ -162,7 +173,7 @@ class Pipeline<T extends AnyTopic> {
         await this.#prepare();
         await this.#readRecords();
       } catch (error) {
-        if (!this.#canContinue(error)) throw error;
+        if (!this.#canContinue(error) && !(await this.#madeRoom(error))) throw error;
         this.#mustSeek = true;
         const isUsual = hasClientCode(error, "COMMIT_FENCED");
         const facts = { group: this.#settings.groupId, reason: asError(error).message };
@@ -226,6 +237,14 @@ class Pipeline<T extends AnyTopic> {
     }
     if (this.#isStopping && hasClientCode(error, "CLOSED")) return true;
     return isRetriable(error) || hasClientCode(error, "COMMIT_FENCED", "COMMIT_UNCERTAIN");
+  }
+
+  /** Whether a record was too large, and a dead-letter topic accepts larger ones now. */
+  async #madeRoom(error: unknown): Promise<boolean> {
+    if (!hasClientCode(error, "TRANSACTION_ABORTED") || causeIn(error, isTooLarge) === null) return false;
+    const { clock } = this.#env;
+    if (await this.#handler.makeRoom()) this.#madeRoomAtMs = clock.monotonicMs();
+    return clock.monotonicMs() - this.#madeRoomAtMs < newLimitMs;
   }
 
   async #prepare(): Promise<void> {

@@ -1,15 +1,15 @@
 // test: the headers of records in retry and dead-letter topics, and the names of these topics.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { deadLetter, retry, retryTopics } from "./failure-policy.ts";
 import {
   errorHeaders,
-  FailureTopics,
   type RawHeader,
   readRetryHeaders,
   remainingDelayMs,
   retryHeaders,
-} from "./retry-topics.ts";
+} from "./failure-headers.ts";
+import { deadLetter, retry, retryTopics } from "./failure-policy.ts";
+import { FailureTopics } from "./retry-topics.ts";
 
 const origin = { topic: "orders", partition: 3, offset: 17, timestamp: 1_700_000_000_000 };
 const state = { origin, attempts: 5, dueMs: 1_700_000_060_000 };

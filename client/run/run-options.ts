@@ -2,18 +2,19 @@
 import { limits } from "../../base/limits.ts";
 import { ClientError } from "../errors.ts";
 import { type OptionRules, oneOf, quote, readOptions, whole } from "../options/read-options.ts";
+import type { RecordOrigin } from "./failure-headers.ts";
 import { type FailureChain, policyRule } from "./failure-policy.ts";
-import type { RecordOrigin } from "./retry-topics.ts";
 import type { RunOrder } from "./work-queue.ts";
 
 interface HandlerContext {
   /**
    * Aborted `graceMs` after the partition is revoked or the run ends, and at once if the partition is lost.
+   * To leave the record unfinished, throw: a handler that returns has processed it.
    */
   readonly signal: AbortSignal;
   /** 1 for the first call of the handler. Attempts in retry topics count too. */
   readonly attempt: number;
-  /** Commits what is processed so far. That does not include the record or batch of this call. */
+  /** Commits what is processed so far. Unlike `consumer.commit()`, it leaves out the records in hand. */
   commit(): Promise<void>;
 }
 
@@ -29,7 +30,10 @@ export interface BatchContext extends HandlerContext {
    * INVALID_OPTION if the offset is not in the batch.
    */
   processed(offset: number): void;
-  /** True once the partition is being revoked. Leave any unprocessed records to its next owner. */
+  /**
+   * True once the partition is being revoked or the run ends. If the handler returns after it has seen that,
+   * only the records that it has marked with `processed` count.
+   */
   isStale(): boolean;
 }
 

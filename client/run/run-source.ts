@@ -1,7 +1,10 @@
 // port: what a run of handlers depends on: a consumer's records, a producer, and topics. Tests use small
 // fakes.
+import type { Uuid } from "../../base/uuid.ts";
 import type { TopicPartition } from "../topic-partition.ts";
-import type { RawHeader } from "./retry-topics.ts";
+import type { OffsetClaims } from "./current-call.ts";
+import type { RawHeader } from "./failure-headers.ts";
+import type { TopicPattern } from "./retry-topics.ts";
 
 /** A record as it is in the log. Its bytes must not change until it is processed. */
 export interface RunRecord {
@@ -20,7 +23,8 @@ export interface RunBatch<R> extends TopicPartition {
    * twice.
    */
   readonly positionId: number;
-  /** False once the position id has changed: no more of the batch's records are started. */
+  readonly topicId?: Uuid | undefined;
+  /** False once the position id has changed or the partition is being revoked: no more records start. */
   isCurrent(): boolean;
   /** May be empty: then only `nextOffset` matters. */
   readonly records: readonly RunRecord[];
@@ -43,7 +47,13 @@ export type RevokedListener = (
   why: "revoked" | "lost",
 ) => Promise<void>;
 
-export interface RunSource<R> {
+export interface RunSource<R> extends OffsetClaims {
+  /** Null without a group. */
+  readonly groupId: string | null;
+  /** The topics that are subscribed to by name or assigned at the moment. */
+  topicNames(): readonly string[];
+  /** Null unless the subscription is a pattern. */
+  pattern(): TopicPattern | null;
   /**
    * The next batch of any partition that is not paused. Counts as a poll. Null if the consumer was closed or
    * the signal aborted. Rejects with what stops reading.
@@ -57,6 +67,8 @@ export interface RunSource<R> {
   /** `next` returns no records of them until `resume`. Partitions that were lost meanwhile are ignored. */
   pause(partitions: readonly TopicPartition[]): void;
   resume(partitions: readonly TopicPartition[]): void;
+  /** Whether the application has paused the partition. */
+  isPausedByApplication(partition: TopicPartition): boolean;
   /** Counts as a poll (max.poll.interval.ms). */
   polled(): void;
   /** Returns the function that removes the listener. */
@@ -65,6 +77,19 @@ export interface RunSource<R> {
   commit(): Promise<void>;
   /** The same at the end of the run, unless the application commits itself. */
   commitAtEnd(): Promise<void>;
+  /** Commits what is processed below these offsets, unless that happens automatically. */
+  commitBelow(limits: readonly (TopicPartition & { readonly offset: number })[]): Promise<void>;
+  /** A handler may have put results of the partition into a transaction that lacks their offsets. */
+  uncommitted(partition: TopicPartition): void;
+  /**
+   * Reads the partition again from `offset` or from its first unprocessed record, whichever is earlier. If
+   * one of `offsetsInDoubt` turns out to be committed, reading continues there. Does nothing for a former
+   * position id.
+   */
+  rewind(
+    partition: TopicPartition & { readonly positionId: number },
+    to: { readonly offset: number; readonly offsetsInDoubt: readonly number[] },
+  ): Promise<void>;
 }
 
 /** Writes failed records to other topics. It has to wait for all in-sync replicas (acks "all"). */
@@ -86,14 +111,19 @@ export interface RetryTopic {
 }
 
 export interface RunTopics {
-  /** Creates the topic if it is missing, with as many partitions and replicas as `like`. */
+  /**
+   * Creates the topic if it is missing, with as many partitions and replicas as `like`. Rejects with
+   * ClientError UNKNOWN_TOPIC if that is missing too.
+   */
   ensureTopic(topic: {
     readonly name: string;
     readonly like: string;
   }): Promise<{ readonly partitions: number }>;
   /**
-   * Reads these too from now on, from the log start when no offset is committed. Called before the first
-   * `next`, and when a pattern has matched a new topic.
+   * Raises the topic's max.message.bytes to fit a record; false if it fits already. Rejects with ClientError
+   * RECORD_TOO_LARGE if that is refused.
    */
-  addRetryTopics(topics: readonly RetryTopic[]): void | Promise<void>;
+  makeRoom(name: string, bytes: number): Promise<boolean>;
+  /** Reads these too, from the log start when no offset is committed. They need not exist yet. */
+  addRetryTopics(topics: readonly RetryTopic[]): void;
 }

@@ -79,8 +79,20 @@ describe("a run", () => {
       onRevoked: () => () => {},
       commit: async () => {},
       commitAtEnd: async () => {},
+      commitBelow: async () => {},
+      rewind: async () => {},
+      groupId: null,
+      topicNames: () => ["orders"],
+      pattern: () => null,
+      claim: () => null,
+      isPausedByApplication: () => false,
+      uncommitted: () => {},
     };
-    const topics = { ensureTopic: async () => ({ partitions: 2 }), addRetryTopics: () => {} };
+    const topics = {
+      ensureTopic: async () => ({ partitions: 2 }),
+      makeRoom: async () => false,
+      addRetryTopics: () => {},
+    };
     const parts = { env: cluster.client, source, producer: port, topics, onEvent: null };
     const runner = new Runner<never>(parts, { eachRecord: () => {}, onError: deadLetter() });
     const ended = runner.start(["orders"]);

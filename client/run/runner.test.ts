@@ -2,8 +2,8 @@
 // reported as processed.
 import { describe, expect, it } from "vitest";
 import { heldRun as setUp } from "../../test/support/fakes/held-run.ts";
+import { retryHeaders } from "./failure-headers.ts";
 import { retryTopics } from "./failure-policy.ts";
-import { retryHeaders } from "./retry-topics.ts";
 
 describe("a run", () => {
   it("processes the records of a partition one after the other by default", async () => {

@@ -10,17 +10,20 @@ import type { OnClientEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { WakeSignal } from "../wake-signal.ts";
+import { currentCall, withCall } from "./current-call.ts";
 import { FailedRecordWriter, FailureHandler } from "./failed-records.ts";
+import { HandledPartitions } from "./handled-partitions.ts";
 import {
   BatchHandlerCall,
+  type CallHost,
   callHandler,
   decodeNext,
-  HandledPartitions,
   HandlerCall,
   joinSmallBatches,
 } from "./handler-calls.ts";
-import { type HandledPartition, type Job, jobsOf, offsetAfter } from "./jobs.ts";
+import { type HandledPartition, type Job, jobsOf, offsetAfter, withoutRecords } from "./jobs.ts";
 import { FailureTopics } from "./retry-topics.ts";
+import { Rewinds } from "./rewinds.ts";
 import { FailedRecordError, type RunOptions, type RunSettings, readRunOptions } from "./run-options.ts";
 import type { RunBatch, RunProducer, RunSource, RunTopics } from "./run-source.ts";
 import { type Work, WorkQueue } from "./work-queue.ts";
@@ -43,21 +46,28 @@ const pauseFromMs = 1_000;
 const lastCommitMinMs = 1_000;
 const lastCommitMaxMs = 2_000;
 
+const skippedCopiesWarning =
+  "the pattern matches a topic with dead letters or retries of its other topics; those records are skipped";
+
 export class Runner<R> {
+  readonly partitions: HandledPartitions<R>;
+  readonly rewinds: Rewinds<R>;
   readonly #deps: RunDeps<R>;
   readonly #settings: RunSettings<R>;
   readonly #failureTopics: FailureTopics;
   readonly #writer: FailedRecordWriter;
   readonly #failures: FailureHandler<R>;
   readonly #queue: WorkQueue<Job<R>>;
-  readonly #partitions: HandledPartitions<R>;
   readonly #timer: DueTimer;
   readonly #gapRecords: number;
   readonly #ended: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #reading = new AbortController();
   /** The run waits for handlers to end before it asks for more records. */
   readonly #room = new WakeSignal();
-  readonly #commit = async (): Promise<void> => await this.#deps.source.commit();
+  /** Woken when a handler ends, or begins to wait for the consumer to close. */
+  readonly #callEnded = new WakeSignal();
+  readonly #host: CallHost<R>;
+  readonly #warnings = new Set<string>();
   #state: "new" | "running" | "ending" | "ended" = "new";
   #failure: Error | null = null;
   #removeListener: (() => void) | null = null;
@@ -81,11 +91,31 @@ export class Runner<R> {
       gapRecords: this.#gapRecords,
       gapBytes: limits.runGapBytes,
     });
-    this.#partitions = new HandledPartitions(env.clock, this.#queue, settings);
-    this.#failureTopics = new FailureTopics(settings.onError);
+    this.partitions = new HandledPartitions(env.clock, this.#queue, settings);
+    this.#failureTopics = new FailureTopics(settings.onError, deps.source);
     this.#writer = new FailedRecordWriter(deps, this.#failureTopics);
     this.#failures = new FailureHandler(env, deps.onEvent, settings, this.#writer);
-    this.#timer = new DueTimer(env.clock, () => this.#beginWork());
+    // A handler's `resume` can set the timer.
+    this.#timer = new DueTimer(env.clock, () => withCall(undefined, () => this.#beginWork()));
+    this.rewinds = new Rewinds({
+      env,
+      source: deps.source,
+      partitions: this.partitions,
+      signal: this.#reading.signal,
+      onRetired: ({ waitingBatches }) => {
+        for (const batch of this.#state === "running" ? waitingBatches : []) this.#add(batch);
+        this.#beginWork();
+      },
+      onError: this.#fail,
+    });
+    this.#host = {
+      claims: deps.source,
+      commit: async () => {
+        this.partitions.coverAll();
+        await deps.source.commit();
+      },
+      processed: (call, count) => this.#processedInCall(call, count),
+    };
   }
 
   /**
@@ -110,12 +140,77 @@ export class Runner<R> {
     await this.#ended.promise.catch(() => {});
   }
 
-  readonly #abort = (): void => this.#end(null);
+  readonly #abort = (): void => withCall(undefined, () => this.#end(null));
+
+  // ---- For the consumer, whose methods handlers can call ----
+
+  get hasRetryTopics(): boolean {
+    return this.#settings.onError.stages.some(({ kind }) => kind === "retryTopics");
+  }
+
+  /** See `FailureTopics.originalOf`. */
+  originalOf(topic: string): string | null {
+    return this.#failureTopics.originalOf(topic);
+  }
+
+  /** The call of this run that the running code belongs to, even if that has ended. */
+  callOfContext(): HandlerCall<R> | null {
+    const call = currentCall();
+    return call instanceof HandlerCall && call.run === this.#deps.source ? call : null;
+  }
+
+  runningCall(): HandlerCall<R> | null {
+    const call = this.callOfContext();
+    return call?.isOver === false ? call : null;
+  }
+
+  /** The application has paused or resumed these partitions. */
+  pauseChanged(partitions: readonly TopicPartition[]): void {
+    for (const one of partitions) {
+      const partition = this.partitions.find(one);
+      if (partition !== null) this.#followPause(partition);
+    }
+    // Not at once: the caller does not expect handlers to run inside `resume`.
+    this.#timer.atLatest(this.#deps.env.clock.monotonicMs());
+  }
+
+  /**
+   * Lets a handler wait for the others, and commits what they have processed. The wait is bounded, because
+   * they may in turn be waiting for this one.
+   */
+  async waitForOthers(call: HandlerCall<R>): Promise<void> {
+    const { clock } = this.#deps.env;
+    call.isLeaving = true;
+    this.#callEnded.wake();
+    const untilMs = clock.monotonicMs() + this.#settings.graceMs;
+    const isBusy = (partition: HandledPartition<R>): boolean =>
+      this.partitions.runningCalls(partition).some(({ isLeaving }) => !isLeaving);
+    while (clock.monotonicMs() < untilMs && this.partitions.all().some(isBusy))
+      await this.#callEnded.waitAtMost(clock, untilMs - clock.monotonicMs());
+    await this.#commitLast(this.#deps.source.commitAtEnd(), lastCommitMaxMs);
+  }
+
+  /** The records below the offset must not reach a handler again, whatever this one does next. */
+  committedByTransaction(call: HandlerCall<R>, end: number): void {
+    const { job, partition } = call;
+    call.finishUpTo(end);
+    job.processed = call.countBelow(end);
+    call.isCommittedByTransaction = job.processed === job.records.length;
+    this.#reportProcessed(partition, Math.min(end, call.end));
+  }
+
+  warnOnce(message: string, facts: Readonly<Record<string, string>> = {}): void {
+    const key = `${message} ${Object.values(facts)}`;
+    if (!this.#warnings.has(key)) this.#deps.env.log.warn(facts, message);
+    this.#warnings.add(key);
+  }
+
+  // ---- Reading ----
 
   async #run(topics: readonly string[]): Promise<void> {
     const { source } = this.#deps;
     try {
-      await this.#writer.prepare(topics);
+      if (source.pattern() === null) await this.#writer.prepare(topics);
       if (this.#state !== "running") return;
       this.#removeListener = source.onRevoked((partitions, why) => this.#giveUp(partitions, why));
       this.#poll();
@@ -131,30 +226,53 @@ export class Runner<R> {
     const { signal } = this.#reading;
     let turnBeganMs = clock.monotonicMs();
     while (this.#state === "running") {
-      if (this.#partitions.heldBytes(clock.monotonicMs()) >= limits.runHeldBytes) {
+      if (this.partitions.heldBytes(clock.monotonicMs()) >= limits.runHeldBytes) {
         await this.#room.wait();
         continue;
       }
       const batch = await this.#deps.source.next({ signal });
       if (batch === null) return;
-      // A pattern has matched a new topic.
-      if (this.#state === "running" && !this.#failureTopics.has(batch.topic))
-        await this.#writer.prepare([batch.topic]);
       if (this.#state !== "running") return;
-      this.#add(batch);
+      this.#add(this.#withoutCopies(batch));
       if (clock.monotonicMs() - turnBeganMs < turnMs) continue;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       turnBeganMs = clock.monotonicMs();
     }
   }
 
+  /** Also takes note of a topic that is new to the run. */
+  #withoutCopies(batch: RunBatch<R>): RunBatch<R> {
+    const topics = this.#failureTopics;
+    const { topic, records } = batch;
+    if (!topics.has(topic)) {
+      const original = topics.originalIn(topic, records[0]?.headers ?? []);
+      if (original !== null) this.#writer.add([original]);
+      else this.#addTopics([topic]);
+    }
+    if (!topics.mayHaveCopies(topic)) return batch;
+    const own = withoutRecords(batch, ({ headers }) => topics.isCopy(topic, headers));
+    if (own.records.length > 0 && !topics.has(topic)) this.#writer.add([topic]);
+    if (own !== batch && topics.find(topic).level === 0) this.warnOnce(skippedCopiesWarning, { topic });
+    return own;
+  }
+
+  /** A dead-letter topic that a pattern has matched needs no retry topics, unless it has other records. */
+  #addTopics(names: readonly string[]): void {
+    this.#writer.add(names.filter((name) => !this.#failureTopics.isDeadLetterTopic(name)));
+  }
+
   #add(batch: RunBatch<R>): void {
     const { clock } = this.#deps.env;
     if (!batch.isCurrent()) return;
-    const former = this.#partitions.find(batch);
-    if (former !== null && former.positionId !== batch.positionId) this.#forget(former);
-    const partition = this.#partitions.open(batch, this.#failureTopics.find(batch.topic));
+    const former = this.partitions.find(batch);
+    if (former !== null && former.positionId !== batch.positionId) {
+      former.waitingBatches.push(batch);
+      this.rewinds.supersede(former);
+      return;
+    }
+    const partition = this.partitions.open(batch, this.#failureTopics.find(batch.topic));
     if (partition === null) return;
+    this.#followPause(partition);
     const nowMs = clock.monotonicMs();
     const { order, eachBatch } = this.#settings;
     const batchRecords = eachBatch === null ? null : this.#settings.batchRecords;
@@ -163,6 +281,13 @@ export class Runner<R> {
     this.#pauseOrResume(partition);
     this.#beginWork();
   }
+
+  #followPause(partition: HandledPartition<R>): void {
+    if (this.#deps.source.isPausedByApplication(partition)) this.#queue.hold(partition);
+    else this.#queue.release(partition);
+  }
+
+  // ---- Handlers ----
 
   /** Starts all work that is ready. */
   #beginWork(): void {
@@ -176,8 +301,11 @@ export class Runner<R> {
         const work = this.#state === "running" ? this.#queue.take(nowMs) : null;
         if (work === null) break;
         const { partition, records } = work.job;
-        if (!records[0]!.batch.isCurrent()) this.#forget(partition);
-        else this.#handle(work).catch((error: unknown) => this.#end(asError(error)));
+        if (records[0]!.batch.isCurrent()) this.#handle(work).catch(this.#fail);
+        else {
+          this.#queue.abandon(work);
+          this.rewinds.supersede(partition);
+        }
       }
     }
     this.#isBeginning = false;
@@ -196,40 +324,50 @@ export class Runner<R> {
     }
     // For a record that cannot be decoded no handler is called.
     if (found === "value") job.attempts++;
-    const call = this.#makeCall(work);
-    const first = job.processed;
+    const call = new (this.#settings.eachBatch === null ? HandlerCall : BatchHandlerCall)(work, this.#host);
     partition.calls.add(call);
+    partition.startedEnd = Math.max(partition.startedEnd, call.end);
+    this.#deps.source.uncommitted(partition);
     const failure = found === "value" ? await callHandler(this.#settings, job, call) : { error: found };
     call.isOver = true;
     this.#endedCalls++;
     if (!partition.isRetired) {
-      if (failure === null) this.#finish(work);
+      if (failure === null && !call.mayHaveStopped) this.#succeeded(work, call);
       // A handler that ends because its signal was aborted has not failed.
-      else if (partition.isAborted) this.#abandon(work);
-      else await this.#failed(work, { error: failure.error, first, signal: call.signal });
+      else if (failure === null || partition.isAborted) this.#abandon(work);
+      else if (this.rewinds.takeOver(call, failure.error)) this.#abandon(work);
+      else await this.#failed(work, call, failure.error);
     }
     partition.calls.delete(call);
+    if (this.#callEnded.isAwaited) this.#callEnded.wake();
   }
 
-  #makeCall({ job, index }: Work<Job<R>>): HandlerCall<R> {
-    const { partition } = job;
-    if (this.#settings.eachBatch === null) return new HandlerCall(job, this.#commit);
-    return new BatchHandlerCall(job, this.#commit, (end) => {
-      this.#reportProcessed(partition, partition.prefix.finishPart(index, end));
-    });
+  #succeeded(work: Work<Job<R>>, call: HandlerCall<R>): void {
+    this.#noteUncommitted(call, call.job.records.length);
+    this.#finish(work);
   }
 
-  /** `first`: how many records of the job were processed before this call. */
-  async #failed(
-    work: Work<Job<R>>,
-    how: { readonly error: unknown; readonly first: number; readonly signal: AbortSignal },
-  ): Promise<void> {
-    const { job } = work;
-    const { partition } = job;
-    const isSingle = how.error instanceof FailedRecordError && this.#moveTo(work, how.error.offset);
+  #processedInCall(call: HandlerCall<R>, count: number): void {
+    const { job, partition, index } = call;
+    this.#noteUncommitted(call, count);
+    job.processed = count;
+    this.#reportProcessed(partition, partition.prefix.finishPart(index, offsetAfter(job, count)));
+  }
+
+  /** The handler has processed the first `count` records of its job. */
+  #noteUncommitted({ job, partition, committed }: HandlerCall<R>, count: number): void {
+    const from = Math.max(job.processed, committed);
+    if (from >= count) return;
+    partition.commits.processed(job.records[from]!.raw.offset, offsetAfter(job, count));
+    this.#deps.source.uncommitted(partition);
+  }
+
+  async #failed(work: Work<Job<R>>, call: HandlerCall<R>, error: unknown): Promise<void> {
+    const { job, partition } = call;
+    const isSingle = error instanceof FailedRecordError && this.#moveTo(call, error.offset);
     // Attempts count for the first unprocessed record, which is another one now.
-    if (job.processed !== how.first) job.attempts = 1;
-    const outcome = await this.#failures.handle(job, how.error, { isSingle, signal: how.signal });
+    if (job.processed !== call.first) job.attempts = 1;
+    const outcome = await this.#failures.handle(job, error, { isSingle, signal: call.signal });
     if (partition.isRetired) return;
     if (outcome.kind === "stop") this.#end(outcome.error);
     if (outcome.kind === "stop" || outcome.kind === "abandoned") {
@@ -240,6 +378,7 @@ export class Runner<R> {
     if (outcome.kind === "processed") {
       job.processed += outcome.count;
       job.attempts = 0;
+      partition.commits.isOwed = true;
       if (job.processed >= job.records.length) {
         this.#finish(work);
         return;
@@ -252,12 +391,11 @@ export class Runner<R> {
   }
 
   /** The records before that offset are processed. False if the handler did not get such a record. */
-  #moveTo(work: Work<Job<R>>, offset: number): boolean {
-    const { job } = work;
+  #moveTo(call: HandlerCall<R>, offset: number): boolean {
+    const { job } = call;
     const index = job.records.findIndex((record) => record.raw.offset === offset);
     if (index < job.processed) return false;
-    job.processed = index;
-    if (index > 0) this.#reportPart(work);
+    if (index > 0) this.#processedInCall(call, index);
     return true;
   }
 
@@ -310,33 +448,51 @@ export class Runner<R> {
   #readMoreIfRoom(): void {
     if (!this.#room.isAwaited) return;
     const nowMs = this.#deps.env.clock.monotonicMs();
-    const isFull = this.#partitions.heldBytes(nowMs) >= limits.runHeldBytes;
+    const isFull = this.partitions.heldBytes(nowMs) >= limits.runHeldBytes;
     if (this.#state !== "running" || !isFull) this.#room.wake();
   }
 
   /** While all handlers hang, the run does not poll, and so loses its partitions to other members. */
   readonly #poll = (): void => {
-    const isStuck = this.#endedCalls === this.#endedCallsAtPoll && this.#partitions.hasRunningHandlers();
+    const isStuck = this.#endedCalls === this.#endedCallsAtPoll && this.partitions.hasRunningHandlers();
     this.#endedCallsAtPoll = this.#endedCalls;
     if (!isStuck) this.#deps.source.polled();
     this.#pollTimer = this.#deps.env.clock.after(pollMs, this.#poll);
+    try {
+      // Retries may be waiting although their topic has no new records.
+      if (this.#state === "running") this.#addTopics(this.#deps.source.topicNames());
+    } catch (error) {
+      this.#fail(error);
+    }
   };
+
+  // ---- Giving up partitions ----
 
   async #giveUp(partitions: readonly TopicPartition[], why: "revoked" | "lost"): Promise<void> {
     const handled = partitions
-      .map((partition) => this.#partitions.find(partition))
+      .map((partition) => this.partitions.find(partition))
       .filter((partition) => partition !== null);
-    if (why === "revoked") await this.#partitions.drain(handled);
-    for (const partition of handled) this.#partitions.retire(partition);
+    if (why === "revoked") await this.partitions.drain(handled);
+    for (const partition of handled) this.partitions.retire(partition);
     this.#beginWork();
+    if (why === "revoked") await this.#commitLast(this.#commitOwed(handled), lastCommitMaxMs);
   }
 
-  /** Drops a partition's earlier records, because its position has changed. */
-  #forget(partition: HandledPartition<R>): void {
-    this.#partitions.retire(partition);
-    if (partition.isPaused) this.#deps.source.resume([partition]);
-    this.#mustBeginMore = true;
+  /**
+   * With `autoCommit` off: commits what the application has asked to commit while an earlier record was
+   * unfinished, and records that the policy has finished after its last commit.
+   */
+  async #commitOwed(partitions: readonly HandledPartition<R>[]): Promise<void> {
+    const owing = partitions.filter(({ commits }) => commits.isOwed && !commits.isInDoubt);
+    if (!this.partitions.hasManualCommits || owing.length === 0) return;
+    await this.#deps.source.commitBelow(
+      owing.map(({ topic, partition, commits }) => ({ topic, partition, offset: commits.firstUncommitted })),
+    );
   }
+
+  // ---- The end ----
+
+  readonly #fail = (error: unknown): void => this.#end(asError(error));
 
   #end(error: Error | null): void {
     this.#failure ??= error;
@@ -353,10 +509,13 @@ export class Runner<R> {
     this.#reading.abort();
     this.#readMoreIfRoom();
     try {
-      await this.#partitions.drain(this.#partitions.all());
-      this.#retireAll();
+      await this.partitions.drain(this.partitions.all());
+      const partitions = this.#retireAll();
       const leftMs = this.#settings.closeTimeoutMs - (clock.monotonicMs() - beganMs);
-      if (this.#removeListener !== null) await this.#commitAtEnd(leftMs);
+      if (this.#removeListener !== null) {
+        const commits = [this.#deps.source.commitAtEnd(), this.#commitOwed(partitions)];
+        await this.#commitLast(Promise.all(commits), leftMs);
+      }
       this.#removeListener?.();
     } catch (error) {
       log.warn({ reason: asError(error).message }, "shutting down a run failed");
@@ -369,17 +528,23 @@ export class Runner<R> {
   }
 
   /** Resumes the partitions that the run has paused, for the next iteration or run. */
-  #retireAll(): void {
-    const partitions = this.#partitions.all();
-    for (const partition of partitions) this.#partitions.retire(partition);
+  #retireAll(): HandledPartition<R>[] {
+    const { source } = this.#deps;
+    const partitions = this.partitions.all();
+    for (const partition of partitions) this.partitions.retire(partition);
+    // Without offsets in doubt, this takes effect at once and cannot fail.
+    for (const partition of partitions.filter(({ isRewinding }) => isRewinding))
+      void source.rewind(partition, { offset: partition.commits.firstUncommitted, offsetsInDoubt: [] });
     const paused = partitions.filter((partition) => partition.isPaused);
-    if (paused.length > 0) this.#deps.source.resume(paused);
+    if (paused.length > 0) source.resume(paused);
+    return partitions;
   }
 
-  async #commitAtEnd(leftMs: number): Promise<void> {
+  /** Never rejects. */
+  async #commitLast(commit: Promise<unknown>, leftMs: number): Promise<void> {
     const { clock, log } = this.#deps.env;
     const timeoutMs = Math.min(lastCommitMaxMs, Math.max(lastCommitMinMs, leftMs));
-    const committed = this.#deps.source.commitAtEnd().catch((error: unknown) => {
+    const committed = commit.catch((error: unknown) => {
       // Records that are processed and not committed are read again: at least once, as promised.
       log.warn({ reason: asError(error).message }, "the last commit of a run failed");
     });

@@ -43,6 +43,8 @@ export class PartitionWork<Job> {
   readonly delayed = new Set<Work<Job>>();
   running = 0;
   isClosed = false;
+  /** No work starts until `release`. */
+  isHeld = false;
 }
 
 export class WorkQueue<Job> {
@@ -91,7 +93,7 @@ export class WorkQueue<Job> {
     if (this.#running >= this.#concurrency) return null;
     for (const partition of this.#turns) {
       this.#turns.delete(partition);
-      const work = partition.isClosed ? null : partition.ready.peek();
+      const work = partition.isClosed || partition.isHeld ? null : partition.ready.peek();
       if (work === null || !partition.prefix.isNear(work.index, this.#gap)) continue;
       partition.ready.pop();
       if (partition.ready.size > 0) this.#turns.add(partition);
@@ -142,6 +144,15 @@ export class WorkQueue<Job> {
   /** The running work ends without being done. The rest of its queue does not begin. */
   abandon(work: Work<Job>): void {
     if (this.#stopRunning(work)) work.state = "over";
+  }
+
+  hold(partition: PartitionWork<Job>): void {
+    partition.isHeld = true;
+  }
+
+  release(partition: PartitionWork<Job>): void {
+    partition.isHeld = false;
+    if (partition.ready.size > 0 && !partition.isClosed) this.#turns.add(partition);
   }
 
   /** Begins no more work of the partition. Running work may still finish. */
@@ -299,6 +310,21 @@ export class ProcessedPrefix {
   /** A part of the entry is processed: everything below `end`. Counts only for the first unfinished one. */
   finishPart(index: number, end: number): number | null {
     return index === this.#lowest && this.held > 0 ? this.#moveTo(end) : null;
+  }
+
+  /**
+   * Where the end would be if these entries were finished too, and the index of the first unfinished entry
+   * after that. Changes nothing.
+   */
+  endWith(indexes: ReadonlySet<number>): { end: number | null; next: number } {
+    let end = this.#end;
+    let next = this.#lowest;
+    for (;;) {
+      const entry = this.#entries[next - this.#lowest + this.#head];
+      if (entry === undefined || !(entry.isDone || indexes.has(next))) return { end, next };
+      end = entry.end;
+      next++;
+    }
   }
 
   /** Whether this entry is within these record and byte limits of the first unfinished one. */

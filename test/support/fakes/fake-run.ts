@@ -5,7 +5,7 @@ import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
 import { ClientError, RecordFormatError } from "../../../client/errors.ts";
 import type { ClientEvent } from "../../../client/events.ts";
-import type { RawHeader } from "../../../client/run/retry-topics.ts";
+import type { RawHeader } from "../../../client/run/failure-headers.ts";
 import type { RunOptions } from "../../../client/run/run-options.ts";
 import type { RetryTopic, RunBatch, RunRecord, RunSource } from "../../../client/run/run-source.ts";
 import { Runner } from "../../../client/run/runner.ts";
@@ -167,15 +167,32 @@ export class FakeConsumer implements RunSource<FakeRecord> {
     for (const name of names) this.#ownAll(name);
   }
 
+  // The application's own commits and pauses are tested with real consumers.
+  readonly groupId = null;
+  readonly topicNames = (): readonly string[] => this.names;
+  readonly pattern = (): null => null;
+  readonly claim = (): null => null;
+  readonly isPausedByApplication = (): boolean => false;
+  readonly uncommitted = (): void => {};
+  readonly commitBelow = async (): Promise<void> => {};
+  readonly rewind = (): Promise<void> => Promise.reject(new Error("this consumer cannot rewind"));
+
   /** Creates a runner with this consumer. */
   runner(options: RunOptions<FakeRecord>): Runner<FakeRecord> {
-    const { env, producer, ensureTopic, events } = this.#fake;
+    const { env, producer, events } = this.#fake;
     const addRetryTopics = (topics: readonly RetryTopic[]): void => {
       this.retryTopics.push(...topics);
-      for (const { name } of topics) this.#ownAll(name);
+      for (const { name } of topics) if (this.#fake.topics.has(name)) this.#ownAll(name);
+    };
+    const ensureTopic: FakeRunWorld["ensureTopic"] = async (topic) => {
+      const isNew = !this.#fake.topics.has(topic.name);
+      const ensured = await this.#fake.ensureTopic(topic);
+      if (isNew && this.retryTopics.some(({ name }) => name === topic.name)) this.#ownAll(topic.name);
+      return ensured;
     };
     const onEvent = (event: ClientEvent): void => void events.push(event);
-    const parts = { env, source: this, producer, topics: { ensureTopic, addRetryTopics }, onEvent };
+    const topics = { ensureTopic, addRetryTopics, makeRoom: async () => false };
+    const parts = { env, source: this, producer, topics, onEvent };
     return new Runner<FakeRecord>(parts, options);
   }
 

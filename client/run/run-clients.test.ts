@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { readConsumerOptions } from "../consumer/consumer-options.ts";
-import { RunClients } from "./consumer-runs.ts";
+import { RunClients } from "./run-clients.ts";
 
 function setUp() {
   const cluster = new FakeCluster({ brokers: 2 });

@@ -1,0 +1,59 @@
+// core: which finished records of one partition the application has committed itself, by `commit` or in a
+// transaction. The others may still be in its buffers or in an open transaction, so with `autoCommit` off a
+// run never commits past them.
+
+export class ManualCommits {
+  /** A commit had to stop at an unfinished record, or the policy has finished one that no handler will. */
+  isOwed = false;
+  /** The offset in a transaction that may or may not have been committed; null if there is none. */
+  uncertainOffset: number | null = null;
+  /** The offsets in transactions that have not ended. */
+  readonly #claimed = new Set<{ readonly offset: number }>();
+  /** All records that handlers have processed and no commit covers lie in this range. */
+  #from = Number.POSITIVE_INFINITY;
+  #to = 0;
+
+  /** No record before this offset is processed and uncommitted; infinity if none is. */
+  get firstUncommitted(): number {
+    return this.#from;
+  }
+
+  /** True if a transaction may have committed, or may yet commit, an offset that is not known here. */
+  get isInDoubt(): boolean {
+    return this.uncertainOffset !== null || this.#claimed.size > 0;
+  }
+
+  /** Whether a transaction in doubt has this offset, or a later one. */
+  isClaimed(offset: number): boolean {
+    return this.offsetsInDoubt().some((claimed) => claimed >= offset);
+  }
+
+  offsetsInDoubt(): number[] {
+    const open = [...this.#claimed].map(({ offset }) => offset);
+    return this.uncertainOffset === null ? open : [...open, this.uncertainOffset];
+  }
+
+  /** A handler has processed the records from `offset` up to `end` without committing them. */
+  processed(offset: number, end: number): void {
+    this.#from = Math.min(this.#from, offset);
+    this.#to = Math.max(this.#to, end);
+  }
+
+  /** The application commits the processed records below the offset. */
+  cover(offset: number): void {
+    this.#from = offset >= this.#to ? Number.POSITIVE_INFINITY : Math.max(this.#from, offset);
+  }
+
+  claim(entry: { readonly offset: number }): void {
+    this.#claimed.add(entry);
+  }
+
+  endClaim(entry: { readonly offset: number }, outcome: "committed" | "aborted" | "uncertain"): void {
+    const { offset } = entry;
+    this.#claimed.delete(entry);
+    if (outcome === "uncertain") this.uncertainOffset = Math.max(this.uncertainOffset ?? 0, offset);
+    if (outcome !== "committed") return;
+    this.cover(offset);
+    if (offset >= (this.uncertainOffset ?? 0)) this.uncertainOffset = null;
+  }
+}
