@@ -1,0 +1,108 @@
+// test: which records one group owes, and which of them are finished. It checks committed offsets and
+// transactional results against that. member-model.ts checks what each member may start.
+import type { History } from "./history.ts";
+import { type Entry, type Logs, nameOf, type PartitionLog } from "./logs.ts";
+import { type GroupPlan, isTransactional, resultsTopic } from "./scenario.ts";
+
+export class GroupModel {
+  readonly plan: GroupPlan;
+  readonly logs: Logs;
+  readonly history: History;
+  /** A committed offset may pass these. */
+  readonly finished = new Set<Entry>();
+  /** Finished without a result: filtered, sought past, or disposed of by the policy. */
+  readonly withoutResult = new Set<Entry>();
+  /** Ids of records that the policy has written to a retry topic or a dead-letter topic. */
+  readonly retried = new Set<string>();
+  readonly deadLetters = new Set<string>();
+  /** Ids whose results may repeat, because the application has sought back. */
+  readonly soughtAgain = new Set<string>();
+  /** A member was killed, cut off or has lost partitions, or a handler has outlasted its limits. */
+  wasDisrupted = false;
+  readonly #topics: readonly string[];
+  /** Written before a group that starts at "latest". */
+  readonly #tooOld = new Set<Entry>();
+
+  constructor(plan: GroupPlan, topics: readonly string[], logs: Logs, history: History) {
+    this.plan = plan;
+    this.#topics = topics;
+    this.logs = logs;
+    this.history = history;
+  }
+
+  /** Call before its first member starts. */
+  begin(): void {
+    if (this.plan.offsetReset === "earliest") return;
+    for (const entry of this.#topics.flatMap((topic) => this.logs.entriesOf(topic))) this.#tooOld.add(entry);
+  }
+
+  reads(log: PartitionLog): boolean {
+    const original = log.topic.replace(/-retry-\d+$/, "");
+    return this.#topics.includes(original) && log.level <= this.plan.policy.delaysMs.length;
+  }
+
+  /** Whether the group must handle the record, provided that its topic is not deleted. */
+  owes(entry: Entry): boolean {
+    if (!this.reads(entry.log) || entry.status === "aborted" || this.#tooOld.has(entry)) return false;
+    return entry.log.level === 0 || entry.group === null || entry.group === this.plan.id;
+  }
+
+  owedIn(log: PartitionLog): Entry[] {
+    return log.isDeleted ? [] : log.entries.filter((entry) => this.owes(entry));
+  }
+
+  resultOf(id: string): string {
+    return `${this.plan.id} ${id}`;
+  }
+
+  #results(id: string): Entry[] {
+    return this.logs.entriesOf(resultsTopic).filter((entry) => entry.id === this.resultOf(id));
+  }
+
+  checkOffset(log: PartitionLog, offset: number): void {
+    this.history.note(this.plan.id, `committed offset of ${log.name} is ${offset}`);
+    if (log.isDeleted || !this.reads(log)) return;
+    if (offset > log.end) this.history.fail("an offset lies in its log", `${log.name} ends at ${log.end}`);
+    for (const entry of this.owedIn(log)) {
+      if (entry.offset >= offset || this.finished.has(entry)) continue;
+      // The offset of a transaction can become visible before its handler learns of the commit.
+      if (this.#results(entry.id).some(({ status }) => status !== "aborted")) continue;
+      this.history.fail("no committed offset passes an unfinished record", nameOf(entry));
+    }
+  }
+
+  isComplete(entry: Entry): boolean {
+    if (!isTransactional(this.plan) || this.withoutResult.has(entry)) return this.finished.has(entry);
+    return this.#results(entry.id).some(({ status }) => status === "committed");
+  }
+
+  /** What the group has yet to do. */
+  missing(): string[] {
+    const owed = this.logs.all.flatMap((log) => this.owedIn(log));
+    const missing = owed.filter((entry) => !this.isComplete(entry)).map(nameOf);
+    const letters = this.#topics.flatMap((topic) => this.logs.entriesOf(`${topic}-dlq`));
+    for (const id of this.deadLetters) {
+      // A pipeline's dead letter is aborted with its transaction, and the record may then succeed.
+      const found = [...letters.filter((entry) => entry.id === id), ...this.#results(id)];
+      const isOwed = owed.some((entry) => entry.id === id);
+      if (isOwed && !found.some(({ status }) => status === "committed"))
+        missing.push(`the dead letter of ${id}`);
+    }
+    return missing;
+  }
+
+  checkResults(): void {
+    const seen = new Set<string>();
+    for (const { id: result, status } of this.logs.entriesOf(resultsTopic)) {
+      const [group, id = ""] = result.split(" ");
+      if (group !== this.plan.id) continue;
+      if (status === "aborted") this.history.saw("transaction: aborted");
+      if (status !== "committed") continue;
+      this.history.saw("transaction: committed");
+      const mayRepeat = this.soughtAgain.has(id) || (this.retried.has(id) && this.wasDisrupted);
+      const kind = this.retried.has(id) ? "the result of a moved record" : "a transactional result";
+      if (seen.has(id) && !mayRepeat) this.history.fail(`${kind} is not repeated`, result);
+      seen.add(id);
+    }
+  }
+}
