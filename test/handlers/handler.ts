@@ -262,6 +262,10 @@ class Handler {
     const consumer = host.consumer();
     // `sendOffsets(consumer)` would cover the whole batch.
     const sendsConsumer = host.sendsConsumer && entries.length === this.#call.entries.length;
+    // These have no result that would show that the transaction has committed.
+    const filtered = entries.filter((entry) => this.#planOf(entry).isFiltered);
+    this.#member.vouch(filtered);
+    for (const entry of filtered) this.#group.withoutResult.add(entry);
     await host.producerFor(keyOf(this.#call.tenure.partition)).transaction(async (tx) => {
       const sent = this.#unfiltered(entries).map((id) =>
         tx.send({ topic: resultsTopic, partition: 0, value: this.#group.resultOf(id) }),

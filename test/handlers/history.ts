@@ -1,4 +1,4 @@
-// test: what happened in one scenario: its steps in order, the features that occurred, and the first broken rule.
+// test: what happened in one scenario: its steps, the features that occurred, and the first broken rule.
 
 export interface Violation {
   readonly rule: string;

@@ -1,5 +1,5 @@
-// test: the rules for one process in a group: which record may start, and what must be committed when it gives
-// up a partition. It knows only what the application did and was told, and shares no code with the client.
+// test: the rules for one process in a group: which record may start, and what must be committed when it
+// gives up a partition. It knows only what the application did and was told.
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { GroupModel } from "./group-model.ts";
 import type { History } from "./history.ts";
