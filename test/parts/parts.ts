@@ -137,6 +137,13 @@ export const parts: readonly Part[] = [
     covers: ["cluster/coordinator/", "client/group/", "client/run/"],
   },
   {
+    name: "handlers",
+    about: "1,000 generated consumers and handlers on simulated clusters, checked against a model",
+    command: ["node", "test/handlers/main.ts", "--seed", "1001", "--scenarios", "1000"],
+    needs: [],
+    covers: ["client/consumer/", "client/group/", "client/run/", "test/handlers/"],
+  },
+  {
     name: "streams",
     about: "Streams on clusters: restores, queries, generated programs, killed instances and brokers",
     files: ["test/process/streams-*.test.ts", "test/streams/cluster/**/*.test.ts"],

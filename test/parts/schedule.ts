@@ -43,6 +43,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
     name: "delivery",
     parts: [
       "commands",
+      "handlers",
       "package",
       "deploy",
       "containers",

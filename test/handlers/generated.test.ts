@@ -1,0 +1,74 @@
+// test: a hundred generated scenarios keep the rules of the model, and together use every feature.
+import { expect, it } from "vitest";
+import { scenarioOf } from "./generator.ts";
+import { runScenario } from "./run.ts";
+
+/** Not `testSeed`: some features are so rare that other seeds may lack them. */
+const firstSeed = 1;
+
+const features = {
+  way: ["records", "batches", "eachRecord", "eachBatch", "pipeline"],
+  order: ["partition", "key", "none"],
+  policy: ["stop", "skip", "retry", "retryTopics", "deadLetter"],
+  commit: ["consumer", "offsets", "context", "txConsumer", "txOffsets", "in onRevoked"],
+  autoCommit: ["true", "false"],
+  protocol: ["classic", "consumer"],
+  offsetReset: ["earliest", "latest"],
+  subscription: ["list", "RegExp", "re2", "RegExp, matching failure topics", "re2, matching failure topics"],
+  brokers: ["1", "3"],
+  groups: ["1", "2"],
+  members: ["1", "2", "3"],
+  input: ["plain", "committed", "aborted", "oldRetry"],
+  stop: ["close", "signal", "runSignal", "kill"],
+  topic: [
+    "created late",
+    "grows",
+    "recreated with fewer partitions",
+    "recreated with as many or more partitions",
+  ],
+  transaction: ["committed", "aborted", "a producer per partition"],
+  refused: ["retryTopics", "an earlier record is unfinished"],
+  handler: [
+    "fails before its commit",
+    "fails inside its commit",
+    "fails after its commit",
+    "takes long",
+    "outlasts its partition",
+    "pauses",
+    "seeks back",
+    "seeks forward",
+    "closes",
+    "unsubscribes",
+    "context.processed",
+    "FailedRecordError",
+    "returns on isStale()",
+    "COMMIT_FENCED",
+  ],
+};
+
+const events = [
+  "handlers run concurrently",
+  "a record overtakes an unfinished one",
+  "a finished record is handled again",
+  "a large record fails",
+  "a retry is handled",
+  "a retry without a group is handled",
+  "a partition changes its owner",
+  "partitions are revoked",
+  "partitions are lost",
+  "the network is cut",
+];
+
+it("generated consumers and handlers keep the rules of the model", { timeout: 180_000 }, async () => {
+  const seen = new Set<string>();
+  const failures: string[] = [];
+  for (let seed = firstSeed; seed < firstSeed + 100; seed++) {
+    const { violation, features: occurred } = await runScenario(scenarioOf(seed));
+    for (const feature of occurred) seen.add(feature);
+    const replay = `node test/handlers/main.ts --seed ${seed} --scenarios 1`;
+    if (violation !== null) failures.push(`${violation.rule}: ${violation.text} (${replay})`);
+  }
+  expect(failures).toEqual([]);
+  const named = Object.entries(features).flatMap(([name, values]) => values.map((one) => `${name}: ${one}`));
+  expect([...named, ...events].filter((feature) => !seen.has(feature))).toEqual([]);
+});
