@@ -40,6 +40,8 @@ export class AssignedPartitions {
   isOfGroup = false;
   /** Called when the application asks for records and has to wait. */
   onWait: (() => void) | null = null;
+  /** The partition of the record that a loop is processing, if it has been taken away since. */
+  lostInLoop: TopicPartition | null = null;
   readonly #env: AssignedPartitionsEnv;
   readonly #changed = new WakeSignal();
   readonly #gate: SchemaGate;
@@ -79,7 +81,10 @@ export class AssignedPartitions {
   set(all: readonly AssignedPartition[]): void {
     const kept = new Set(all);
     // Records of the removed partitions that were fetched, or are being fetched, must not be handed out.
-    for (const item of this.#all) if (!kept.has(item)) item.reader.rewind();
+    for (const { reader } of this.#all.filter((item) => !kept.has(item))) {
+      if (reader.isInLoop && this.isOfGroup) this.lostInLoop = reader;
+      reader.rewind();
+    }
     this.#all = all;
     // A partition can be assigned twice. Lookups by name then return the first reader.
     this.#byKey = new Map(all.toReversed().map(({ reader }) => [topicPartitionKey(reader), reader]));
@@ -149,6 +154,7 @@ export class AssignedPartitions {
       finish: (): void => {
         stopReading?.();
         stopReading = null;
+        this.lostInLoop = null;
         // A revocation may wait for the end of the loop.
         this.notify();
       },
@@ -156,6 +162,7 @@ export class AssignedPartitions {
       isStopped: (): boolean => this.#isClosed || signal?.aborted === true,
       asked: (processed: PartitionReader | null): void => {
         this.polled();
+        this.lostInLoop = null;
         // A revocation, or `close`, may wait for that record.
         if (processed?.state === "held" || this.#isClosed) this.notify();
       },

@@ -121,6 +121,16 @@ export class OffsetCommitter {
 
   // ---- With transactions ----
 
+  /** For explicit offsets. Throws ClientError COMMIT_FENCED, even if the lost partition is back. */
+  completeForTransaction(offsets: readonly OffsetCommit[]): CommitEntry[] {
+    const lost = this.#deps.assigned.lostInLoop;
+    if (lost !== null && topicPartitionKeys(offsets).has(topicPartitionKey(lost))) {
+      const text = `sendOffsets: ${lost.topic}-${lost.partition} was lost while its record was being processed`;
+      throw new ClientError("COMMIT_FENCED", text);
+    }
+    return this.withTopicIds(offsets, "sendOffsets");
+  }
+
   /** See `ConsumerClient.offsetsToCommit`. */
   offsetsToCommit(of: "returned" | "processed", offsetOf = committableOf): GroupOffsets {
     const { assigned, settings, identity, groupId, isMember } = this.#deps;

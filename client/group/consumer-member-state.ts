@@ -167,9 +167,12 @@ export class ConsumerMemberState {
     this.#epoch = answer.memberEpoch;
     this.#reported = this.#sent;
     if (answer.assignment !== null) {
-      this.#target = answer.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
+      const target = answer.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
         partitions.map((partition) => ({ topicId, partition })),
       );
+      // The broker waits for a report even if the member never had what it takes back, such as a deleted topic.
+      if (minus(minus(this.#target ?? [], target), this.#owned).length > 0) this.#reported = null;
+      this.#target = target;
     }
     return action;
   }

@@ -157,7 +157,7 @@ export class GroupSession {
   get metadata(): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
     const group = { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
-    return withCompleter(group, (offsets) => this.committer.withTopicIds(offsets, "sendOffsets"));
+    return withCompleter(group, (offsets) => this.committer.completeForTransaction(offsets));
   }
 
   /** The topics that are subscribed to by name. */

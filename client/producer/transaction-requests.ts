@@ -161,7 +161,9 @@ export class TransactionRequests {
     for (;;) {
       try {
         const member = typeof group === "function" ? group() : group;
-        completed ??= completeOffsets(member, offsets);
+        // Each attempt has to ask: the consumer refuses offsets of a partition that it has lost meanwhile.
+        const latest = completeOffsets(member, offsets);
+        completed ??= latest;
         if (!isAdded) await this.#addGroup(identity, member.groupId, scope);
         isAdded = true;
         const shouldContinue = (): boolean => {

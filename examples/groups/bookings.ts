@@ -24,7 +24,7 @@ export async function bookTransfers(bootstrap: string, signal: AbortSignal): Pro
     bootstrap,
     groupId: "bookkeeping",
     from: [transfers],
-    each: ({ value: { from, to, cents } }, output) => {
+    eachRecord: ({ value: { from, to, cents } }, output) => {
       output.send({ topic: bookings, key: from, value: { cents: -cents } });
       output.send({ topic: bookings, key: to, value: { cents } });
       if (!(cents > 0)) throw new Error(`a transfer of ${cents} cents from ${from} to ${to}`);

@@ -54,7 +54,7 @@ export async function analyseLog({ bootstrap, groupId = "log-analysis", signal, 
     onRevoked: forget,
     onLost: forget,
   });
-  await consumer.subscribe([accessLog]);
+  await consumer.subscribe();
   for await (const { partition, offset, timestamp, value } of consumer.records({ signal })) {
     const fromMs = timestamp - (timestamp % minuteMs);
     let minute = open.get(partition);

@@ -45,7 +45,7 @@ export async function workOnOrders(work: Work): Promise<void> {
     offsetReset: "earliest",
     ...(work.onEvent === undefined ? {} : { onEvent: work.onEvent }),
   });
-  await consumer.subscribe([orders]);
+  await consumer.subscribe();
   await consumer.run({
     eachRecord: async ({ key, value }) => await processOrder(value, key),
     order: "key",
