@@ -221,7 +221,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * to read.
    *
    * During `run`, it commits the processed records and those of the handler that calls it. It stops before an
-   * earlier record that is unfinished; the rest follows with a later commit, or when the run ends.
+   * earlier record that is unfinished; the rest follows with a later commit.
    *
    * Rejects with a `ClientError` (NO_GROUP, INVALID_OPTION, TIMED_OUT, CLOSED, or COMMIT_FENCED if another
    * member has the partition) or a `BrokerError`.

@@ -55,6 +55,8 @@ export class OwnedPartitions {
   /** By name: how far partitions were read that this member has given up. */
   readonly #formerTopics = new Map<string, TopicEnd>();
   #assignmentIds = 0;
+  /** No `onAssigned` may follow the last `onRevoked`. */
+  #isRevokedAtClose = false;
 
   constructor(deps: OwnedPartitionsDeps) {
     this.#deps = deps;
@@ -140,7 +142,7 @@ export class OwnedPartitions {
     const kept = assigned.all.filter(({ reader }) => !keys.has(topicPartitionKey(reader)));
     assigned.set([...kept, ...added]);
     await this.#findStarts(added.map((item) => item.reader).filter((reader) => reader.position < 0));
-    if (partitions.length > 0) {
+    if (partitions.length > 0 && !this.#isRevokedAtClose) {
       await this.#wait(this.#callListener(settings.onAssigned, partitions), timeoutMs);
       this.#emit("partitionsAssigned", partitions);
     }
@@ -158,6 +160,7 @@ export class OwnedPartitions {
 
   /** Call while the consumer closes, after its last commit. */
   async callRevokedAtClose(timeoutMs: number): Promise<void> {
+    this.#isRevokedAtClose = true;
     const partitions = this.all;
     if (partitions.length === 0) return;
     await this.#wait(this.#callListener(this.#deps.settings.onRevoked, partitions), timeoutMs);

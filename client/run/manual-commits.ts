@@ -12,6 +12,8 @@ export class ManualCommits {
   /** All records that handlers have processed and no commit covers lie in this range. */
   #from = Number.POSITIVE_INFINITY;
   #to = 0;
+  /** An explicit offset that the application has asked to commit, which had to wait for earlier records. */
+  #deferred = 0;
 
   /** No record before this offset is processed and uncommitted; infinity if none is. */
   get firstUncommitted(): number {
@@ -35,8 +37,21 @@ export class ManualCommits {
 
   /** A handler has processed the records from `offset` up to `end` without committing them. */
   processed(offset: number, end: number): void {
+    if (end <= this.#deferred) return;
     this.#from = Math.min(this.#from, offset);
     this.#to = Math.max(this.#to, end);
+  }
+
+  /** The offset is to be committed once the records below it are finished. */
+  defer(offset: number): void {
+    this.isOwed = true;
+    this.#deferred = Math.max(this.#deferred, offset);
+  }
+
+  /** The application has moved the committed offset back from `end`. */
+  uncover(offset: number, end: number): void {
+    this.#deferred = 0;
+    this.processed(offset, end);
   }
 
   /** The application commits the processed records below the offset. */

@@ -71,11 +71,11 @@ export class RunCommits<R> implements OffsetClaims {
     commits.cover(entry.offset);
     const committable = this.#committable(reader);
     if (entry.offset > committable && this.#passesUnfinished(target)) {
-      commits.isOwed = true;
+      commits.defer(entry.offset);
       return { ...entry, offset: committable };
     }
     if (call === null) {
-      if (entry.offset < committable) commits.processed(entry.offset, committable);
+      if (entry.offset < committable) commits.uncover(entry.offset, committable);
       return entry;
     }
     // Later records may have been waiting for this one.
