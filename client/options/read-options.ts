@@ -10,6 +10,8 @@ export interface OptionRule<T> {
   readonly problem: (value: unknown) => string | null;
   /** The value must not be quoted, so `problem` returns the whole explanation. */
   readonly isSecret?: boolean;
+  /** The option's deprecated name, which is still accepted. */
+  readonly oldName?: string;
 }
 
 export type OptionRules<T> = { readonly [Name in keyof T]-?: OptionRule<T[Name]> };
@@ -22,14 +24,18 @@ export function readOptions<T extends object>(caller: string, rules: OptionRules
   const names = Object.keys(rules);
   for (const name of Object.keys(given)) {
     if (Object.hasOwn(rules, name)) continue;
-    const near = nearestOption(name, names);
+    const current = new Map(names.map((one) => [one, one]));
+    for (const one of names) current.set(rules[one as keyof T].oldName ?? one, one);
+    if (current.has(name)) continue;
+    const near = current.get(nearestOption(name, [...current.keys()]) ?? "") ?? null;
     const advice = near === null ? `valid options are ${names.join(", ")}` : `did you mean "${near}"?`;
     throw new ClientError("INVALID_OPTION", `${caller}: there is no option "${name}"; ${advice}`);
   }
   const read: Record<string, unknown> = {};
   for (const name of names) {
     const rule = rules[name as keyof T];
-    const value = (given as Record<string, unknown>)[name];
+    const spelling = spellingOf(caller, given as Record<string, unknown>, name, rule.oldName);
+    const value = (given as Record<string, unknown>)[spelling];
     if (value === undefined) {
       if (rule.defaultValue === undefined) {
         throw new ClientError("INVALID_OPTION", `${caller}: the option "${name}" must be given`);
@@ -39,12 +45,20 @@ export function readOptions<T extends object>(caller: string, rules: OptionRules
     }
     const problem = rule.problem(value);
     if (problem !== null) {
-      const text = rule.isSecret ? problem : `${name} is ${quote(value)}; it should be ${problem}`;
+      const text = rule.isSecret ? problem : `${spelling} is ${quote(value)}; it should be ${problem}`;
       throw new ClientError("INVALID_OPTION", `${caller}: ${text}`);
     }
     read[name] = value;
   }
   return read as T;
+}
+
+/** The name under which the option was given. Throws if both names are given, with different values. */
+function spellingOf(caller: string, given: Record<string, unknown>, name: string, oldName?: string): string {
+  if (oldName === undefined || given[oldName] === undefined) return name;
+  if (given[name] === undefined || given[name] === given[oldName]) return oldName;
+  const text = `${name} is ${quote(given[name])}, but its old name ${oldName} is ${quote(given[oldName])}`;
+  throw new ClientError("INVALID_OPTION", `${caller}: ${text}; give only ${name}`);
 }
 
 /** Also finds options by Kafka's names, such as `linger.ms` or `LINGER_MS` for `lingerMs`. */

@@ -95,7 +95,7 @@ describe("a failure policy", () => {
     expect(() => retry({ attempts: 0 })).toThrow("attempts is 0; it should be a whole number from 1");
     expect(() => retry({ attempts: 2, jitter: 2 })).toThrow("jitter is 2; it should be a number from 0 to 1");
     expect(() => retry({ attempts: 2, factor: 0.5 })).toThrow("factor is 0.5");
-    expect(() => retry({ attempts: 2, backofMs: 5 } as never)).toThrow('did you mean "backoffMs"');
+    expect(() => retry({ attempts: 2, backofMs: 5 } as never)).toThrow('did you mean "retryBackoffMs"');
     expect(() => retryTopics({ delaysMs: [] })).toThrow("delaysMs is a list; it should be a list of 1 to 32");
     expect(() => retryTopics({ delaysMs: [1.5] })).toThrow("whole numbers of milliseconds");
     expect(() => retryTopics({ delaysMs: [1], name: "x" as never })).toThrow(
@@ -113,6 +113,17 @@ describe("a failure policy", () => {
     expect(stepsOf(await declared())).toEqual(["skip"]);
     expect(stepsOf((await inferred()).orElse(last))).toEqual(["deadLetter"]);
     expect(policyRule.problem(await inferred())).toBe(null);
+  });
+
+  it("accepts the clients' names for the backoff, and its old ones", () => {
+    const policy = retry({ attempts: 4, retryBackoffMs: 7, retryBackoffMaxMs: 20, jitter: 0 });
+    expect(stepsOf(policy)).toEqual(["retry 7", "retry 14", "retry 20", "stop"]);
+    expect(retry({ attempts: 4, backoffMs: 7, maxBackoffMs: 20, jitter: 0 })).toEqual(policy);
+    expect(() => retry({ attempts: 2, retryBackoffMs: 7, backoffMs: 7 })).not.toThrow();
+    expect(() => retry({ attempts: 2, retryBackoffMs: 7, backoffMs: 8 })).toThrow(
+      "retry: retryBackoffMs is 7, but its old name backoffMs is 8; give only retryBackoffMs",
+    );
+    expect(() => retry({ attempts: 2, backoffMs: -1 })).toThrow("retry: backoffMs is -1");
   });
 
   it("still chains with the deprecated then", () => {

@@ -11,11 +11,15 @@ export interface RetryOptions {
    * Delay before the second attempt, in ms.
    * @default 100
    */
-  readonly backoffMs: number;
+  readonly retryBackoffMs?: number;
   /**
    * Maximum delay between attempts, in ms.
    * @default 10_000
    */
+  readonly retryBackoffMaxMs?: number;
+  /** @deprecated Use `retryBackoffMs`. */
+  readonly backoffMs: number;
+  /** @deprecated Use `retryBackoffMaxMs`. */
   readonly maxBackoffMs: number;
   /**
    * Multiplies the delay after each attempt.
@@ -119,10 +123,10 @@ function numberBetween(min: number, max: number, defaultValue: number, text: str
   return { defaultValue, problem: (value) => (isValid(value) ? null : text) };
 }
 
-const retryRules: OptionRules<RetryOptions> = {
+const retryRules: OptionRules<Omit<Required<RetryOptions>, "backoffMs" | "maxBackoffMs">> = {
   attempts: { ...whole(1, 1_000_000, 1), defaultValue: undefined },
-  backoffMs: whole(0, 86_400_000, 100),
-  maxBackoffMs: whole(0, 86_400_000, 10_000),
+  retryBackoffMs: { ...whole(0, 86_400_000, 100), oldName: "backoffMs" },
+  retryBackoffMaxMs: { ...whole(0, 86_400_000, 10_000), oldName: "maxBackoffMs" },
   factor: numberBetween(1, 1000, 2, "a number from 1"),
   jitter: numberBetween(0, 1, 0.2, "a number from 0 to 1"),
 };
@@ -133,7 +137,10 @@ const retryRules: OptionRules<RetryOptions> = {
  * INVALID_OPTION.
  */
 export function retry(options: Partial<RetryOptions> & Pick<RetryOptions, "attempts">): FailurePolicy {
-  return new FailurePolicy([{ kind: "retry", ...readOptions("retry", retryRules, options) }]);
+  const read = readOptions("retry", retryRules, options);
+  // `stages` is public, so it also has the old names.
+  const oldNames = { backoffMs: read.retryBackoffMs, maxBackoffMs: read.retryBackoffMaxMs };
+  return new FailurePolicy([{ kind: "retry", ...read, ...oldNames }]);
 }
 
 const retryTopicsRules: OptionRules<RetryTopicsOptions> = {

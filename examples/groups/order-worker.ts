@@ -50,7 +50,7 @@ export async function workOnOrders(work: Work): Promise<void> {
     eachRecord: async ({ key, value }) => await processOrder(value, key),
     order: "key",
     concurrency: 32,
-    onError: retry({ attempts: 3, backoffMs: 100 }).orElse(retryTopics({ delaysMs })).orElse(deadLetter()),
+    onError: retry({ attempts: 3 }).orElse(retryTopics({ delaysMs })).orElse(deadLetter()),
     shouldRetry: (error) => !(error instanceof ImpossibleOrder),
     signal,
   });

@@ -1,6 +1,7 @@
 // core: the options of joins and other operators, and the rules that validate them.
 import { type OptionRule, type OptionRules, oneOf, readOptions, whole } from "../../client/core.ts";
 import type { AsyncOptions } from "../operators/async.ts";
+import type { SuppressSpec } from "../operators/suppress.ts";
 import type { NotAsync, ReturnsJson } from "./type-checks.ts";
 
 const longest = Number.MAX_SAFE_INTEGER;
@@ -179,14 +180,16 @@ export interface SuppressOptions {
    * Maximum number of buffered keys per partition. Beyond it, the oldest update is emitted early.
    * @default no limit
    */
+  readonly maxKeys?: number;
+  /** @deprecated Use `maxKeys`. */
   readonly rowsMax?: number;
 }
 
-const suppressRules: OptionRules<Required<SuppressOptions>> = {
+const suppressRules: OptionRules<SuppressSpec> = {
   waitMs: { ...whole(0, longest, 0), defaultValue: undefined },
-  rowsMax: whole(1, longest, longest),
+  maxKeys: { ...whole(1, longest, longest), oldName: "rowsMax" },
 };
 
-export function readSuppressOptions(given: SuppressOptions): Required<SuppressOptions> {
+export function readSuppressOptions(given: SuppressOptions): SuppressSpec {
   return readOptions("suppress", suppressRules, given);
 }

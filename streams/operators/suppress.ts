@@ -22,7 +22,7 @@ export interface SuppressSpec {
   /** In stream time, from the first buffered update of a key. */
   readonly waitMs: number;
   /** With more keys in the buffer, the oldest is emitted early. */
-  readonly rowsMax: number;
+  readonly maxKeys: number;
 }
 
 /** The table in front of the buffer. */
@@ -175,10 +175,10 @@ class SuppressBuffer {
   }
 
   #releaseDue(): void {
-    const { waitMs, rowsMax } = this.#settings;
+    const { waitMs, maxKeys } = this.#settings;
     for (let first = this.#deadlines.peek(); first !== null; first = this.#deadlines.peek()) {
       const deadline = first;
-      if (!deadline.isRolledBack && deadline.sinceMs + waitMs > this.#time.value && this.#size <= rowsMax)
+      if (!deadline.isRolledBack && deadline.sinceMs + waitMs > this.#time.value && this.#size <= maxKeys)
         return;
       this.#deadlines.pop();
       if (deadline.isRolledBack) continue;

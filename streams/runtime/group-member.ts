@@ -35,7 +35,7 @@ interface MemberDeps {
 
 export function createMember(deps: MemberDeps): ConsumerClient {
   const { env, connection, isolation, app, plan, folder, settings, onChange } = deps;
-  const { copies, sessionTimeoutMs, offsetReset, queryAddress } = settings;
+  const { standbyReplicas, sessionTimeoutMs, offsetReset, queryAddress } = settings;
   const { hash, text } = describeOperators(app);
   const inputs = new Map(plan.subTopologies.flatMap(({ topics }) => [...topics]));
   const view = {
@@ -45,7 +45,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
   };
   let joinedEmpty = true;
   const assignor = tasksAssignor(plan, {
-    copies,
+    standbyReplicas,
     steps: publishedSteps(app),
     info: () => ({
       ...view,

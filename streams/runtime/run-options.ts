@@ -67,7 +67,7 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    * over the task without restoring its state.
    * @default 0
    */
-  readonly copies: number;
+  readonly standbyReplicas: number;
   /**
    * Where to start in a source topic that has no committed offset (`auto.offset.reset`). A source can
    * override it, and a table usually should: `"latest"` skips its existing entries. Repartition topics, and
@@ -182,6 +182,8 @@ export type StreamsOptions = Partial<Omit<StreamsSettings, "bootstrap">> &
   Pick<StreamsSettings, "bootstrap"> & {
     /** Aborting it closes the application. */
     readonly signal?: AbortSignal;
+    /** @deprecated Use `standbyReplicas`. */
+    readonly copies?: number;
   };
 
 const intMax = 2_147_483_647;
@@ -245,7 +247,7 @@ function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
     commitIntervalMs: nullOr(whole(0, intMax, 0)),
     transactionTimeoutMs: nullOr(whole(1, intMax, 1)),
     onError: { ...policyRule, defaultValue: retry({ attempts: 3 }).orElse(deadLetter()) },
-    copies: whole(0, 10, 0),
+    standbyReplicas: { ...whole(0, 10, 0), oldName: "copies" },
     offsetReset: oneOf(["earliest", "latest"], "earliest"),
     idleWaitMs: whole(0, intMax, 0),
     closeIdleAfterMs: nullOr(whole(0, intMax, 0)),

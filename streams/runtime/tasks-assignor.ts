@@ -27,7 +27,7 @@ import { type Assignment, assignTasks, type TaskToAssign } from "./task-assignme
 interface AssignorPorts {
   info(): Omit<MemberInfo, "version">;
   /** The number of standby replicas per task. */
-  readonly copies: number;
+  readonly standbyReplicas: number;
   readonly steps: PublishedSteps | null;
   onJoin(): void;
   onOrders(orders: MemberOrders, partitions: readonly TopicPartition[]): void;
@@ -65,7 +65,7 @@ export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
         // While the program is being replaced, the members with the leader's topology do all the work.
         return info?.topology === topology ? [candidateOf(plan, member, info, question)] : [];
       });
-      const { active, assignment } = assignKnownTasks(candidates, ports.copies);
+      const { active, assignment } = assignKnownTasks(candidates, ports.standbyReplicas);
       last = assignment;
       endpoints = {};
       const assigned = new Map<string, readonly TopicPartition[]>();

@@ -182,14 +182,14 @@ describe.concurrent("a restore", () => {
 
   it("hands a standby replica over to its task", async () => {
     await using stage = await Stage.open();
-    const instances = ["one", "two"].map((folder) => stage.start(summer(), folder, { copies: 1 }));
+    const instances = ["one", "two"].map((folder) => stage.start(summer(), folder, { standbyReplicas: 1 }));
     for (let round = 1; round <= 3; round++) {
       await stage.send(["a", 1]);
       await untilEqual(() => stage.readTable(), [`a=${round}`]);
       await untilEqual(() => instances.filter((each) => each.tasks().length > 0).length, 1);
       const active = instances.findIndex((each) => each.tasks().length > 0);
       await instances[active]!.close();
-      instances[active] = stage.start(summer(), active === 0 ? "one" : "two", { copies: 1 });
+      instances[active] = stage.start(summer(), active === 0 ? "one" : "two", { standbyReplicas: 1 });
     }
     expect(await stage.read()).toEqual(["a=1", "a=2", "a=3"]);
   });

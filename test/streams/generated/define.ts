@@ -258,7 +258,7 @@ class Builder {
       case "suppress":
         return table.suppress(node.id, {
           waitMs: node.waitMs,
-          ...(node.rowsMax && { rowsMax: node.rowsMax }),
+          ...(node.maxKeys && { maxKeys: node.maxKeys }),
         });
       case "process":
         return this.#process(node, stream);

@@ -309,7 +309,7 @@ class Generator {
         return add({ op, fn: this.#fn() }, "table");
       case "suppress":
         return add(
-          { op, waitMs: this.#pick([0, 3, 10]), rowsMax: this.#pick([null, null, 2]) },
+          { op, waitMs: this.#pick([0, 3, 10]), maxKeys: this.#pick([null, null, 2]) },
           "unversioned",
         );
       case "streamJoin": {

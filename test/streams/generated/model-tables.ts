@@ -162,13 +162,13 @@ function addVersion(run: Run, node: NodeOf<"table">, item: Item, emit: Emit): vo
 /** Each key waits from its first buffered update on, and leaves with its last. */
 function suppress(run: Run, node: NodeOf<"suppress">, emit: Emit): Receive {
   type Held = Item & { readonly sinceMs: number };
-  const { id, waitMs, rowsMax } = node;
+  const { id, waitMs, maxKeys } = node;
   run.onAdvance.set(node, () => {
     for (;;) {
       const [oldest, ...rest] = run
         .list<Held>(id)
         .toSorted((one, other) => one.sinceMs - other.sinceMs || byKey(one, other));
-      const isFull = rowsMax !== null && rest.length >= rowsMax;
+      const isFull = maxKeys !== null && rest.length >= maxKeys;
       if (oldest === undefined || (oldest.sinceMs + waitMs > run.time(id) && !isFull)) return;
       run.set(id, rest);
       emit(oldest, () => run.update(node, oldest));

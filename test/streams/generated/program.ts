@@ -73,7 +73,7 @@ export type Operator =
       readonly hidesZero: boolean;
     }
   | { readonly op: "tableFilter" | "tableFilterNot" | "tableMapValues"; readonly fn: Fn }
-  | { readonly op: "suppress"; readonly waitMs: number; readonly rowsMax: number | null }
+  | { readonly op: "suppress"; readonly waitMs: number; readonly maxKeys: number | null }
   | {
       readonly op: "streamJoin";
       readonly kind: JoinKind;
