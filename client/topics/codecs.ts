@@ -3,6 +3,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ValidationIssue } from "../errors.ts";
 import type { BoundCodec, CodecBinding } from "../schemas/bound-codec.ts";
+import { findJsonLoss } from "./json-loss.ts";
 
 /**
  * Converts the keys or values of a topic to bytes and back. `In` is the type that a producer is given, `Out`
@@ -281,8 +282,8 @@ function kindOf(value: unknown): string {
  * writes it unchanged, and a consumer returns the output of the schema. The schema must validate
  * synchronously.
  *
- * Values are written with `JSON.stringify`, which changes some without an error: `NaN` and `Infinity` become
- * `null`, a `Map` or `Set` becomes `{}`, a `Date` becomes a string, and `undefined` properties are dropped.
+ * Values are written with `JSON.stringify`: a `Date` becomes a string, and `undefined` properties are
+ * dropped. A value whose content would be lost is refused, such as `NaN` or a `Map` with entries.
  *
  * @example
  * const flights = topic("flights", { key: string(), value: json(z.object({ status: z.string() })) });
@@ -292,8 +293,11 @@ export function json<T = unknown, Schema extends StandardSchemaV1 = StandardSche
 ): Codec<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>> {
   const check = (value: unknown): unknown => (schema === undefined ? value : validate(schema, value));
   const textOf = (value: unknown): string => {
-    check(value);
-    return jsonText(value);
+    const output = check(value);
+    const text = jsonText(value);
+    const loss = findJsonLoss(value, text);
+    if (loss === null || (schema !== undefined && readsBack(schema, text, output))) return text;
+    throw new FormatProblem([loss]);
   };
   const codec: Codec<StandardSchemaV1.InferOutput<Schema>, unknown> = {
     name: "json",
@@ -305,6 +309,19 @@ export function json<T = unknown, Schema extends StandardSchemaV1 = StandardSche
   return withRecipe(codec, { kind: "json", schemas: [schema ?? null] });
 }
 
+/** A loss is harmless if the schema strips or replaces that part, so that a consumer still gets `output`. */
+function readsBack(schema: StandardSchemaV1, text: string, output: unknown): boolean {
+  try {
+    const expected = jsonText(output);
+    return (
+      findJsonLoss(output, expected) === null && jsonText(validate(schema, JSON.parse(text))) === expected
+    );
+  } catch {
+    return false;
+  }
+}
+
+/** Does not look for lost content; its callers have their own rules for that. */
 export function stringifyJson(value: unknown): Uint8Array {
   return Buffer.from(jsonText(value), "utf8");
 }
