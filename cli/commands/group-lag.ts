@@ -69,7 +69,7 @@ function show(lags: readonly GroupLag[], isByPartition: boolean, options: LagOpt
 
 function partitionsText({ groupId, group, lag: sum, partitions }: GroupLag): string {
   const title = group === null ? `group ${visible(groupId)}` : stateLine(group);
-  return `${title}  lag ${sum}\n${lagTable(partitions)}`;
+  return `${title}  lag ${lagText(sum, partitions)}\n${lagTable(partitions)}`;
 }
 
 function isTransient(error: unknown): error is Error {
@@ -175,6 +175,13 @@ export function memberTable({ members }: GroupDescription): string {
   return table(["member", "client", "host", "instance", "partitions", "reads"], rows);
 }
 
+/** Lag without a commit is marked, because a consumer that started at the end has less to read. */
+function lagText(total: number, partitions: readonly PartitionLag[]): string | number {
+  const part = partitions.reduce((sum, one) => sum + (one.committed < 0 ? Math.max(0, one.lag) : 0), 0);
+  if (part === 0) return total;
+  return part === total ? `${total} (no commit)` : `${total} (${part} with no commit)`;
+}
+
 /** Has a column "open from" while a transaction is open: read_committed consumers wait there. */
 export function lagTable(partitions: readonly PartitionLag[]): string {
   const isOpen = (one: PartitionLag): boolean => one.lastStableOffset < one.logEndOffset;
@@ -186,7 +193,7 @@ export function lagTable(partitions: readonly PartitionLag[]): string {
     known(one.logStartOffset),
     known(one.logEndOffset),
     ...(hasOpen ? [isOpen(one) ? one.lastStableOffset : null] : []),
-    known(one.lag),
+    one.lag < 0 ? null : lagText(one.lag, [one]),
     one.member?.instanceId ?? one.member?.clientId ?? null,
   ]);
   const open = hasOpen ? ["open from"] : [];
@@ -200,7 +207,7 @@ export function lagSummary(lags: readonly GroupLag[]): string {
     group?.state ?? null,
     group?.members.length ?? 0,
     partitions.length,
-    lag,
+    lagText(lag, partitions),
     Math.max(0, ...partitions.map((one) => one.lag)),
   ]);
   return table(["group", "state", "members", "partitions", "lag", "largest lag"], rows);

@@ -1,5 +1,6 @@
 // shell: admin calls about the committed offsets of groups: reading, setting and deleting them, and the lag,
 // which is the distance to the end of the log.
+import { lagOf } from "../../base/lag.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { OffsetFetchResponse } from "../../proto/kafka/generated/messages.ts";
@@ -11,7 +12,6 @@ import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic
 import type { AdminCalls } from "./admin-calls.ts";
 import { askCoordinator, askCoordinators, type CoordinatorRequest, checkId } from "./coordinator-requests.ts";
 import { type GroupDescription, type GroupMember, tryDescribeGroups } from "./group-calls.ts";
-import { lagOf } from "./lag.ts";
 
 export interface GroupOffset extends TopicPartition {
   /** Offset of the next record that the group will read. */
@@ -42,7 +42,9 @@ export interface PartitionLag extends TopicPartition {
   readonly lastStableOffset: number;
   /**
    * Number of offsets between the committed offset and the end of the log, excluding deleted records. 0 if
-   * the committed offset is past the end; -1 if either is unknown.
+   * the committed offset is past the end. An assigned partition without a commit counts in full, although a
+   * consumer that started at `"latest"` has less to read. -1 if the end is unknown, or if the partition has
+   * neither a commit nor a member.
    */
   readonly lag: number;
   /** The member that reads the partition, if any. */
@@ -331,8 +333,9 @@ function toLag(
     const key = topicPartitionKey({ topic, partition });
     const offset = committed.get(key) ?? -1;
     const { start, stable, end } = bounds.get(key) ?? { start: -1, stable: -1, end: -1 };
-    const lag = offset < 0 || end < 0 ? -1 : lagOf(offset, start, end);
     const member = toReader(members.get(key));
+    const lag =
+      lagOf({ offset, logStartOffset: start, highWatermark: end, isAssigned: member !== null }) ?? -1;
     return {
       topic,
       partition,

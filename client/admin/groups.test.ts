@@ -310,6 +310,19 @@ describe("the lag of a group", () => {
     expect(newer!.partitions.map(({ member }) => member?.memberId)).toEqual(["n1", "n1"]);
   });
 
+  it("counts an assigned partition without a commit in full", async () => {
+    const { cluster, admin, world, groups } = setUp();
+    for (const log of cluster.topics.get("t")!.logs) [log.startOffset, log.endOffset] = [2, 10];
+    groups.commit("newer", "t", 0, 10);
+    expect(await world.run(admin.groupLag("newer"))).toMatchObject({
+      lag: 8,
+      partitions: [
+        { committed: 10, lag: 0 },
+        { committed: -1, lag: 8 },
+      ],
+    });
+  });
+
   it("leaves out records that were deleted before the group read them", async () => {
     const { cluster, admin, world } = setUp();
     for (const log of cluster.topics.get("t")!.logs) [log.startOffset, log.endOffset] = [7, 10];

@@ -1,10 +1,11 @@
 // test: the lag of groups in the metrics.
 import { expect, it } from "vitest";
 import type { Metrics, Observation } from "../../base/ports/metrics.ts";
+import { encodeAssignment } from "../../proto/kafka/consumer-protocol.ts";
 import { GroupMetrics, type ReadableOffsets } from "./group-metrics.ts";
 import type { GroupImage } from "./state/group-image.ts";
 
-function lagsOf(committed: number, log: ReadableOffsets | null): number[] {
+function lagsOf(committed: number, log: ReadableOffsets | null, members: object = {}): number[] {
   let look: () => Iterable<Observation> = () => [];
   const ignored = { add: () => {}, set: () => {}, observe: () => {} };
   const metrics: Pick<Metrics, "counter" | "histogram" | "observed"> = {
@@ -15,7 +16,7 @@ function lagsOf(committed: number, log: ReadableOffsets | null): number[] {
     },
   };
   const offsets = new Map([["t", new Map([[0, { offset: committed }]])]]);
-  const group = { groupId: "g", offsets } as unknown as GroupImage;
+  const group = { groupId: "g", offsets, classic: null, consumer: null, ...members } as unknown as GroupImage;
   new GroupMetrics(metrics as Metrics, {
     groups: () => [group],
     states: () => [],
@@ -29,4 +30,17 @@ it("the lag does not include deleted records", () => {
   expect(lagsOf(4, { logStartOffset: 7, highWatermark: 10 })).toEqual([3]);
   expect(lagsOf(12, { logStartOffset: 0, highWatermark: 10 })).toEqual([0]);
   expect(lagsOf(4, null)).toEqual([]);
+});
+
+it("an assigned partition without a commit counts in full, with either protocol", () => {
+  const log = { logStartOffset: 2, highWatermark: 10 };
+  const assignment = encodeAssignment({ assignedPartitions: [{ topic: "t", partitions: [0, 1] }] });
+  const members = [{ assignment }, { assignment }, { assignment: Uint8Array.of(1) }];
+  expect(lagsOf(4, log, { classic: { protocolType: "consumer", members } })).toEqual([6, 8]);
+  expect(lagsOf(4, log, { classic: { protocolType: "connect", members } })).toEqual([6]);
+  const consumer = {
+    topics: new Map([["t", { topicId: "id" }]]),
+    members: new Map([["m", { assigned: new Map([["id", [0, 1]]]) }]]),
+  };
+  expect(lagsOf(4, log, { consumer })).toEqual([6, 8]);
 });

@@ -1,7 +1,9 @@
 // core: the metrics of group coordination. The number of groups and their lag are computed when someone reads
 // the metrics.
+import { lagOf } from "../../base/lag.ts";
 import { limits } from "../../base/limits.ts";
 import type { Counter, Histogram, Metrics, Observation } from "../../base/ports/metrics.ts";
+import { consumerProtocolType, decodeAssignment } from "../../proto/kafka/consumer-protocol.ts";
 import type { GroupImage } from "./state/group-image.ts";
 
 const loadMsBuckets = [1, 5, 20, 100, 500, 1_000, 5_000, 20_000];
@@ -64,13 +66,14 @@ function countByState(states: Iterable<string>): Observation[] {
   return [...counts].map(([state, value]) => ({ labels: { state }, value }));
 }
 
-interface CommittedPartition {
+interface GroupPartition {
   readonly labels: { consumergroup: string; topic: string; partition: string };
   readonly partition: number;
+  /** -1 if none is committed. */
   readonly offset: number;
 }
 
-function* committedPartitions({ groups }: ObservedGroups): Generator<CommittedPartition> {
+function* committedPartitions({ groups }: ObservedGroups): Generator<GroupPartition> {
   let count = 0;
   for (const { groupId: consumergroup, offsets } of groups()) {
     for (const [topic, partitions] of offsets) {
@@ -82,15 +85,52 @@ function* committedPartitions({ groups }: ObservedGroups): Generator<CommittedPa
   }
 }
 
+function* assignmentsOf({ classic, consumer }: GroupImage): Generator<[string, readonly number[]]> {
+  if (classic?.protocolType === consumerProtocolType) {
+    for (const { assignment } of classic.members)
+      for (const { topic, partitions } of decodeAssignment(assignment)?.assignedPartitions ?? [])
+        yield [topic, partitions];
+  }
+  if (consumer === null) return;
+  const names = new Map([...consumer.topics].map(([name, { topicId }]) => [topicId, name]));
+  for (const { assigned } of consumer.members.values())
+    for (const [topicId, partitions] of assigned)
+      if (names.has(topicId)) yield [names.get(topicId)!, partitions];
+}
+
+/** Assigned partitions without a commit. Members write their own assignments, so the search is bounded. */
+function* uncommittedPartitions({ groups }: ObservedGroups): Generator<GroupPartition> {
+  let left = 2 * limits.groupLagSeriesMax;
+  for (const group of groups()) {
+    const seen = new Set<string>();
+    for (const [topic, partitions] of assignmentsOf(group)) {
+      if (left-- <= 0) return;
+      for (const partition of partitions) {
+        if (left-- <= 0) return;
+        const key = `${partition} ${topic}`;
+        if (group.offsets.get(topic)?.has(partition) || seen.has(key)) continue;
+        seen.add(key);
+        const labels = { consumergroup: group.groupId, topic, partition: String(partition) };
+        yield { labels, partition, offset: -1 };
+      }
+    }
+  }
+}
+
 function* offsets(observed: ObservedGroups): Generator<Observation> {
   for (const { labels, offset } of committedPartitions(observed)) yield { labels, value: offset };
 }
 
 function* lags(observed: ObservedGroups): Generator<Observation> {
-  for (const { labels, partition, offset } of committedPartitions(observed)) {
-    const log = observed.readableOffsets(labels.topic, partition);
-    if (log === null) continue;
-    // Deleted records do not count, although the group never read them.
-    yield { labels, value: Math.max(0, log.highWatermark - Math.max(log.logStartOffset, offset)) };
+  let count = 0;
+  for (const partitionsOf of [committedPartitions, uncommittedPartitions]) {
+    for (const { labels, partition, offset } of partitionsOf(observed)) {
+      if (count++ >= limits.groupLagSeriesMax) return;
+      const log = observed.readableOffsets(labels.topic, partition);
+      if (log === null) continue;
+      const { logStartOffset, highWatermark } = log;
+      const value = lagOf({ offset, logStartOffset, highWatermark, isAssigned: true });
+      if (value !== null) yield { labels, value };
+    }
   }
 }

@@ -1,4 +1,5 @@
 // shell: describes an application from outside, through its consumer group.
+import { lagOf } from "../../base/lag.ts";
 import type { AdminClient, GroupDescription, PartitionLag } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
 import { decodeInfo, type MemberInfo } from "../runtime/member-data.ts";
@@ -114,7 +115,7 @@ function tasksOf(
   });
 }
 
-/** Without a committed offset, the whole partition counts as lag. Returns -1 if it has no leader. */
-export function backlogOf({ committed, lag, logEndOffset, logStartOffset }: PartitionLag): number {
-  return committed < 0 && logEndOffset >= 0 ? logEndOffset - logStartOffset : lag;
+/** Every input partition belongs to a task, even while no instance runs. Returns -1 if it has no leader. */
+export function backlogOf({ committed, logEndOffset, logStartOffset }: PartitionLag): number {
+  return lagOf({ offset: committed, logStartOffset, highWatermark: logEndOffset, isAssigned: true }) ?? -1;
 }

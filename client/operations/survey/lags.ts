@@ -1,5 +1,5 @@
 // core: a group's lag from facts that may have holes. What is unknown is null and never counts as zero.
-import { lagOf } from "../../admin/lag.ts";
+import { lagOf } from "../../../base/lag.ts";
 import { sortPartitions, type TopicPartition, topicPartitionKey } from "../../topic-partition.ts";
 
 interface Reader {
@@ -33,6 +33,7 @@ export interface LagRow extends TopicPartition {
   readonly committed: number | null;
   readonly start: number | null;
   readonly end: number | null;
+  /** An upper bound if nothing is committed. */
   readonly lag: number | null;
   /** Why the lag is null. Only "unknown" can hide lag. */
   readonly gap: "uncommitted" | "deleted" | "unknown" | null;
@@ -40,7 +41,7 @@ export interface LagRow extends TopicPartition {
 }
 
 export interface TotalLag {
-  /** Null if nothing is committed, or if some lag is unknown and the rest is zero. */
+  /** Null if nothing is committed or assigned, or if some lag is unknown and the rest is zero. */
   readonly lag: number | null;
   /** Some lag is unknown, so `lag` is a lower bound. */
   readonly isPartial: boolean;
@@ -77,13 +78,14 @@ export function lagRows(facts: GroupFacts, logs: ReadonlyMap<string, TopicLogs |
   for (const { memberId, assignment } of description instanceof Error ? [] : description.members)
     for (const { topic, partition } of assignment ?? []) rowOf(topic, partition).memberId = memberId;
   for (const row of rows.values()) {
-    const { topic, committed, start, end } = row;
+    const { topic, committed, start, end, memberId } = row;
+    const isAssigned = memberId !== null;
     if (!logs.has(topic)) row.gap = "deleted";
     // Brokers leave out the offsets of topics that the login may not see.
     else if (offsets instanceof Error || logs.get(topic) instanceof Error) row.gap = "unknown";
-    else if (committed === null) row.gap = "uncommitted";
+    else if (committed === null && !isAssigned) row.gap = "uncommitted";
     else if (start === null || end === null) row.gap = "unknown";
-    else row.lag = lagOf(committed, start, end);
+    else row.lag = lagOf({ offset: committed ?? -1, logStartOffset: start, highWatermark: end, isAssigned });
   }
   return sortPartitions([...rows.values()]);
 }

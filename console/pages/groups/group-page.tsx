@@ -51,7 +51,7 @@ export function GroupPage(): ReactNode {
               </Notice>
             )}
             <Figures>
-              <Figure label="Lag">
+              <Figure label="Lag" note={uncommittedNote(group)}>
                 <Lag {...group} />
               </Figure>
               <Figure label="Members">{count(group.members)}</Figure>
@@ -94,6 +94,16 @@ function History({ history }: GroupDetail): ReactNode {
   );
 }
 
+const uncommittedHint = "Nothing is committed. A consumer that started at the end has less to read.";
+
+function uncommittedNote({ partitions }: GroupDetail): string | undefined {
+  const sum = partitions.reduce(
+    (total, { committed, lag }) => total + (committed === null ? (lag ?? 0) : 0),
+    0,
+  );
+  return sum === 0 ? undefined : `${count(sum)} with no commit`;
+}
+
 const gaps = { uncommitted: "No commit", deleted: "Topic deleted", unknown: "Unknown" };
 const nameOf = ({ instanceId, clientId, memberId }: GroupMember): string =>
   instanceId ?? (clientId || memberId);
@@ -108,7 +118,11 @@ function Offsets({ partitions, memberList, isPartial }: GroupDetail): ReactNode 
     { ...numberColumn("End offset", ({ end }) => end), isMinor: true },
     {
       ...numberColumn("Lag", ({ lag }) => lag),
-      cell: ({ lag, gap }) => (gap ? <span className="muted">{gaps[gap]}</span> : count(lag)),
+      cell: ({ lag, gap, committed }) => {
+        if (gap) return <span className="muted">{gaps[gap]}</span>;
+        if (committed !== null || !lag) return count(lag);
+        return <span title={uncommittedHint}>{`≤ ${count(lag)}`}</span>;
+      },
     },
     {
       title: "Member",
