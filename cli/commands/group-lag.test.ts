@@ -64,3 +64,11 @@ it("groups are described in tables", () => {
     "g      Stable        2           2    4            4",
   ]);
 });
+
+it("lag without a commit is marked", () => {
+  const stuck = [partitions[0]!, { ...log, partition: 1, committed: -1, lag: 9, member }];
+  expect(lagTable(stuck)).toContain("9 (no commit)");
+  expect(lagSummary([{ groupId: "g", group, lag: 13, partitions: stuck }])).toContain(
+    "13 (9 with no commit)",
+  );
+});

@@ -7,7 +7,7 @@ interface Loss {
   readonly message: string;
 }
 
-/** `text` is the JSON of `value`. Lost content leaves `{}` or `null` behind, so most values need no search. */
+/** `text` is the JSON of `value`. A loss leaves `{}` or `null` in it, so most values need no search. */
 export function findJsonLoss(value: unknown, text: string): ValidationIssue | null {
   if (!text.includes("null") && !text.includes("{}")) return null;
   const loss = lossIn(value, "");

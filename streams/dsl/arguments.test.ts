@@ -155,6 +155,18 @@ it("suppress emits the latest version of a versioned table, not the last one to 
   expect(driver.read(output)).toMatchObject([{ key: "a", value: 2 }]);
 });
 
+it.each([{ maxKeys: 1 }, { rowsMax: 1 }])("suppress emits early beyond %o", (limit) => {
+  const app = new StreamsDefinition("test");
+  const output = numbers("out");
+  app
+    .table(input)
+    .suppress("held", { waitMs: 50, ...limit })
+    .to(output);
+  const driver = new StreamsDriver(app);
+  for (const key of ["a", "b"]) driver.pipe(input, { key, value: 1, timestamp: 0 });
+  expect(driver.read(output)).toMatchObject([{ key: "a" }]);
+});
+
 it("a table's codec preserves its values through groupBy", () => {
   const app = new StreamsDefinition("test");
   const value = {

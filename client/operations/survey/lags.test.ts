@@ -42,3 +42,15 @@ test("a group whose coordinator is down has no lag", () => {
   const facts = { groupId: "g", description: new Error("down"), offsets: new Error("down") };
   expect(totalLag(facts, lagRows(facts, new Map()))).toEqual({ lag: null, isPartial: true });
 });
+
+test("a partition without a commit counts only if it is assigned", () => {
+  const members = [{ memberId: "m", subscribedTopics: ["t"], assignment: [{ topic: "t", partition: 0 }] }];
+  const facts = { groupId: "g", description: { members }, offsets: [] };
+  const partitions = [0, 1].map((partition) => ({ partition, start: 2, end: 10, sizeBytes: null }));
+  const rows = lagRows(facts, new Map([["t", { topicId: "", partitions }]]));
+  expect(rows).toMatchObject([
+    { committed: null, lag: 8, gap: null },
+    { committed: null, lag: null, gap: "uncommitted" },
+  ]);
+  expect(totalLag(facts, rows)).toEqual({ lag: 8, isPartial: false });
+});
