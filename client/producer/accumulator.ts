@@ -14,6 +14,8 @@ interface TopicState {
   readonly chooser: PartitionChooser;
   /** By partition. */
   readonly queues: (PartitionQueue | undefined)[];
+  /** Id of the topic for which the latest new record with a key was partitioned. */
+  keyedTopicId: string;
 }
 
 export class Accumulator {
@@ -32,6 +34,17 @@ export class Accumulator {
 
   /** Throws ClientError INVALID_RECORD if the topic has no such partition. */
   append(record: PendingRecord, topic: TopicInfo, nowMs: number): void {
+    this.reroute(record, topic, nowMs);
+    if (record.key !== null) this.#last!.keyedTopicId = topic.topicId;
+  }
+
+  /** True if rerouted records would come after newer ones with the same key. */
+  hasKeyedRecordsFor(topic: TopicInfo): boolean {
+    return this.#topics.get(topic.name)?.keyedTopicId === topic.topicId;
+  }
+
+  /** Like `append`, for a record that was first appended for a deleted topic. */
+  reroute(record: PendingRecord, topic: TopicInfo, nowMs: number): void {
     const { chooser, queues } = this.#topicState(topic.name);
     const partition = chooser.choose(record, topic);
     let queue = queues[partition];
@@ -40,6 +53,7 @@ export class Accumulator {
       queues[partition] = queue;
     }
     if (queue.isEmpty) this.active.add(queue);
+    queue.topicId = topic.topicId;
     queue.append(record, nowMs);
   }
 
@@ -52,7 +66,8 @@ export class Accumulator {
     if (this.#last?.name === topic) return this.#last;
     let state = this.#topics.get(topic);
     if (state === undefined) {
-      state = { name: topic, chooser: new PartitionChooser(this.#settings, this.#random), queues: [] };
+      const chooser = new PartitionChooser(this.#settings, this.#random);
+      state = { name: topic, chooser, queues: [], keyedTopicId: "" };
       this.#topics.set(topic, state);
     }
     this.#last = state;

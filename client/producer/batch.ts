@@ -50,6 +50,8 @@ export class Batch {
   mayHaveBeenWritten = false;
   /** True if its records were reported as failed while it was in flight. */
   hasExpired = false;
+  /** True if the caller named the partition of one of its records. */
+  hasNamedPartition = false;
   lastError: Error | null = null;
   readonly #writer: BatchWriter;
   #reports: Report[] = [];
@@ -82,6 +84,7 @@ export class Batch {
   add(record: PendingRecord, bytesMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#writer.add(record, bytesMax)) return false;
     this.reservedBytes += record.bytes;
+    if (record.partition !== null) this.hasNamedPartition = true;
     const { timestamp, onDelivered } = record;
     const last = this.#reports.at(-1);
     if (last?.onDelivered === onDelivered && onDelivered instanceof RecordGroup) last.records++;
@@ -126,24 +129,32 @@ export class Batch {
       this.#encoded !== null && this.recordCount > 1,
       "a batch that is split was sent and has several records",
     );
-    const { topic, partition } = this;
-    const records = readRecords(this.#encoded, 0, codecs);
-    const reports = this.#takeReports().flatMap((report) => Array<Report>(report.records).fill(report));
+    const records = this.takeRecords(codecs);
     const first = this.#emptyCopy();
     const second = this.#emptyCopy();
     const halfBytes = (this.byteLength + batchHeaderBytes) / 2;
-    for (const [index, { key, value, headers, timestamp }] of records.entries()) {
-      const { onDelivered } = reports[index]!;
-      const record = { topic, partition, key, value, headers, timestamp, onDelivered, bytes: 0 };
+    for (const [index, record] of records.entries()) {
       const mayBeFirst = second.recordCount === 0 && index < records.length - 1;
       if (index === 0) first.add(record);
       else if (!mayBeFirst || !first.add(record, halfBytes)) second.add(record);
     }
-    first.reservedBytes = Math.floor((this.reservedBytes * first.recordCount) / this.recordCount);
-    second.reservedBytes = this.reservedBytes - first.reservedBytes;
-    this.reservedBytes = 0;
     if (this.sequence >= 0) second.sequence = (this.sequence + first.recordCount) % sequenceCount;
     return [first, second];
+  }
+
+  /** Returns its records, which take over its reserved bytes and its reports. */
+  takeRecords(codecs: Codecs): PendingRecord[] {
+    const { topic, reservedBytes, recordCount } = this;
+    const partition = this.hasNamedPartition ? this.partition : null;
+    const records = readRecords(this.#encoded ?? this.encode(codecs, "none"), 0, codecs);
+    const reports = this.#takeReports().flatMap((report) => Array<Report>(report.records).fill(report));
+    const bytesBefore = (index: number): number => Math.floor((reservedBytes * index) / recordCount);
+    this.reservedBytes = 0;
+    return records.map(({ key, value, headers, timestamp }, index) => {
+      const { onDelivered } = reports[index]!;
+      const bytes = bytesBefore(index + 1) - bytesBefore(index);
+      return { topic, partition, key, value, headers, timestamp, onDelivered, bytes };
+    });
   }
 
   #emptyCopy(): Batch {

@@ -45,6 +45,8 @@ const noBatches: readonly Batch[] = [];
 export class PartitionQueue {
   readonly topic: string;
   readonly partition: number;
+  /** Id of the topic for which its latest record was partitioned. */
+  topicId = "";
   readonly #settings: QueueSettings;
   readonly #batches: Batch[] = [];
   #identity: ProducerIdentity | null = null;

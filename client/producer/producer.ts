@@ -87,6 +87,7 @@ export class ProducerClient implements AsyncDisposable {
     this.#transactions = this.#settings.transactionalId === null ? null : this.#createTransactions();
     const events = {
       onReported: (bytes: number) => this.#memory.release(bytes),
+      failRecord: (record: PendingRecord, error: Error) => this.#reject([record], error),
       skipsLinger: () => this.#flushes.length > 0 || this.#memory.hasWaiters,
     };
     const transaction = this.#transactions?.sender ?? null;

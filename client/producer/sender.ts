@@ -26,6 +26,7 @@ import {
   type QueuedBatch,
   slowAfterMs,
 } from "./in-flight-requests.ts";
+import { MissingPartitions } from "./missing-partitions.ts";
 import type { PartitionQueue } from "./partition-queue.ts";
 import {
   type EncodedBatch,
@@ -36,10 +37,13 @@ import {
   produceRequest,
 } from "./produce-request.ts";
 import type { ProducerSettings } from "./producer-options.ts";
+import type { PendingRecord } from "./record.ts";
 
 interface SenderEvents {
   /** The records of a batch have their results, and their memory can be released. */
   onReported(bytes: number): void;
+  /** Fails a record that is in no batch. */
+  failRecord(record: PendingRecord, error: Error): void;
   /** True while a flush or a full buffer waits for the batches. */
   skipsLinger(): boolean;
 }
@@ -102,9 +106,18 @@ export class Sender {
       if (!this.#isClosed) this.#drain();
     });
     this.#identity = new Identity(env, cluster, settings, (refusal) => this.#onIdentity(refusal));
+    const missingPartitions = new MissingPartitions({
+      codecs: env.codecs,
+      cache: cluster.cache,
+      settings,
+      accumulator,
+      failQueue: (queue, errorOf) => this.#failQueue(queue, errorOf),
+      failRecord: events.failRecord,
+    });
     cluster.onUpdate(() => {
       this.#inFlight.dropFormerLeaders();
       this.#failDeletedTopics();
+      if (cluster.lastProblem === null) missingPartitions.afterRefresh(env.clock.monotonicMs());
       // A partition without a known leader needs metadata, which the client cannot get.
       this.#failIfRefused(cluster.refusal, (leader) => cluster.cache.broker(leader) === null);
       this.wake();
