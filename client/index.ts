@@ -79,7 +79,7 @@ export type {
 } from "./admin/transaction-calls.ts";
 export type { UserChange, UserDescription } from "./admin/user-calls.ts";
 export type { BrokerInfo } from "./cluster/metadata-cache.ts";
-export type { CloseOptions, PositionLag, ReadOptions } from "./consumer/consumer.ts";
+export type { CloseOptions, PositionLag, ReadOptions, ReadToEndOptions } from "./consumer/consumer.ts";
 export type { Assignment, From, To } from "./consumer/consumer-options.ts";
 export type { ConsumerBatch, ConsumerRecord, RecordOf } from "./consumer/consumer-record.ts";
 export type { RecordRange } from "./consumer/range.ts";

@@ -31,6 +31,7 @@ interface ConsumeOptions extends GroupConsumeOptions {
   toTime?: string;
   exact?: boolean;
   inOrder?: boolean;
+  stableOnly?: boolean;
 }
 
 export function addConsumeCommand(program: Command): void {
@@ -51,6 +52,7 @@ export function addConsumeCommand(program: Command): void {
     .option("--to-time <time>", "stop before this time (UTC unless it has a zone), or at the end")
     .option("--exact", "with --to-time: keep reading to the end, in case earlier timestamps follow")
     .option("--in-order", "merge partitions by timestamp (with --to-end, --to-offset or --to-time)")
+    .option("--stable-only", "with read_committed and an end: stop at an open transaction instead of waiting")
     .option("--no-decode", "do not decode records that were written with a registered schema")
     .option("--raw", "print only the values, byte for byte, each followed by a newline")
     .option(
@@ -137,6 +139,8 @@ function boundsOf(options: ConsumeOptions): Bounds {
   if (options.exact && toTime === undefined) throw new UsageError("--exact requires --to-time");
   if (options.inOrder && ends.length === 0)
     throw new UsageError("--in-order needs an end: --to-end, --to-offset or --to-time");
+  if (options.stableOnly && ends.length === 0)
+    throw new UsageError("--stable-only needs an end: --to-end, --to-offset or --to-time");
   const hasFrom = begins.length > 0;
   const from = pick("--from-time", fromOffset, fromTime) ?? (fromBeginning ? "earliest" : null);
   const to = pick("--to-time", toOffset, toTime) ?? (toEnd ? "end" : null);
@@ -171,12 +175,12 @@ async function open(
   what: { bounds: Bounds; options: ConsumeOptions; signal: AbortSignal },
 ): Promise<AsyncIterable<ConsumerRecord>> {
   const { bounds, options, signal } = what;
-  const { partition, exact = false, inOrder = false } = options;
+  const { partition, exact = false, inOrder = false, stableOnly = false } = options;
   const { from, to } = bounds;
   if (to === null || (to === "end" && !inOrder)) {
     const where = partition === undefined ? { topic } : { topic, partition };
     await consumer.assign([{ ...where, from: startOf(from) }]);
-    return to === null ? consumer.records({ signal }) : consumer.readToEnd({ signal });
+    return to === null ? consumer.records({ signal }) : consumer.readToEnd({ signal, stableOnly });
   }
   const range = consumer.range({
     topic,
@@ -185,6 +189,7 @@ async function open(
     ...(partition === undefined ? {} : { partitions: [partition] }),
     order: inOrder ? "time" : "arrival",
     exact,
+    stableOnly,
   });
   return range.records({ signal });
 }
@@ -229,6 +234,7 @@ const offsetOptions = {
   toTime: "--to-time",
   exact: "--exact",
   inOrder: "--in-order",
+  stableOnly: "--stable-only",
 } as const;
 
 /** Throws UsageError for options that do not fit with or without a group. */

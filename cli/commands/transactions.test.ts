@@ -39,9 +39,9 @@ async function leaveOpen(transactionalId: string, topic: string): Promise<void> 
   await producer.beginTransaction().send({ topic, value: "open" });
 }
 
-async function valuesIn(topic: string, isolation: string): Promise<string[]> {
+async function valuesIn(topic: string, isolation: string, ...flags: string[]): Promise<string[]> {
   const args = ["consume", topic, "--from-beginning", "--to-end", "--raw", "--isolation-level", isolation];
-  const { out, code } = await ottla(args);
+  const { out, code } = await ottla([...args, ...flags]);
   expect(code).toBe(0);
   return out === "" ? [] : out.trimEnd().split("\n");
 }
@@ -79,10 +79,10 @@ describe("transactions", () => {
     expect(producers[0]).toMatch(/^topic +partition {2}producer {2}epoch {2}idle for {2}open from$/);
     expect(producers.filter((line) => / 1$/.test(line))).toHaveLength(1);
 
-    expect(await valuesIn(topic, "read_committed")).toEqual(["plain"]);
+    expect(await valuesIn(topic, "read_committed", "--stable-only")).toEqual(["plain"]);
     const planned = await ottla(["transactions", "abort", "billing-1"]);
     expect(planned).toMatchObject({ code: 0, err: "nothing was changed; add --execute to apply this\n" });
-    expect(await valuesIn(topic, "read_committed")).toEqual(["plain"]);
+    expect(await valuesIn(topic, "read_committed", "--stable-only")).toEqual(["plain"]);
     expect(await ottla(["transactions", "abort", "billing-1", "--execute"])).toMatchObject({ code: 0 });
     expect(await valuesIn(topic, "read_committed")).toEqual(["plain", "committed"]);
     // A producer that has nothing open is left alone.

@@ -306,6 +306,19 @@ describe("a consumer", () => {
     }
   });
 
+  it("waits a second for the marker of a transaction whose state the brokers do not reveal", async () => {
+    const { cluster, consumer, world } = setUp({ consumer: { isolation: "readCommitted" } });
+    const { clock } = cluster.client;
+    const log = cluster.log("t");
+    fill(cluster, log, 2, { producerId: 8 });
+    await world.run(consumer.assign([{ topic: "t" }]));
+    const startedMs = clock.monotonicMs();
+    expect(await world.run(take(consumer.readToEnd(), 100))).toEqual([]);
+    expect(clock.monotonicMs() - startedMs).toBeLessThan(1_500);
+    clock.after(700, () => log.endTransaction(8, epoch, true));
+    expect(valuesOf(await world.run(take(consumer.readToEnd(), 100)))).toEqual(numbers(0, 2));
+  });
+
   it("refuses damaged batches", async () => {
     const { cluster, consumer, world } = setUp();
     fill(cluster, cluster.log("t"), 20);

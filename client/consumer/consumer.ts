@@ -19,6 +19,7 @@ import { closedError } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type AnyTopic, type RawTopic, rawTopic } from "../topics/topic.ts";
 import { AssignedPartitions } from "./assigned-partitions.ts";
+import { boundOf } from "./committed-end.ts";
 import {
   type Assignment,
   type ConsumerOptions,
@@ -38,6 +39,15 @@ import { planRange, type RangeQuery } from "./range-query.ts";
 export interface ReadOptions {
   /** Aborting it ends the iteration normally, without an error. */
   readonly signal?: AbortSignal | undefined;
+}
+
+export interface ReadToEndOptions extends ReadOptions {
+  /**
+   * With `readCommitted`, stops at the last stable offset without waiting. That leaves out records behind an
+   * open transaction, and possibly a transaction that has just committed.
+   * @default false
+   */
+  readonly stableOnly?: boolean | undefined;
 }
 
 export interface CloseOptions {
@@ -418,12 +428,15 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   /**
    * Like `records`, but stops at the end offsets that the assigned partitions have when the iteration begins.
-   * With `readCommitted` that is the last stable offset, which can precede a transaction that has only just
-   * committed.
+   * With `readCommitted` that includes everything committed by then. If an open transaction holds some of it
+   * back, the iteration waits, and throws `ClientError` TIMED_OUT after `apiTimeoutMs`.
    */
-  readToEnd(options: ReadOptions = {}): AsyncIterableIterator<RecordOf<T>> {
+  readToEnd(options: ReadToEndOptions = {}): AsyncIterableIterator<RecordOf<T>> {
     const findEnds = async (): Promise<Map<PartitionReader, number>> => {
       const readers = this.#assigned.all.map((item) => item.reader);
+      const isStopped = (): boolean => this.#isClosed || options.signal?.aborted === true;
+      if (!options.stableOnly) await this.#check.waitForCommitted(readers.map(boundOf), isStopped);
+      if (isStopped()) return new Map();
       const found = await this.#check.lookUp(
         readers.map(({ topic, partition }) => ({ topic, partition, timestamp: listOffsetsAt.latest })),
       );

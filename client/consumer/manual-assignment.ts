@@ -121,6 +121,10 @@ export class ManualAssignment<T extends AnyTopic> {
         latest: isByTime ? ask(range, listOffsetsAt.latest) : null,
       };
     });
+    const bounds = asked.flatMap(({ to }) =>
+      to === null || "offset" in to ? [] : [{ topic: to.topic, partition: to.partition, to }],
+    );
+    await check.waitForCommitted(bounds, this.#deps.isClosed);
     const found = await check.lookUp(queries);
     const answers = new Map(found.map((answer, index) => [queries[index]!, answer]));
     return asked.map(({ range: { topic, partition }, from, to, latest }) => {

@@ -9,6 +9,7 @@ import type { PartitionInfo } from "../cluster/metadata-cache.ts";
 import { brokerError, ClientError, LogTruncationError, OffsetOutOfRangeError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { TopicPartition } from "../topic-partition.ts";
+import { type ReadBound, waitForCommitted } from "./committed-end.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
@@ -33,6 +34,12 @@ export class PositionCheck {
     this.#env = env;
     this.#cluster = cluster;
     this.#settings = settings;
+  }
+
+  /** Call it before looking up where a read ends. It only waits with `readCommitted`. */
+  waitForCommitted(bounds: readonly ReadBound[], isStopped: () => boolean): Promise<void> {
+    const deps = { env: this.#env, cluster: this.#cluster, settings: this.#settings };
+    return waitForCommitted(deps, bounds, isStopped);
   }
 
   lookUp(queries: readonly OffsetQuery[]): Promise<OffsetAnswer[]> {

@@ -44,6 +44,11 @@ export interface RangeQuery<T extends AnyTopic> {
    * @default false
    */
   readonly exact?: boolean;
+  /**
+   * With `readCommitted`, stop at an open transaction instead of waiting for the committed records behind it.
+   * @default false
+   */
+  readonly stableOnly?: boolean;
 }
 
 /** Null stands for the start or end of the log. */
@@ -55,6 +60,7 @@ export interface RangePlan {
   readonly partitions: readonly number[] | null;
   readonly order: "arrival" | "time";
   readonly exact: boolean;
+  readonly stableOnly: boolean;
 }
 
 /** Offsets of one partition. */
@@ -66,17 +72,18 @@ interface RangeOffsets {
   readonly atTo: number;
 }
 
-const optionNames = new Set(["topic", "from", "to", "partitions", "order", "exact"]);
+const optionNames = new Set(["topic", "from", "to", "partitions", "order", "exact", "stableOnly"]);
 
 /** Throws ClientError INVALID_OPTION. */
 export function planRange<T extends AnyTopic>(query: RangeQuery<T>): RangePlan {
   for (const name of Object.keys(query))
     if (!optionNames.has(name))
       throw invalid(`there is no option ${quote(name)}; valid options are ${[...optionNames].join(", ")}`);
-  const { partitions = null, order = "arrival", exact = false } = query;
+  const { partitions = null, order = "arrival", exact = false, stableOnly = false } = query;
   if (order !== "arrival" && order !== "time")
     throw invalid(`order is ${quote(order)}; it should be "arrival" or "time"`);
-  if (typeof exact !== "boolean") throw invalid(`exact is ${quote(exact)}; it should be true or false`);
+  for (const [name, value] of Object.entries({ exact, stableOnly }))
+    if (typeof value !== "boolean") throw invalid(`${name} is ${quote(value)}; it should be true or false`);
   const isList = Array.isArray(partitions) && partitions.every((one) => Number.isInteger(one) && one >= 0);
   if (partitions !== null && (!isList || partitions.length === 0))
     throw invalid("partitions should be a list of partition numbers, at least one");
@@ -85,7 +92,14 @@ export function planRange<T extends AnyTopic>(query: RangeQuery<T>): RangePlan {
   const isSameKind = from !== null && to !== null && "time" in from === "time" in to;
   if (isSameKind && boundValue(from) > boundValue(to))
     throw invalid(`from (${describeBound(query.from)}) is after to (${describeBound(query.to)})`);
-  return { from, to, partitions: partitions === null ? null : [...new Set(partitions)], order, exact };
+  return {
+    from,
+    to,
+    partitions: partitions === null ? null : [...new Set(partitions)],
+    order,
+    exact,
+    stableOnly,
+  };
 }
 
 /** The offsets to read: [start, stop). */

@@ -256,8 +256,12 @@ class RangeSource {
   }
 
   async #lookUpOffsets(partitions: readonly number[]) {
-    const { from, to } = this.#plan;
+    const { from, to, exact, stableOnly } = this.#plan;
     const topic = this.#topic.name;
+    const end =
+      to === null || ("time" in to && exact) ? undefined : "time" in to ? { timestamp: to.time } : to;
+    const bounds = partitions.map((partition) => ({ topic, partition, to: end }));
+    if (!stableOnly) await this.#check.waitForCommitted(bounds, () => this.isClosed);
     const lookUp = (timestamp: number): Promise<OffsetAnswer[]> =>
       this.#check.lookUp(partitions.map((partition) => ({ topic, partition, timestamp })));
     const none: OffsetAnswer[] = [];

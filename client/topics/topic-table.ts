@@ -81,7 +81,8 @@ export class TableReader {
   /** Resolves once the existing records have been read, and keeps following the topic until `close`. */
   async open(): Promise<void> {
     await this.#consumer.assign([{ topic: this.#deps.topic }]);
-    for await (const record of this.#consumer.readToEnd()) this.#apply(record);
+    // An open transaction must not delay the start: the caller may be the one that has to fence its producer.
+    for await (const record of this.#consumer.readToEnd({ stableOnly: true })) this.#apply(record);
     this.#following = this.#follow();
   }
 

@@ -88,7 +88,7 @@ class GlobalTable {
       this.#consumer = consumer;
       try {
         await consumer.assign([{ topic: this.#topic }]);
-        await this.#applyAll(consumer.readToEnd());
+        await this.#applyAll(consumer.readToEnd({ stableOnly: true }));
       } catch (error) {
         if (isPositionLost(error)) continue;
         throw error;

@@ -373,7 +373,9 @@ export class FakeCluster {
         const log = this.topics.get(name)?.logs[partitionIndex];
         if (code !== null) return { partitionIndex, errorCode: code };
         if (log?.leader !== broker) return { partitionIndex, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER };
-        return { partitionIndex, errorCode: 0, ...log.offsetOf(timestamp), leaderEpoch: log.leaderEpoch };
+        const stable = timestamp === -1 && body.isolationLevel === 1 ? { offset: log.lastStableOffset } : {};
+        const found = { ...log.offsetOf(timestamp), ...stable };
+        return { partitionIndex, errorCode: 0, ...found, leaderEpoch: log.leaderEpoch };
       }),
     }));
     return { topics };

@@ -1,0 +1,241 @@
+// shell: waits until a readCommitted consumer can read every record that was committed before the call, so
+// that a read which ends at the last stable offset misses none.
+//
+// That offset can be too low in two ways. A commit resolves before its markers are written, which only its
+// coordinator knows. And an open transaction holds back committed records after it, which the log shows. An
+// open transaction with nothing committed behind it causes no wait: it may be the caller's own.
+import { Backoff } from "../../base/backoff.ts";
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { ErrorCode } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { listOffsets, listOffsetsAt } from "../cluster/list-offsets.ts";
+import { asError, brokerError, ClientError, hasBrokerCode, isRetriable } from "../errors.ts";
+import type { TopicPartition } from "../topic-partition.ts";
+import type { ConsumerSettings } from "./consumer-options.ts";
+import type { PartitionReader } from "./partition-reader.ts";
+import { UnstableRecords } from "./unstable-records.ts";
+
+/** A partition, and where its read ends. Without `to`, that is the end of the log. */
+export interface ReadBound extends TopicPartition {
+  readonly to?: { readonly offset: number } | { readonly timestamp: number } | undefined;
+}
+
+export function boundOf({ topic, partition, end }: PartitionReader): ReadBound {
+  return { topic, partition, to: end === null ? undefined : { offset: end } };
+}
+
+interface CommittedEndDeps {
+  readonly env: ClientEnv;
+  readonly cluster: Cluster;
+  readonly settings: ConsumerSettings;
+}
+
+interface Unstable extends TopicPartition {
+  readonly records: UnstableRecords;
+}
+
+/** How long to wait for the markers of a transaction whose state the cluster does not reveal. */
+const markerWaitMs = 1_000;
+const fetchBytes = 1_048_576;
+/** Later versions of Fetch identify topics by id. */
+const fetchVersions = { min: 4, max: 12 };
+
+/**
+ * Resolves early once `isStopped` returns true. Rejects with ClientError TIMED_OUT if an open transaction
+ * still holds back committed records after `apiTimeoutMs`.
+ */
+export async function waitForCommitted(
+  deps: CommittedEndDeps,
+  bounds: readonly ReadBound[],
+  isStopped: () => boolean,
+): Promise<void> {
+  if (deps.settings.isolation !== "readCommitted" || bounds.length === 0) return;
+  try {
+    await new CommittedWait(deps, isStopped).run(bounds);
+  } catch (error) {
+    if (!isStopped()) throw error;
+  }
+}
+
+class CommittedWait {
+  readonly #deps: CommittedEndDeps;
+  readonly #isStopped: () => boolean;
+  readonly #deadlineMs: number;
+  readonly #backoff: Backoff;
+
+  constructor(deps: CommittedEndDeps, isStopped: () => boolean) {
+    this.#deps = deps;
+    this.#isStopped = isStopped;
+    this.#deadlineMs = deps.env.clock.monotonicMs() + deps.settings.apiTimeoutMs;
+    this.#backoff = new Backoff({ baseMs: 5, maxMs: 200 }, deps.env.random);
+  }
+
+  async run(bounds: readonly ReadBound[]): Promise<void> {
+    const unstable = await this.#findUnstableWithRetries(bounds);
+    const [held] = await this.#waitUntilStable(unstable, (one) => one.committedEnd, this.#deadlineMs);
+    if (held === undefined) return;
+    const { topic, partition, stable } = held;
+    const text =
+      `read ${topic}-${partition} to its end: committed records are behind a transaction at offset ` +
+      `${stable} that did not end within ${this.#deps.settings.apiTimeoutMs} ms; end it ` +
+      "(`ottla transactions list` shows it), or stop there with stableOnly (--stable-only)";
+    throw new ClientError("TIMED_OUT", text);
+  }
+
+  async #findUnstableWithRetries(bounds: readonly ReadBound[]): Promise<Unstable[]> {
+    const { env, cluster, settings } = this.#deps;
+    for (;;) {
+      try {
+        return await this.#findUnstable(bounds);
+      } catch (error) {
+        // Retention may have deleted the records that were being scanned.
+        if (!isRetriable(error) && !hasBrokerCode(error, "OFFSET_OUT_OF_RANGE")) throw error;
+        if (env.clock.monotonicMs() >= this.#deadlineMs) {
+          const text = `find the committed end: not done within ${settings.apiTimeoutMs} ms`;
+          throw new ClientError("TIMED_OUT", `${text}: ${asError(error).message}`, { cause: error });
+        }
+        cluster.requestRefresh();
+        await this.#pause();
+      }
+    }
+  }
+
+  /** The partitions that have records after their last stable offset, with how far those are committed. */
+  async #findUnstable(bounds: readonly ReadBound[]): Promise<Unstable[]> {
+    const limits = await this.#limitsOf(bounds);
+    const stable = await this.#offsets(bounds, true);
+    const unstable = bounds.flatMap(({ topic, partition }, index) =>
+      stable[index]! < limits[index]!
+        ? [{ topic, partition, records: new UnstableRecords(stable[index]!, limits[index]!) }]
+        : [],
+    );
+    await this.#scan(unstable);
+    const states = await this.#statesOf(new Set(unstable.flatMap(({ records }) => [...records.open.keys()])));
+    for (const { records } of unstable)
+      for (const [producerId, state] of states) if (state === "PrepareCommit") records.end(producerId, true);
+    // In any other state, a committed transaction has its markers by now.
+    await this.#scan(unstable);
+    const hiddenEnd = ({ open }: UnstableRecords): number =>
+      [...open].reduce((last, [id, end]) => (states.has(id) ? last : Math.max(last, end)), -1);
+    await this.#waitForHidden(unstable, hiddenEnd);
+    return unstable;
+  }
+
+  /** For transactions that the login may not describe, or brokers before Kafka 3.0. */
+  async #waitForHidden(
+    unstable: readonly Unstable[],
+    endOf: (one: UnstableRecords) => number,
+  ): Promise<void> {
+    const { clock, log } = this.#deps.env;
+    const hidden = unstable.filter(({ records }) => endOf(records) >= 0);
+    await this.#waitUntilStable(
+      hidden,
+      endOf,
+      Math.min(this.#deadlineMs, clock.monotonicMs() + markerWaitMs),
+    );
+    await this.#scan(hidden);
+    for (const { topic, partition, records } of hidden) {
+      if (endOf(records) <= records.committedEnd) continue;
+      log.warn({ topic, partition }, "the read ends before a transaction that seems to be still open");
+    }
+  }
+
+  async #limitsOf(bounds: readonly ReadBound[]): Promise<number[]> {
+    const byTime = bounds.flatMap(({ topic, partition, to }, index) =>
+      to !== undefined && "timestamp" in to && to.timestamp >= 0 ? [{ topic, partition, ...to, index }] : [],
+    );
+    const found = await this.#offsets(byTime, false);
+    const atTime = new Map(byTime.map(({ index }, at) => [index, found[at]!]));
+    const ends = await this.#offsets(bounds, false);
+    return bounds.map(({ to }, index) => {
+      const offset = to !== undefined && "offset" in to ? to.offset : (atTime.get(index) ?? -1);
+      return offset < 0 ? ends[index]! : Math.min(offset, ends[index]!);
+    });
+  }
+
+  /** Without a timestamp, the end of the log. */
+  async #offsets(
+    partitions: readonly (TopicPartition & { readonly timestamp?: number })[],
+    isCommittedOnly: boolean,
+  ): Promise<number[]> {
+    const { env, cluster, settings } = this.#deps;
+    const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = settings;
+    const queries = partitions.map(({ topic, partition, timestamp = listOffsetsAt.latest }) => {
+      return { topic, partition, timestamp };
+    });
+    const options = { isCommittedOnly, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
+    return (await listOffsets(env, cluster, queries, options)).map(({ offset }) => offset);
+  }
+
+  /** Continues each scan up to the current high watermark. */
+  async #scan(unstable: readonly Unstable[]): Promise<void> {
+    const unfinished = unstable.filter(({ records }) => records.needsMore);
+    const ends = await this.#offsets(unfinished, false);
+    for (const [index, one] of unfinished.entries()) {
+      const { records } = one;
+      while (records.needsMore && records.position < ends[index]! && !this.#isStopped()) {
+        const before = records.position;
+        records.add(await this.#fetch(one, before));
+        if (records.position === before) break;
+      }
+    }
+  }
+
+  async #fetch({ topic, partition }: TopicPartition, fetchOffset: number): Promise<Uint8Array> {
+    const { cluster } = this.#deps;
+    const { leader = -1, leaderEpoch = -1 } = cluster.cache.partition(topic, partition) ?? {};
+    const wanted = { partition, currentLeaderEpoch: leaderEpoch, fetchOffset, partitionMaxBytes: fetchBytes };
+    const body = { maxWaitMs: 0, minBytes: 0, isolationLevel: 0, topics: [{ topic, partitions: [wanted] }] };
+    const response = await cluster.toBroker(leader, "control", apis.Fetch, body, { versions: fetchVersions });
+    const row = response.responses[0]?.partitions[0];
+    // A throttled fetch has no rows, and a new leader's high watermark can be behind.
+    const isBehind = row === undefined || row.highWatermark <= fetchOffset;
+    const code = response.errorCode || row?.errorCode || (isBehind ? ErrorCode.OFFSET_NOT_AVAILABLE : 0);
+    if (code !== ErrorCode.NONE)
+      throw brokerError(`read ${topic}-${partition} at offset ${fetchOffset}`, code);
+    return row?.records ?? new Uint8Array();
+  }
+
+  /** By producer id. Omits the transactions that the cluster does not reveal. */
+  async #statesOf(producerIds: ReadonlySet<number>): Promise<Map<number, string>> {
+    const { cluster } = this.#deps;
+    const states = new Map<number, string>();
+    if (producerIds.size === 0) return states;
+    const body = { stateFilters: [], producerIdFilters: [...producerIds] };
+    const allKnown = Promise.withResolvers<[]>();
+    const requests = cluster.cache.brokers.map(async ({ id }) => {
+      const response = await cluster.toBroker(id, "control", apis.ListTransactions, body);
+      if (response.errorCode !== ErrorCode.NONE)
+        throw brokerError(`list the transactions of broker ${id}`, response.errorCode);
+      for (const { producerId, transactionState } of response.transactionStates)
+        states.set(producerId, transactionState);
+      if (states.size === producerIds.size) allKnown.resolve([]);
+    });
+    const results = await Promise.race([allKnown.promise, Promise.allSettled(requests)]);
+    for (const result of results)
+      if (result.status === "rejected" && isRetriable(result.reason)) throw result.reason;
+    return new Map(states);
+  }
+
+  /** Returns the partitions whose last stable offset has not reached `endOf` at `untilMs`. */
+  async #waitUntilStable(
+    unstable: readonly Unstable[],
+    endOf: (records: UnstableRecords) => number,
+    untilMs: number,
+  ): Promise<(Unstable & { readonly stable: number })[]> {
+    for (let left = unstable; ; await this.#pause()) {
+      const offsets = await this.#offsets(left, true);
+      const held = left
+        .map((one, index) => ({ ...one, stable: offsets[index]! }))
+        .filter(({ records, stable }) => stable < endOf(records));
+      if (held.length === 0 || this.#deps.env.clock.monotonicMs() >= untilMs) return held;
+      left = held;
+    }
+  }
+
+  async #pause(): Promise<void> {
+    if (this.#isStopped()) throw new ClientError("CLOSED", "read: the iteration was stopped");
+    await this.#deps.cluster.sleeper.sleep(this.#backoff.nextMs());
+  }
+}
