@@ -2,6 +2,7 @@
 // (`subscribe`). The fetcher fills a reader per partition in the background, and iterations drain the
 // readers. Each partition's records come in offset order, and none is skipped unless `offsetReset` or
 // `onInvalid` allows it.
+import { lagOf } from "../../base/lag.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode } from "../../proto/errors.ts";
@@ -258,8 +259,12 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   lag(): PositionLag[] {
     return this.#assigned.all.map(({ reader }) => {
       const { topic, partition, position, highWatermark: end, logStart } = reader;
-      const isKnown = end >= 0 && position >= 0;
-      const lag = isKnown ? Math.max(0, end - Math.max(logStart, position)) : null;
+      const lag = lagOf({
+        offset: position,
+        logStartOffset: logStart,
+        highWatermark: end,
+        isAssigned: false,
+      });
       return { topic, partition, position, highWatermark: end < 0 ? null : end, lag };
     });
   }
@@ -317,7 +322,10 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const { committer } = this.#needGroup("seekToCommitted");
     const { runner } = this.#runs;
     if (runner === null) await committer.seekToCommitted();
-    else runner.rewinds.rewindUncommitted(runner.runningCall()?.partition ?? null);
+    else {
+      runner.rewinds.seekToCommitted(runner.runningCall());
+      committer.positions.takeCutOff();
+    }
     this.#assigned.notifyAndFetch();
   }
 
@@ -360,8 +368,13 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const reader = this.#assigned.get(partition, "seek");
     const target = startTargetOf(to, "seek: the position");
     const isRetry = this.#retriesBySeek && "offset" in target && reader.isInHand(target.offset);
+    const { runner } = this.#runs;
     if (isRetry) reader.seekInSameTopic(target.offset, -1);
+    else if ("offset" in target && runner?.isSeekingBack(partition, target.offset))
+      await this.#check.seek(reader, { offset: Math.min(target.offset, reader.processedOffset) });
     else await this.#check.seek(reader, target);
+    const handled = runner?.partitions.find(partition) ?? null;
+    if (handled !== null && handled.positionId !== reader.positionId) runner!.rewinds.supersede(handled);
     this.#assigned.notifyAndFetch();
   }
 

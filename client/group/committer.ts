@@ -36,6 +36,8 @@ interface CommitterDeps {
 export class OffsetCommitter {
   readonly positions = new CommitPositions();
   readonly #deps: CommitterDeps;
+  /** With the position id that it applies to. */
+  readonly #withheld = new WeakMap<PartitionReader, number>();
   #isRunning = false;
 
   constructor(deps: CommitterDeps) {
@@ -61,12 +63,13 @@ export class OffsetCommitter {
     const due = (): CommitEntry[] =>
       this.#due((reader) => Math.min(asked.get(reader) ?? -1, offsetOf(reader)), null);
     const ownership = this.#ownershipOf(needed === undefined ? due() : [needed]);
-    await this.#commit(due, {
+    const committed = await this.#commit(due, {
       timeoutMs: settings.apiTimeoutMs,
       isFixed: true,
       outranksAutomatic: () => true,
     });
-    ownership.check();
+    // A partition may have been revoked right after its commit.
+    ownership.check(topicPartitionKeys(committed));
   }
 
   /** Commits the records processed so far in these partitions, or in all if null, up to the `limits`. */
@@ -81,6 +84,31 @@ export class OffsetCommitter {
       Math.min(reader.processedOffset, limitOf.get(reader) ?? (limits.length > 0 ? -1 : Infinity));
     const due = (): CommitEntry[] => this.#due(offsetOf, only);
     await this.#commit(due, { timeoutMs, isFixed: false });
+  }
+
+  /** Commits the first position of each partition that has no committed offset. */
+  async commitStarts(): Promise<void> {
+    const startOf = (reader: PartitionReader): number =>
+      this.positions.acknowledged(reader) < 0 ? reader.firstPosition : -1;
+    const starts = this.#due(startOf, null);
+    // Transactions with explicit offsets commit without this consumer.
+    const committed = await this.committed(starts);
+    await this.commitOffsets(starts.filter((_, index) => committed[index] === null));
+  }
+
+  /** Leaves a partition that is about to be rewound out of all but explicit commits, until its next seek. */
+  withhold(reader: PartitionReader): void {
+    this.#withheld.set(reader, reader.positionId);
+  }
+
+  isWithheld(reader: PartitionReader): boolean {
+    return this.#withheld.get(reader) === reader.positionId;
+  }
+
+  /** Like `seekToCommitted` for one partition, without asking the coordinator. */
+  seekToLastCommit(reader: PartitionReader): void {
+    const offset = this.positions.acknowledged(reader);
+    reader.seekInSameTopic(offset < 0 ? reader.firstPosition : offset, -1);
   }
 
   /** Commits these offsets. Rejects like `commitHandedOut`, and with ClientError INVALID_OPTION. */
@@ -125,7 +153,7 @@ export class OffsetCommitter {
   completeForTransaction(offsets: readonly OffsetCommit[]): CommitEntry[] {
     const lost = this.#deps.assigned.lostInLoop;
     if (lost !== null && topicPartitionKeys(offsets).has(topicPartitionKey(lost))) {
-      const text = `sendOffsets: ${lost.topic}-${lost.partition} was lost while its record was being processed`;
+      const text = `sendOffsets: ${lost.topic}-${lost.partition} was lost during this record`;
       throw new ClientError("COMMIT_FENCED", text);
     }
     return this.withTopicIds(offsets, "sendOffsets");
@@ -208,8 +236,8 @@ export class OffsetCommitter {
       return !isMember() || (reader !== null && reader === readers.get(topicPartitionKey(entry)));
     };
     /** Throws ClientError COMMIT_FENCED. */
-    const check = (): void => {
-      const lost = entries.find((entry) => !isOwned(entry));
+    const check = (except?: ReadonlySet<string>): void => {
+      const lost = entries.find((entry) => !isOwned(entry) && !except?.has(topicPartitionKey(entry)));
       if (lost === undefined) return;
       const text = `commit: ${lost.topic}-${lost.partition} is not assigned to this member`;
       throw new ClientError("COMMIT_FENCED", text);
@@ -223,7 +251,7 @@ export class OffsetCommitter {
     const due = this.positions.due(
       chosen.map((reader) => {
         const { topic, partition, positionEpoch: leaderEpoch, positionId, hasChangedTopic } = reader;
-        const offset = offsetOf(reader);
+        const offset = this.isWithheld(reader) ? -1 : offsetOf(reader);
         const topicId = reader.topicIdAt(offset) ?? undefined;
         return { topic, partition, offset, leaderEpoch, positionId, topicId, hasChangedTopic };
       }),
@@ -240,13 +268,16 @@ export class OffsetCommitter {
   async #commit(
     entries: () => readonly CommitEntry[],
     options: Omit<CommitOptions, "onRefused" | "onCommitted">,
-  ): Promise<void> {
+  ): Promise<readonly CommitEntry[]> {
     const { offsets, groupId, settings, onRefused, isMember } = this.#deps;
     // The membership may be over when the response comes.
     const wasMember = isMember();
     let positionIdOf = this.#positionIds([]);
     const remembered = (): readonly CommitEntry[] => {
       const list = entries();
+      // An empty group would accept the commit of a former member, which could overwrite a newer one.
+      if (list.length > 0 && !isMember() && (wasMember || this.#deps.assigned.isOfGroup))
+        throw new ClientError("COMMIT_FENCED", `commit: the consumer has left the group ${groupId}`);
       positionIdOf = this.#positionIds(list);
       return list;
     };
@@ -256,6 +287,7 @@ export class OffsetCommitter {
       const committed = await offsets.commit(remembered, { ...options, onRefused, onCommitted });
       if (committed.length > 0)
         emitEvent(settings.onEvent, { kind: "offsetsCommitted", groupId, partitions: committed.length });
+      return committed;
     } catch (error) {
       emitEvent(settings.onEvent, { kind: "commitFailed", groupId, error: asError(error) });
       throw wasMember ? asFenced(asError(error)) : error;

@@ -170,7 +170,7 @@ export class ConsumerMemberState {
       const target = answer.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
         partitions.map((partition) => ({ topicId, partition })),
       );
-      // The broker waits for a report even if the member never had what it takes back, such as a deleted topic.
+      // The broker waits for a report even if the member never had the partition, as of a deleted topic.
       if (minus(minus(this.#target ?? [], target), this.#owned).length > 0) this.#reported = null;
       this.#target = target;
     }

@@ -253,6 +253,11 @@ export class GroupSession {
     this.#isClosed = true;
     const { assigned, settings } = this.#deps;
     const { partitions, committer } = this;
+    // Otherwise both would commit, call `onRevoked` and leave.
+    if (this.#leaving !== null) {
+      await Promise.race([assigned.waitForLastLoop(), graceOver]);
+      await this.#leaving;
+    }
     const membership = this.#membership;
     membership?.member.stop();
     if (membership !== null) await this.#wait(membership.ended, closeTimes.membershipMs);

@@ -114,6 +114,11 @@ export class CommitPositions {
     return mark === "" ? entry : { ...entry, mark };
   }
 
+  /** The offset that the group is known to have for the partition; -1 if there is none. */
+  acknowledged(partition: TopicPartition): number {
+    return this.#acknowledged.get(topicPartitionKey(partition))?.offset ?? -1;
+  }
+
   /** The partitions are given up. */
   remove(partitions: readonly (TopicPartition & { readonly hasUncommitted: boolean })[]): void {
     for (const { topic, partition, hasUncommitted } of partitions) {

@@ -60,6 +60,7 @@ export class Transaction {
   readonly #claims: OffsetClaim[] = [];
   #mayBeCommitted = false;
   readonly #begunBy = currentCall();
+  readonly #onAborted = this.#begunBy?.beginTransaction();
   #aborting: Promise<void> | null = null;
 
   /** Throws ClientError WRONG_TRANSACTION_STATE, PRODUCER_FENCED. */
@@ -253,6 +254,7 @@ export class Transaction {
   #end(state: "committed" | "aborted" | "uncertain"): void {
     this.#state = state;
     this.#host.end();
+    if (state === "aborted") this.#onAborted?.();
     // A producer that was fenced while it committed cannot find out the outcome.
     for (const claim of this.#claims)
       claim.ended(this.#mayBeCommitted && state === "aborted" ? "uncertain" : state);

@@ -186,26 +186,55 @@ class ConsumerRunSource<R> implements RunSource<R> {
     return this.commits?.claim(offsets, begunBy) ?? null;
   }
 
-  async rewind(
-    ...[partition, { offset, offsetsInDoubt }]: Parameters<RunSource<R>["rewind"]>
-  ): Promise<void> {
-    const { assigned, group, settings } = this.#deps;
-    // The coordinator responds once the transactions have ended.
-    const [committed] = offsetsInDoubt.length === 0 ? [] : await group!.committer.committed([partition]);
+  withholdCommits(partition: TopicPartition): void {
+    const reader = this.#deps.assigned.find(partition);
+    if (reader !== null) this.#deps.group?.committer.withhold(reader);
+  }
+
+  async rewind(...[partition, to]: Parameters<RunSource<R>["rewind"]>): Promise<void> {
+    const { assigned, group } = this.#deps;
+    // The coordinator responds once open transactions with offsets have ended.
+    const [committed] = to === "unprocessed" ? [] : await group!.committer.committed([partition]);
     const reader = assigned.find(partition);
     if (reader?.positionId !== partition.positionId) return;
-    const uncommitted = settings.autoCommit
-      ? reader.processedOffset
-      : Math.min(offset, reader.processedOffset);
-    const inDoubt = offsetsInDoubt.find((one) => one === committed?.offset) ?? -1;
-    reader.seekInSameTopic(Math.max(uncommitted, inDoubt), -1);
+    const { processedOffset, firstPosition, position } = reader;
+    const offset = committed?.offset ?? firstPosition;
+    // After a seek back, the group's offset can be ahead without any transaction.
+    const isAhead = offset > processedOffset && offset <= position;
+    reader.seekInSameTopic(
+      to === "committed" || (to === "uncertain" && isAhead) ? offset : processedOffset,
+      -1,
+    );
     reader.committed(reader.handOuts());
     assigned.notifyAndFetch();
   }
 
+  async takeBack(
+    ...[{ topic, partition, positionId }, to]: Parameters<RunSource<R>["takeBack"]>
+  ): Promise<void> {
+    const { assigned, group } = this.#deps;
+    const reader = assigned.find({ topic, partition });
+    if (reader?.positionId !== positionId) return;
+    const offset = Math.min(to, reader.processedOffset);
+    reader.seekInSameTopic(offset, -1);
+    const [committed] = group === null ? [] : await group.committer.committed([{ topic, partition }]);
+    if ((committed?.offset ?? -1) > offset)
+      await group!.committer.commitOffsets([{ topic, partition, offset }]);
+  }
+
+  async commitStarts(): Promise<void> {
+    const { settings, group } = this.#deps;
+    if (!settings.autoCommit && settings.offsetReset === "latest") await group?.committer.commitStarts();
+  }
+
   /** What the run has not processed is read again by the next iteration or run. */
   close(): void {
-    for (const { reader } of this.#deps.assigned.all) reader.endRun();
+    const { assigned, group } = this.#deps;
+    for (const { reader } of assigned.all) {
+      // A rewind that could not look up its offset.
+      if (group?.committer.isWithheld(reader)) group.committer.seekToLastCommit(reader);
+      else reader.endRun();
+    }
     this.#deps.assigned.notifyAndFetch();
   }
 }

@@ -13,6 +13,8 @@ import type { WorkQueue } from "./work-queue.ts";
 export class HandledPartitions<R> {
   /** The application has committed something itself in this run. */
   hasManualCommits = false;
+  /** A partition was given up with records that were processed and not committed. */
+  hasLostUncommitted = false;
   readonly #clock: Clock;
   readonly #queue: WorkQueue<Job<R>>;
   readonly #times: Pick<RunSettings<R>, "graceMs" | "closeTimeoutMs">;
@@ -84,6 +86,13 @@ export class HandledPartitions<R> {
     // A batch can be committed in part, or consist of several work items.
     const ends = calls.map(({ job, committed, index }) => (index <= next ? offsetAfter(job, committed) : -1));
     return { end: ends.length === 0 ? end : Math.max(end ?? -1, ...ends), next };
+  }
+
+  /** Whether the application may hold results of processed records that no commit covers. */
+  hasUncommitted(): boolean {
+    const isUncommitted = ({ commits, isRewinding }: HandledPartition<R>): boolean =>
+      !isRewinding && Number.isFinite(commits.firstUncommitted);
+    return this.hasLostUncommitted || this.all().some(isUncommitted);
   }
 
   /** The application commits everything that is processed. */

@@ -36,12 +36,24 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
   isCommittedByTransaction = false;
   /** Its transaction was aborted with the results of records that already count as processed. */
   hasAbortedOthers = false;
+  /** Its last transaction was aborted. */
+  hasAborted = false;
+  /** It has continued to work after a transaction that committed all its records. */
+  isPartlyCommitted = false;
+  /** The run stops, and its records from `marked` on are to be read again, even if they are committed. */
+  isUndone = false;
+  /** How many records of the job it has marked as processed outside aborted transactions. */
+  marked: number;
+  /** It has called `seekToCommitted`, or paused its own partition. */
+  hasRewound = false;
+  hasPaused = false;
   #controller: AbortController | null = null;
 
   constructor({ job, index }: Work<Job<R>>, host: CallHost<R>) {
     this.job = job;
     this.index = index;
     this.first = job.processed;
+    this.marked = job.processed;
     this.commit = host.commit;
     this.run = host.claims;
     const isRetryTopic = job.partition.runTopic.level > 0;
@@ -87,6 +99,23 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
   /** True if the handler was told to leave the rest of its records, so that its return finishes none. */
   get mayHaveStopped(): boolean {
     return false;
+  }
+
+  /** True if it has returned before the end of its batch, and wants the rest later. */
+  get hasLeftRest(): boolean {
+    const isInterrupted = this.hasPaused || this.#controller?.signal.aborted === true;
+    return isInterrupted && this.marked > this.first && this.job.processed < this.job.records.length;
+  }
+
+  beginTransaction(): () => void {
+    const { marked, committed } = this;
+    this.hasAborted = false;
+    return () => {
+      this.hasAborted = true;
+      if (this.isOver || this.marked <= Math.max(marked, committed)) return;
+      this.marked = marked;
+      this.hasAbortedOthers = true;
+    };
   }
 
   /** The application commits its records below the offset. */
@@ -140,6 +169,8 @@ export class BatchHandlerCall<R> extends HandlerCall<R> implements BatchContext 
     }
     if (this.isOver || partition.isRetired) return;
     const count = this.countBelow(offset + 1);
+    while (this.marked < records.length && records[this.marked]!.raw.offset <= offset) this.marked++;
+    if (this.isCommittedByTransaction) this.isPartlyCommitted = this.marked < records.length;
     if (count > processed) this.#host.processed(this, count);
   };
 
@@ -166,6 +197,12 @@ export function joinSmallBatches<R>(
     queue.join(work, next);
     for (const record of next.job.records) job.records.push(record);
   }
+}
+
+/** The last handler may have changed the decoded values. */
+export function decodeAgain<R>(job: Job<R>): void {
+  for (const record of job.decodeError === null ? job.records.slice(job.processed) : [])
+    record.value = record.batch.decode(record.index);
 }
 
 /** Returns "none" if there is no record for a handler, or an error if the record cannot be decoded. */

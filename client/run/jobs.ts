@@ -6,7 +6,7 @@ import type { TopicPartition } from "../topic-partition.ts";
 import { type RetryState, readRetryHeaders, remainingDelayMs } from "./failure-headers.ts";
 import { ManualCommits } from "./manual-commits.ts";
 import type { RunTopic } from "./retry-topics.ts";
-import type { RunBatch, RunRecord } from "./run-source.ts";
+import type { RewindTarget, RunBatch, RunRecord } from "./run-source.ts";
 import { type NewWork, PartitionWork, queueOf, type RunOrder } from "./work-queue.ts";
 
 export interface JobRecord<R> {
@@ -27,6 +27,7 @@ export interface Job<R> {
   processed: number;
   /** How many times a handler was called starting with that record. */
   attempts: number;
+  wasCalled?: boolean;
 }
 
 /** A partition while its records are given to handlers. */
@@ -52,8 +53,8 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   isAborted = false;
   /** Its position has changed, and it is retired once its handlers have ended. */
   isSuperseded = false;
-  /** A transaction has failed, and its uncommitted records are read again once its handlers have ended. */
-  isRewinding = false;
+  /** Where it is read again from, once its handlers have ended; null if it is not being rewound. */
+  rewindTo: RewindTarget | null = null;
   /** The partition was lost, or the time for its handlers is over: their outcome is ignored. */
   isRetired = false;
 
@@ -63,6 +64,10 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
     this.partition = batch.partition;
     this.positionId = batch.positionId;
     this.runTopic = runTopic;
+  }
+
+  get isRewinding(): boolean {
+    return this.rewindTo !== null;
   }
 
   abort(): void {

@@ -27,12 +27,7 @@ export class ManualCommits {
 
   /** Whether a transaction in doubt has this offset, or a later one. */
   isClaimed(offset: number): boolean {
-    return this.offsetsInDoubt().some((claimed) => claimed >= offset);
-  }
-
-  offsetsInDoubt(): number[] {
-    const open = [...this.#claimed].map(({ offset }) => offset);
-    return this.uncertainOffset === null ? open : [...open, this.uncertainOffset];
+    return (this.uncertainOffset ?? -1) >= offset || [...this.#claimed].some((one) => one.offset >= offset);
   }
 
   /** A handler has processed the records from `offset` up to `end` without committing them. */

@@ -9,7 +9,7 @@ import { handlerError } from "./failed-records.ts";
 import type { HandledPartitions } from "./handled-partitions.ts";
 import type { HandlerCall } from "./handler-calls.ts";
 import type { HandledPartition } from "./jobs.ts";
-import type { RunSource } from "./run-source.ts";
+import type { RewindTarget, RunSource } from "./run-source.ts";
 
 interface RewindsDeps<R> {
   readonly env: Pick<ClientEnv, "clock" | "log">;
@@ -31,6 +31,7 @@ export class Rewinds<R> {
   readonly #deps: RewindsDeps<R>;
   /** By partition: the last record whose commit was fenced or uncertain, and how often. */
   readonly #rewinds = new Map<string, { readonly offset: number; readonly count: number }>();
+  readonly #pending = new Set<Promise<void>>();
 
   constructor(deps: RewindsDeps<R>) {
     this.#deps = deps;
@@ -38,67 +39,89 @@ export class Rewinds<R> {
 
   /** True if the handler's error is about a commit rather than the record, so that no policy applies. */
   takeOver(call: HandlerCall<R>, error: unknown): boolean {
-    const { job, partition, firstOffset: offset } = call;
+    const { job, partition, firstOffset } = call;
     const isFenced = causeIn(error, (cause) => hasClientCode(cause, "COMMIT_FENCED")) !== null;
-    const isUncertain = (partition.commits.uncertainOffset ?? -1) > offset;
-    if (isFenced || isUncertain) {
-      const last = this.#rewinds.get(topicPartitionKey(partition));
-      const count = last?.offset === offset ? last.count + 1 : 1;
-      this.#rewinds.set(topicPartitionKey(partition), { offset, count });
-      const delayMs = Math.min(rewindDelayMaxMs, 10 * 2 ** count);
-      const facts = { topic: partition.topic, partition: partition.partition, offset };
-      const level = isUncertain || delayMs === rewindDelayMaxMs ? "warn" : "info";
-      this.#deps.env.log[level](
-        { ...facts, reason: asError(error).message },
-        "a commit failed; reading again",
-      );
-      if (count >= rewindsMax)
-        this.#deps.onError(handlerError(job, `its commit failed ${count} times`, error));
-      else if (call.usesTransaction) this.rewindUncommitted(partition, delayMs);
-      else this.#rewind(partition, delayMs);
-    } else if (call.hasAbortedOthers) {
+    const isUncertain = (partition.commits.uncertainOffset ?? -1) > firstOffset;
+    if (partition.isRewinding) return isFenced || isUncertain || !call.hasRewound;
+    if (isFenced || isUncertain) this.#commitFailed(call, error, isUncertain);
+    else if (call.hasAbortedOthers || call.isPartlyCommitted) {
+      call.isUndone = true;
+      const reason = call.hasAbortedOthers
+        ? "its transaction was aborted with the results of records that count as processed"
+        : "its transaction has committed offsets of records that were not finished";
       this.#deps.onError(
-        handlerError(job, "its transaction was aborted with the results of earlier records", error),
+        handlerError(job, `${reason}; pass explicit offsets, and mark after the commit`, error),
       );
-    } else if (!partition.isRewinding) return false;
+    } else return false;
     return true;
   }
 
-  /**
-   * Reads all records again that are not committed, in this partition and in those whose results may have
-   * been in a transaction that failed. Their handlers end first.
-   */
-  rewindUncommitted(also: HandledPartition<R> | null, delayMs = 0): void {
-    for (const partition of this.#deps.partitions.all()) {
-      const { firstUncommitted, uncertainOffset } = partition.commits;
-      if (partition === also || Number.isFinite(firstUncommitted) || uncertainOffset !== null)
-        this.#rewind(partition, delayMs);
+  #commitFailed(call: HandlerCall<R>, error: unknown, isUncertain: boolean): void {
+    const { job, partition, firstOffset: offset } = call;
+    const { env, partitions, onError } = this.#deps;
+    const last = this.#rewinds.get(topicPartitionKey(partition));
+    const count = last?.offset === offset ? last.count + 1 : 1;
+    this.#rewinds.set(topicPartitionKey(partition), { offset, count });
+    // The application may still hold their results, and would add them again.
+    if (call.usesTransaction && partitions.hasUncommitted()) {
+      const remedy = "commit each record, or catch this, discard pending results and call seekToCommitted()";
+      onError(
+        handlerError(job, `its transaction failed while other records were uncommitted; ${remedy}`, error),
+      );
+    } else if (count >= rewindsMax) onError(handlerError(job, `its commit failed ${count} times`, error));
+    else {
+      const delayMs = Math.min(rewindDelayMaxMs, 10 * 2 ** count);
+      const facts = { topic: partition.topic, partition: partition.partition, offset };
+      const level = isUncertain || delayMs === rewindDelayMaxMs ? "warn" : "info";
+      env.log[level]({ ...facts, reason: asError(error).message }, "a commit failed; reading again");
+      this.#rewind(partition, isUncertain ? "uncertain" : "unprocessed", delayMs);
     }
+  }
+
+  /** Reads all partitions again from their committed offsets, once their handlers have ended. */
+  seekToCommitted(caller: HandlerCall<R> | null): void {
+    if (caller !== null) caller.hasRewound = true;
+    this.#deps.partitions.hasLostUncommitted = false;
+    for (const partition of this.#deps.partitions.all()) this.#rewind(partition, "committed", 0);
+  }
+
+  /** Resolves when the rewinds in progress have ended. */
+  async ended(): Promise<void> {
+    await Promise.all(this.#pending);
   }
 
   /** The position has changed. Records from the new one start once the running handlers have ended. */
   supersede(partition: HandledPartition<R>): void {
     if (partition.isSuperseded || partition.isRewinding) return;
     partition.isSuperseded = true;
-    if (partition.running === 0) this.#forget(partition);
-    else this.#drain(partition).then(() => this.#forget(partition), this.#deps.onError);
+    const { onError } = this.#deps;
+    withCall(undefined, () =>
+      this.#drain(partition)
+        .then(() => this.#forget(partition))
+        .catch(onError),
+    );
   }
 
-  #rewind(partition: HandledPartition<R>, delayMs: number): void {
-    if (partition.isSuperseded || partition.isRewinding) return;
-    partition.isRewinding = true;
+  #rewind(partition: HandledPartition<R>, to: RewindTarget, delayMs: number): void {
+    if (partition.isSuperseded) return;
+    const wasRewinding = partition.isRewinding;
+    if (!wasRewinding || to === "committed") partition.rewindTo = to;
+    if (wasRewinding) return;
+    this.#deps.source.withholdCommits(partition);
     // The caller may be a handler, which the new work must not belong to.
-    withCall(undefined, () => this.#seekBack(partition, delayMs)).catch(this.#deps.onError);
+    const rewound = withCall(undefined, () => this.#seekBack(partition, delayMs))
+      .catch(this.#deps.onError)
+      .finally(() => this.#pending.delete(rewound));
+    this.#pending.add(rewound);
   }
 
   async #seekBack(partition: HandledPartition<R>, delayMs: number): Promise<void> {
-    const { env, source } = this.#deps;
-    const { commits } = partition;
-    await Promise.all([this.#drain(partition), sleep(env.clock, delayMs, this.#deps.signal)]);
+    const { env, source, signal } = this.#deps;
+    await Promise.all([this.#drain(partition), sleep(env.clock, delayMs, signal)]);
     while (!partition.isRetired) {
       try {
-        const offsetsInDoubt = commits.offsetsInDoubt();
-        await source.rewind(partition, { offset: commits.firstUncommitted, offsetsInDoubt });
+        const isInDoubt = partition.rewindTo === "unprocessed" && partition.commits.isInDoubt;
+        await source.rewind(partition, isInDoubt ? "uncertain" : partition.rewindTo!);
         this.#forget(partition);
       } catch (error) {
         if (!isRetriable(error) && !partition.isRetired) throw error;

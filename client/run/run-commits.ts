@@ -37,6 +37,10 @@ const retryTopicsWarning =
   "a record is not moved to a retry topic atomically, so a crash can repeat the results of its " +
   "transaction; use retry() instead of retryTopics()";
 
+const endedHandlerWarning =
+  "sendOffsets(consumer) was called from a timer or queue that an ended handler had started, so it leaves " +
+  "out the records of running handlers; if it writes their results, pass { offsets, group }";
+
 export class RunCommits<R> implements OffsetClaims {
   readonly #deps: RunCommitsDeps<R>;
   /** By partition: resolves when the offsets that were last given to a transaction have been sent. */
@@ -104,16 +108,20 @@ export class RunCommits<R> implements OffsetClaims {
     const { runner } = this.#deps;
     const call = runner.callOfContext();
     if (call === null) return null;
-    if (runner.hasRetryTopics) {
+    if (runner.hasRetryTopics && !call.isOver) {
       const reason = "a record is not moved to a retry topic atomically, so its results could be repeated";
       throw new CommitRefusedError(`sendOffsets: ${reason}; use retry() instead of retryTopics()`);
     }
+    if (call.isOver) {
+      // A timer or a task queue keeps the context of the handler that has started it.
+      if (runner.partitions.hasRunningHandlers()) runner.warnOnce(endedHandlerWarning);
+      return null;
+    }
     call.usesTransaction = true;
-    if (!call.isOver && !call.isCommittedByTransaction) return call;
-    if (!runner.partitions.hasRunningHandlers()) return null;
-    // For example, a task queue runs this in the context of the handler that came before.
+    if (!call.isCommittedByTransaction) return call;
+    call.isPartlyCommitted = true;
     const { topic, partition } = call.partition;
-    const reason = `the handler of ${topic}-${partition} that called it has already ended or committed`;
+    const reason = `a transaction has committed all records of this handler of ${topic}-${partition}`;
     const remedy = "use one transaction per handler call, or pass { offsets, group }";
     throw new CommitRefusedError(`sendOffsets: ${reason}; ${remedy}`);
   }
@@ -143,9 +151,8 @@ export class RunCommits<R> implements OffsetClaims {
       sent: () => void ready.then(() => sent.resolve()),
       ended: (outcome) => {
         for (const target of targets) this.#ended(target, outcome);
-        if (outcome !== "aborted" || !targets.some((target) => hadProcessed(target, spansCalls))) return;
-        if (own !== null) own.hasAbortedOthers = true;
-        runner.rewinds.rewindUncommitted(null);
+        if (outcome === "aborted" && own !== null && targets.some((one) => hadProcessed(one, spansCalls)))
+          own.hasAbortedOthers = true;
       },
     };
   }

@@ -47,6 +47,14 @@ export type RevokedListener = (
   why: "revoked" | "lost",
 ) => Promise<void>;
 
+type PartitionAt = TopicPartition & { readonly positionId: number };
+
+/**
+ * The first unprocessed record, or the group's offset. "uncertain" is the former, unless a transaction turns
+ * out to have committed a later offset.
+ */
+export type RewindTarget = "unprocessed" | "uncertain" | "committed";
+
 export interface RunSource<R> extends OffsetClaims {
   /** Null without a group. */
   readonly groupId: string | null;
@@ -81,15 +89,17 @@ export interface RunSource<R> extends OffsetClaims {
   commitBelow(limits: readonly (TopicPartition & { readonly offset: number })[]): Promise<void>;
   /** A handler may have put results of the partition into a transaction that lacks their offsets. */
   uncommitted(partition: TopicPartition): void;
+  /** Nothing is committed for the partition until its position changes, or the run ends and rewinds it. */
+  withholdCommits(partition: TopicPartition): void;
+  /** Reads the partition again. Does nothing for a former position id. */
+  rewind(partition: PartitionAt, to: RewindTarget): Promise<void>;
   /**
-   * Reads the partition again from `offset` or from its first unprocessed record, whichever is earlier. If
-   * one of `offsetsInDoubt` turns out to be committed, reading continues there. Does nothing for a former
-   * position id.
+   * The run stops at a record that a commit has passed too early. Moves the position and the committed offset
+   * back to it, or to an earlier one that is not processed.
    */
-  rewind(
-    partition: TopicPartition & { readonly positionId: number },
-    to: { readonly offset: number; readonly offsetsInDoubt: readonly number[] },
-  ): Promise<void>;
+  takeBack(partition: PartitionAt, offset: number): Promise<void>;
+  /** Commits where partitions without an offset began, if the next run would begin at their ends instead. */
+  commitStarts(): Promise<void>;
 }
 
 /** Writes failed records to other topics. It has to wait for all in-sync replicas (acks "all"). */

@@ -5,18 +5,19 @@ import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { asError } from "../errors.ts";
+import { asError, HandlerError } from "../errors.ts";
 import type { OnClientEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { WakeSignal } from "../wake-signal.ts";
 import { currentCall, withCall } from "./current-call.ts";
-import { FailedRecordWriter, FailureHandler } from "./failed-records.ts";
+import { FailedRecordWriter, FailureHandler, handlerError } from "./failed-records.ts";
 import { HandledPartitions } from "./handled-partitions.ts";
 import {
   BatchHandlerCall,
   type CallHost,
   callHandler,
+  decodeAgain,
   decodeNext,
   HandlerCall,
   joinSmallBatches,
@@ -67,6 +68,7 @@ export class Runner<R> {
   /** Woken when a handler ends, or begins to wait for the consumer to close. */
   readonly #callEnded = new WakeSignal();
   readonly #host: CallHost<R>;
+  readonly #undone: HandlerCall<R>[] = [];
   readonly #warnings = new Set<string>();
   #state: "new" | "running" | "ending" | "ended" = "new";
   #failure: Error | null = null;
@@ -166,9 +168,11 @@ export class Runner<R> {
 
   /** The application has paused or resumed these partitions. */
   pauseChanged(partitions: readonly TopicPartition[]): void {
+    const call = this.runningCall();
     for (const one of partitions) {
       const partition = this.partitions.find(one);
       if (partition !== null) this.#followPause(partition);
+      if (partition === call?.partition) call.hasPaused = partition.isHeld;
     }
     // Not at once: the caller does not expect handlers to run inside `resume`.
     this.#timer.atLatest(this.#deps.env.clock.monotonicMs());
@@ -196,7 +200,14 @@ export class Runner<R> {
     call.finishUpTo(end);
     job.processed = call.countBelow(end);
     call.isCommittedByTransaction = job.processed === job.records.length;
+    if (!call.isCommittedByTransaction) call.marked = job.processed;
     this.#reportProcessed(partition, Math.min(end, call.end));
+  }
+
+  /** A handler that seeks back to its own record must not skip earlier ones that are unfinished. */
+  isSeekingBack(partition: TopicPartition, offset: number): boolean {
+    const call = this.runningCall();
+    return call !== null && call.partition === this.partitions.find(partition) && offset <= call.firstOffset;
   }
 
   warnOnce(message: string, facts: Readonly<Record<string, string>> = {}): void {
@@ -316,6 +327,8 @@ export class Runner<R> {
   async #handle(work: Work<Job<R>>): Promise<void> {
     const { job } = work;
     const { partition } = job;
+    if (job.wasCalled) decodeAgain(job);
+    job.wasCalled = true;
     const found = decodeNext(job);
     if (found === "none") return this.#finish(work);
     if (this.#settings.eachBatch !== null) {
@@ -332,19 +345,31 @@ export class Runner<R> {
     call.isOver = true;
     this.#endedCalls++;
     if (!partition.isRetired) {
-      if (failure === null && !call.mayHaveStopped) this.#succeeded(work, call);
+      if (failure === null) this.#returned(work, call);
       // A handler that ends because its signal was aborted has not failed.
-      else if (failure === null || partition.isAborted) this.#abandon(work);
-      else if (this.rewinds.takeOver(call, failure.error)) this.#abandon(work);
+      else if (partition.isAborted || this.rewinds.takeOver(call, failure.error)) this.#abandon(work);
       else await this.#failed(work, call, failure.error);
+      if (call.isUndone) this.#undone.push(call);
     }
     partition.calls.delete(call);
     if (this.#callEnded.isAwaited) this.#callEnded.wake();
   }
 
-  #succeeded(work: Work<Job<R>>, call: HandlerCall<R>): void {
-    this.#noteUncommitted(call, call.job.records.length);
-    this.#finish(work);
+  #returned(work: Work<Job<R>>, call: HandlerCall<R>): void {
+    if (call.mayHaveStopped) this.#abandon(work);
+    else if (call.hasLeftRest) {
+      call.job.attempts = 0;
+      this.#callAgain(work, 0);
+    } else {
+      this.#noteUncommitted(call, call.job.records.length);
+      this.#finish(work);
+    }
+  }
+
+  #callAgain(work: Work<Job<R>>, delayMs: number): void {
+    const nowMs = this.#deps.env.clock.monotonicMs();
+    this.#queue.delay(work, nowMs + delayMs, nowMs);
+    this.#workEnded(work.job.partition);
   }
 
   #processedInCall(call: HandlerCall<R>, count: number): void {
@@ -364,39 +389,35 @@ export class Runner<R> {
 
   async #failed(work: Work<Job<R>>, call: HandlerCall<R>, error: unknown): Promise<void> {
     const { job, partition } = call;
-    const isSingle = error instanceof FailedRecordError && this.#moveTo(call, error.offset);
+    const named = error instanceof FailedRecordError ? error.offset : null;
+    if (named !== null && typeof named !== "number") {
+      this.#end(handlerError(job, "the first argument of FailedRecordError should be an offset", error));
+      return this.#abandon(work);
+    }
+    const index = job.records.findIndex((record) => record.raw.offset === named);
+    const isSingle = index >= job.processed;
+    // The results of the records before it went down with the transaction, so they are not processed.
+    const isOutOfTurn = index > job.processed && call.hasAborted;
+    if (isSingle && index > 0 && !isOutOfTurn) this.#processedInCall(call, index);
     // Attempts count for the first unprocessed record, which is another one now.
     if (job.processed !== call.first) job.attempts = 1;
-    const outcome = await this.#failures.handle(job, error, { isSingle, signal: call.signal });
+    const failed = isOutOfTurn ? { ...job, processed: index } : job;
+    const outcome = await this.#failures.handle(failed, error, { isSingle, signal: call.signal });
     if (partition.isRetired) return;
-    if (outcome.kind === "stop") this.#end(outcome.error);
-    if (outcome.kind === "stop" || outcome.kind === "abandoned") {
-      this.#abandon(work);
-      return;
+    if (outcome.kind === "stop") {
+      call.isUndone = call.committed > job.processed;
+      call.marked = job.processed;
+      this.#end(outcome.error);
     }
-    const nowMs = this.#deps.env.clock.monotonicMs();
-    if (outcome.kind === "processed") {
-      job.processed += outcome.count;
-      job.attempts = 0;
-      partition.commits.isOwed = true;
-      if (job.processed >= job.records.length) {
-        this.#finish(work);
-        return;
-      }
-      this.#reportPart(work);
-    }
-    const delayMs = outcome.kind === "retry" ? outcome.delayMs : 0;
-    this.#queue.delay(work, nowMs + delayMs, nowMs);
-    this.#workEnded(partition);
-  }
-
-  /** The records before that offset are processed. False if the handler did not get such a record. */
-  #moveTo(call: HandlerCall<R>, offset: number): boolean {
-    const { job } = call;
-    const index = job.records.findIndex((record) => record.raw.offset === offset);
-    if (index < job.processed) return false;
-    if (index > 0) this.#processedInCall(call, index);
-    return true;
+    if (outcome.kind === "stop" || outcome.kind === "abandoned") return this.#abandon(work);
+    if (outcome.kind === "retry") return this.#callAgain(work, outcome.delayMs);
+    job.attempts = 0;
+    partition.commits.isOwed = true;
+    if (isOutOfTurn) job.records.splice(index, 1);
+    else job.processed += outcome.count;
+    if (job.processed >= job.records.length) return this.#finish(work);
+    if (!isOutOfTurn) this.#reportPart(work);
+    this.#callAgain(work, 0);
   }
 
   #reportPart({ job, index }: Work<Job<R>>): void {
@@ -473,7 +494,12 @@ export class Runner<R> {
       .map((partition) => this.partitions.find(partition))
       .filter((partition) => partition !== null);
     if (why === "revoked") await this.partitions.drain(handled);
-    for (const partition of handled) this.partitions.retire(partition);
+    for (const partition of handled) {
+      const { isRewinding, commits } = partition;
+      if (!isRewinding && Number.isFinite(commits.firstUncommitted))
+        this.partitions.hasLostUncommitted = true;
+      this.partitions.retire(partition);
+    }
     this.#beginWork();
     if (why === "revoked") await this.#commitLast(this.#commitOwed(handled), lastCommitMaxMs);
   }
@@ -510,11 +536,11 @@ export class Runner<R> {
     this.#readMoreIfRoom();
     try {
       await this.partitions.drain(this.partitions.all());
+      await withTimeout(clock, lastCommitMaxMs, this.rewinds.ended());
       const partitions = this.#retireAll();
       const leftMs = this.#settings.closeTimeoutMs - (clock.monotonicMs() - beganMs);
       if (this.#removeListener !== null) {
-        const commits = [this.#deps.source.commitAtEnd(), this.#commitOwed(partitions)];
-        await this.#commitLast(Promise.all(commits), leftMs);
+        await this.#commitLast(this.#commitAtEnd(partitions), leftMs);
       }
       this.#removeListener?.();
     } catch (error) {
@@ -532,12 +558,19 @@ export class Runner<R> {
     const { source } = this.#deps;
     const partitions = this.partitions.all();
     for (const partition of partitions) this.partitions.retire(partition);
-    // Without offsets in doubt, this takes effect at once and cannot fail.
-    for (const partition of partitions.filter(({ isRewinding }) => isRewinding))
-      void source.rewind(partition, { offset: partition.commits.firstUncommitted, offsetsInDoubt: [] });
     const paused = partitions.filter((partition) => partition.isPaused);
     if (paused.length > 0) source.resume(paused);
     return partitions;
+  }
+
+  async #commitAtEnd(partitions: readonly HandledPartition<R>[]): Promise<void> {
+    const { source } = this.#deps;
+    const takenBack = this.#undone.map(({ partition, job, marked }) =>
+      source.takeBack(partition, job.records[marked]?.raw.offset ?? Number.POSITIVE_INFINITY),
+    );
+    await Promise.all([...takenBack, source.commitAtEnd(), this.#commitOwed(partitions)]);
+    // The error promises that the next run reads the record again.
+    if (this.#failure instanceof HandlerError) await source.commitStarts();
   }
 
   /** Never rejects. */

@@ -116,7 +116,9 @@ class Script {
     if (this.#partitions.has("orders") && this.#largeLeft === 0 && random.chance(0.3)) {
       const hasRetryTopics = this.#groups.some(({ policy }) => policy.delaysMs.length > 0);
       const records = [this.#record("orders"), this.#record("orders")];
-      if (hasRetryTopics)
+      // A retry without a group is an ordinary record to a pattern whose run has no retry topics.
+      const isAmbiguous = this.#groups.some(({ policy, isWide }) => isWide && policy.delaysMs.length === 0);
+      if (hasRetryTopics && !isAmbiguous)
         before.push({ afterMs: 0, kind: "write", topic: "orders", how: "oldRetry", records });
     }
     return { before, steps: this.#steps() };

@@ -99,9 +99,9 @@ export class GroupModel {
       if (status === "aborted") this.history.saw("transaction: aborted");
       if (status !== "committed") continue;
       this.history.saw("transaction: committed");
-      const mayRepeat = this.soughtAgain.has(id) || (this.retried.has(id) && this.wasDisrupted);
-      const kind = this.retried.has(id) ? "the result of a moved record" : "a transactional result";
-      if (seen.has(id) && !mayRepeat) this.history.fail(`${kind} is not repeated`, result);
+      // A move to a retry topic is not part of any transaction. The client warns of that combination.
+      const mayRepeat = this.soughtAgain.has(id) || this.retried.has(id);
+      if (seen.has(id) && !mayRepeat) this.history.fail("a transactional result is not repeated", result);
       seen.add(id);
     }
   }

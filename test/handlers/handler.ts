@@ -76,6 +76,7 @@ class Handler {
   readonly #context: RecordContext | BatchContext | null;
   /** How many of its records are finished even if it throws. */
   #settled = 0;
+  #hasAsked = false;
 
   constructor(host: HandlerHost, call: Call, context: RecordContext | BatchContext | null) {
     this.#host = host;
@@ -152,6 +153,8 @@ class Handler {
       this.#group.history.saw("handler: outlasts its partition");
     }
     this.#member.finish(this.#call, entries, this.#isExempt);
+    if (this.#group.plan.commit === "consumer" && !this.#hasAsked)
+      for (const entry of entries) this.#call.tenure.unasked.add(entry);
     for (const entry of entries) if (this.#planOf(entry).isFiltered) this.#group.withoutResult.add(entry);
     this.#settled = count;
   }
@@ -242,6 +245,8 @@ class Handler {
       const wasExempt = this.#isExempt;
       this.#member.note(`commits at ${nameOf(last)} (${plan.commit})`);
       if (plan.commit === "consumer" || plan.commit === "offsets") this.#member.vouch(entries);
+      this.#hasAsked = true;
+      call.tenure.unasked.clear();
       if (plan.commit === "consumer") await this.#host.consumer().commit();
       else if (plan.commit === "offsets") await this.#host.consumer().commit(offsets);
       else if (plan.commit === "context") await this.#context!.commit();
@@ -328,7 +333,13 @@ class Handler {
       this.#member.note(`seeks to ${nameOf(target)}`);
       this.#group.history.saw(seek.by > 0 ? "handler: seeks forward" : "handler: seeks back");
       this.#settle(entries.length);
-      this.#member.seek(tenure, target);
+      // A seek back does not skip earlier records that are unfinished.
+      const firstOpen = this.#member.finishedTo(tenure);
+      const isBack = isRun(this.#group.plan) && target.offset <= entries[0]!.offset;
+      const start = isBack
+        ? owed.find(({ offset }) => offset >= Math.min(firstOpen, target.offset))!
+        : target;
+      this.#member.seek(tenure, start);
       await this.#host.consumer().seek(tenure.partition, { offset: target.offset });
     }
   }

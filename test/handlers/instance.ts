@@ -155,7 +155,9 @@ export class Instance {
   }
 
   #mayEndWith(error: unknown): boolean {
-    if (isRewind(error)) return isLoop(this.#plan);
+    // A run stops rather than rewinds if its handlers leave records uncommitted.
+    const hasFilter = [...this.#options.application.records.values()].some(({ isFiltered }) => isFiltered);
+    if (isRewind(error)) return isLoop(this.#plan) || hasFilter || this.#plan.marks;
     if (hasClientCode(error, "CLOSED")) return this.stoppedAtMs !== null;
     if (hasClientCode(error, "NOTHING_ASSIGNED")) return this.#hasUnsubscribed;
     return this.member.wasCut && (isRetriable(error) || hasClientCode(error, "TIMED_OUT"));

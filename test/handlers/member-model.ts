@@ -19,6 +19,8 @@ export interface Tenure {
   readonly done: Map<Entry, "handled" | "disposed">;
   /** The application has asked to commit the records below this offset. */
   askedTo: number;
+  /** Records that finished after the `commit()` of a later one, and that no `commit()` has covered since. */
+  readonly unasked: Set<Entry>;
   hasSought: boolean;
   /** No record has started since the last seek. */
   awaitsSought: boolean;
@@ -104,6 +106,7 @@ export class MemberModel {
         pass: 0,
         done: new Map(),
         askedTo: -1,
+        unasked: new Set(),
         hasSought: false,
         awaitsSought: false,
         isPaused: false,
@@ -141,7 +144,9 @@ export class MemberModel {
     if (next === undefined) return;
     const how = tenure.done.get(next);
     const isAsked =
-      plan.autoCommit || next.offset < tenure.askedTo || (how === "disposed" && this.hasCommitted);
+      plan.autoCommit ||
+      (next.offset < tenure.askedTo && !tenure.unasked.has(next)) ||
+      (how === "disposed" && this.hasCommitted);
     const wasCommitted = next.offset < tenure.from && !tenure.hasSought;
     if ((how !== undefined && isAsked) || wasCommitted)
       this.fail("an orderly stop commits finished records", `${nameOf(next)}; the offset is ${committed}`);

@@ -175,6 +175,9 @@ export class FakeConsumer implements RunSource<FakeRecord> {
   readonly isPausedByApplication = (): boolean => false;
   readonly uncommitted = (): void => {};
   readonly commitBelow = async (): Promise<void> => {};
+  readonly withholdCommits = (): void => {};
+  readonly takeBack = async (): Promise<void> => {};
+  readonly commitStarts = async (): Promise<void> => {};
   readonly rewind = (): Promise<void> => Promise.reject(new Error("this consumer cannot rewind"));
 
   /** Creates a runner with this consumer. */
