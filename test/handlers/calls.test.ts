@@ -1,0 +1,224 @@
+// test: what a handler's calls to its consumer and its transactions do, against a real broker.
+import { describe, expect, it } from "vitest";
+import type { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { ConsumerRecord } from "../../client/consumer/consumer-record.ts";
+import { deadLetter, retry, retryTopics } from "../../client/run/failure-policy.ts";
+import { FailedRecordError } from "../../client/run/run-options.ts";
+import { json } from "../../client/topics/codecs.ts";
+import { topic } from "../../client/topics/topic.ts";
+import { Shop, textOf } from "./shop-fixture.ts";
+
+const letters = ["a", "b", "c"];
+
+function copy(shop: Shop, consumer: ConsumerClient, records: readonly ConsumerRecord[]): Promise<void> {
+  return shop.transactional.transaction((tx) => {
+    for (const { value } of records) tx.send({ topic: "results", value });
+    tx.sendOffsets(consumer);
+  });
+}
+
+describe("a transaction in a handler", () => {
+  it("commits the record in hand, which is not retried if the handler then throws", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachRecord: async (record) => {
+        await copy(shop, consumer, [record]);
+        if (record.offset === 1) throw new Error("no email");
+      },
+      onError: retry({ attempts: 3 }),
+    }));
+    expect([await shop.read("results"), await shop.committed(), shop.errors]).toEqual([letters, 3, []]);
+  });
+
+  it("ends the run if its offset would pass a record that waits for a retry", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachRecord: async ({ topic: name, partition, offset }) => {
+        if (offset === 0) throw new Error("the database is away");
+        const offsets = [{ topic: name, partition, offset: offset + 1 }];
+        await shop.transactional.transaction((tx) =>
+          tx.sendOffsets({ offsets, group: consumer.groupMetadata() }),
+        );
+      },
+      order: "key",
+      onError: retry({ attempts: 100 }).orElse(deadLetter()),
+    }));
+    expect(shop.errors[0]?.message).toMatch(/passes an unfinished record; .* use order: "partition"/);
+    expect([await shop.committed(), await shop.read("orders-dlq")]).toEqual([undefined, []]);
+  });
+
+  it("is refused with retry topics", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachRecord: (record) => copy(shop, consumer, [record]),
+      onError: retryTopics({ delaysMs: [10] }),
+    }));
+    expect(shop.errors[0]?.message).toContain("use retry() instead of retryTopics()");
+    expect(await shop.read("results")).toEqual([]);
+  });
+
+  it("that one record aborts is repeated for the rest of the batch", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachBatch: ({ records }) =>
+        shop.transactional.transaction((tx) => {
+          for (const { value, offset } of records) {
+            if (offset === 1) throw new FailedRecordError(offset, new Error("no price"));
+            tx.send({ topic: "results", value });
+          }
+          tx.sendOffsets(consumer);
+        }),
+      onError: deadLetter(),
+    }));
+    expect([await shop.read("results"), await shop.read("orders-dlq")]).toEqual([["a", "c"], ["b"]]);
+    expect(await shop.committed()).toBe(3);
+  });
+
+  it("that is aborted after marks ends the run before the marked records", async () => {
+    const shop = await Shop.open(letters);
+    const consumer = await shop.run(
+      () => ({
+        eachBatch: ({ records }, { processed }) =>
+          shop.transactional.transaction((tx) => {
+            tx.send({ topic: "results", value: records[0]!.value });
+            processed(records[0]!.offset);
+            throw new Error("the database is away");
+          }),
+        onError: retry({ attempts: 3 }),
+      }),
+      { autoCommit: true },
+    );
+    await shop.cluster.run(consumer.close());
+    expect(shop.errors[0]?.message).toContain("aborted with the results of records that count as processed");
+    expect(await shop.committed()).toBe(0);
+  });
+
+  it("that has committed a whole batch too early is taken back", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachBatch: async ({ records }, { processed }) => {
+        for (const record of records) {
+          await copy(shop, consumer, [record]);
+          processed(record.offset);
+        }
+      },
+    }));
+    expect(shop.errors[0]?.message).toContain("pass explicit offsets");
+    expect([await shop.read("results"), await shop.committed()]).toEqual([["a"], 1]);
+  });
+});
+
+describe("commit() in a handler", () => {
+  it("includes the record in hand, but passes no unfinished one", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachRecord: async ({ offset }) => {
+        if (offset === 1) await shop.sleep(5_000);
+        await consumer.commit();
+      },
+      order: "key",
+    }));
+    expect(await shop.committed()).toBe(1);
+    await shop.pass(5_000);
+    expect(await shop.committed()).toBe(3);
+  });
+
+  it("is taken back if the record then stops the run", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({
+      eachRecord: async ({ offset }) => {
+        await consumer.commit();
+        if (offset === 1) throw new Error("no price");
+      },
+    }));
+    expect([shop.errors.length, await shop.committed()]).toEqual([1, 1]);
+  });
+
+  it("does not pass records that seekToCommitted() is about to read again", async () => {
+    const shop = await Shop.open(letters);
+    const seen: number[] = [];
+    const consumer = await shop.run(() => ({
+      eachRecord: async ({ offset }) => {
+        if (seen.push(offset) === 3) await shop.sleep(5_000);
+      },
+    }));
+    await shop.cluster.run(consumer.seekToCommitted().then(() => consumer.commit()));
+    expect(await shop.committed()).toBe(undefined);
+    await shop.pass(5_000);
+    expect(seen).toEqual([0, 1, 2, 0, 1, 2]);
+  });
+});
+
+describe("a handler", () => {
+  it("that pauses its partition gets no more of it until it is resumed", async () => {
+    const shop = await Shop.open(letters);
+    const seen: number[] = [];
+    const consumer = await shop.run((own) => ({
+      eachRecord: (record) => void (seen.push(record.offset) === 1 && own.pause([record])),
+    }));
+    expect(seen).toEqual([0]);
+    consumer.resume(consumer.assignment());
+    await shop.pass(100);
+    expect(seen).toEqual([0, 1, 2]);
+  });
+
+  it("that marks a part of its batch and pauses gets the rest later", async () => {
+    const shop = await Shop.open(letters);
+    const batches: string[] = [];
+    const consumer = await shop.run((own) => ({
+      eachBatch: (batch, { processed }) => {
+        if (batches.push(batch.records.map(({ value }) => textOf(value)).join("")) > 1) return;
+        processed(0);
+        own.pause([batch]);
+      },
+    }));
+    consumer.resume(consumer.assignment());
+    await shop.pass(100);
+    expect(batches).toEqual(["abc", "bc"]);
+  });
+
+  it("can close its consumer, and its record is committed", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run((consumer) => ({ eachRecord: () => consumer.close() }), { autoCommit: true });
+    const [group] = await shop.cluster.run(shop.cluster.admin.describeGroups(["billing"]));
+    expect([await shop.committed(), group!.members]).toEqual([1, []]);
+  });
+
+  it("that seeks to its own record skips no earlier one", async () => {
+    const shop = await Shop.open(["a", "a", "b"]);
+    const seen: number[] = [];
+    await shop.run((consumer) => ({
+      eachRecord: async (record) => {
+        if (seen.push(record.offset) === 2) await consumer.seek(record, { offset: record.offset });
+        await shop.sleep(100);
+      },
+      order: "key",
+    }));
+    expect(seen).toEqual([0, 2, 0, 2, 1]);
+  });
+
+  it("gets the original value at each attempt, from the topics of the consumer's option", async () => {
+    const shop = await Shop.open(['{"cents":1}']);
+    const consumer = shop.consumer({ topics: [topic("orders", { value: json<{ cents: number }>() })] });
+    await consumer.subscribe();
+    const seen: number[] = [];
+    const eachRecord = ({ value }: { value: { cents: number } }): void => {
+      seen.push(value.cents++);
+      throw new Error("the database is away");
+    };
+    const run = consumer.run({ eachRecord, onError: retry({ attempts: 3 }) });
+    await expect(shop.cluster.run(run)).rejects.toThrow("failed 3 times");
+    expect(seen).toEqual([1, 1, 1]);
+    await expect(shop.consumer().subscribe()).rejects.toThrow("pass topics, or set");
+  });
+
+  it('that stops the run has its record read again, also with "latest" and no commit', async () => {
+    const shop = await Shop.open(["old"]);
+    await shop.run(() => ({ eachRecord: () => Promise.reject(new Error("no price")) }), {
+      offsetReset: "latest",
+    });
+    await shop.write("orders", letters);
+    await shop.pass(1_000);
+    expect([shop.errors.length, await shop.committed()]).toEqual([1, 1]);
+  });
+});

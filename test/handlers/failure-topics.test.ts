@@ -1,0 +1,61 @@
+// test: retry and dead-letter topics with patterns, several groups and large records, against a real broker.
+import { expect, it } from "vitest";
+import type { ConsumerRecord } from "../../client/consumer/consumer-record.ts";
+import { deadLetter, retryTopics } from "../../client/run/failure-policy.ts";
+import { runPipeline } from "../../client/run/pipeline.ts";
+import { Shop, textOf } from "./shop-fixture.ts";
+
+/** Notes where it was called, and fails for values that begin with "bad". */
+function handlerOf(seen: string[]): (record: ConsumerRecord) => void {
+  return ({ topic, value }) => {
+    seen.push(`${topic} ${textOf(value).slice(0, 4)}`);
+    if (textOf(value).startsWith("bad")) throw new Error("no price");
+  };
+}
+
+it.each([[["orders"]], [/^orders/]])("two groups on %s handle only their own failures", async (topics) => {
+  const shop = await Shop.open(["bad"]);
+  const billing: string[] = [];
+  const shipping: string[] = [];
+  const onError = retryTopics({ delaysMs: [100] }).orElse(deadLetter());
+  await shop.run(() => ({ eachRecord: handlerOf(billing), onError }), {}, topics);
+  const eachRecord = ({ topic }: ConsumerRecord): unknown => shipping.push(topic);
+  await shop.run(() => ({ eachRecord, onError }), { groupId: "shipping" }, topics);
+  await shop.pass(20_000);
+  expect([billing, shipping]).toEqual([["orders bad", "orders-retry-1 bad"], ["orders"]]);
+  const names = (await shop.cluster.run(shop.cluster.admin.listTopics())).map(({ name }) => name);
+  expect(names.filter((name) => name.startsWith("orders"))).toEqual([
+    "orders",
+    "orders-dlq",
+    "orders-retry-1",
+  ]);
+});
+
+it("a run waits for a topic that does not exist yet", async () => {
+  const shop = await Shop.open(null);
+  await shop.run(() => ({ eachRecord: handlerOf([]), onError: deadLetter() }));
+  await shop.create("orders", ["bad"]);
+  await shop.pass(3_000);
+  expect([shop.errors, await shop.read("orders-dlq")]).toEqual([[], ["bad"]]);
+});
+
+it.each([
+  ["run", "new"],
+  ["run", "small"],
+  ["pipeline", "new"],
+  ["pipeline", "small"],
+])("a %s moves a record of 2 MB to a %s dead-letter topic", async (way, deadLetterTopic) => {
+  const shop = await Shop.open(["bad".padEnd(2_000_000, "x"), "next"]);
+  if (deadLetterTopic === "small") await shop.create("orders-dlq", [], 1_000_000);
+  const seen: string[] = [];
+  const options = { eachRecord: handlerOf(seen), onError: deadLetter() };
+  const { env, bootstrap } = shop.cluster;
+  if (way === "run") await shop.run(() => options);
+  else {
+    const pipeline = runPipeline(env, { bootstrap, groupId: "billing", from: ["orders"], ...options });
+    pipeline.catch((error: Error) => shop.errors.push(error));
+  }
+  await shop.pass(5_000);
+  expect([shop.errors, seen.at(-1)]).toEqual([[], "orders next"]);
+  expect((await shop.read("orders-dlq")).map(({ length }) => length)).toEqual([2_000_000]);
+});
