@@ -321,11 +321,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     if (this.#isClosed) throw closedError();
     const { committer } = this.#needGroup("seekToCommitted");
     const { runner } = this.#runs;
-    if (runner === null) await committer.seekToCommitted();
-    else {
-      runner.rewinds.seekToCommitted(runner.runningCall());
-      committer.positions.takeCutOff();
-    }
+    runner?.rewinds.seekToCommitted(runner.runningCall());
+    await committer.seekToCommitted((reader) => !runner?.partitions.find(reader));
     this.#assigned.notifyAndFetch();
   }
 

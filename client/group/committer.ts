@@ -198,10 +198,12 @@ export class OffsetCommitter {
   }
 
   /** See `ConsumerClient.seekToCommitted`. */
-  async seekToCommitted(): Promise<void> {
+  async seekToCommitted(isChosen = (_reader: PartitionReader): boolean => true): Promise<void> {
     const { assigned } = this.#deps;
-    const readers = assigned.all.map(({ reader }) => reader).filter((reader) => reader.hasUncommitted);
-    const committed = await this.committed(readers);
+    const readers = assigned.all
+      .map(({ reader }) => reader)
+      .filter((reader) => reader.hasUncommitted && isChosen(reader));
+    const committed = readers.length === 0 ? [] : await this.committed(readers);
     for (const [index, reader] of readers.entries()) {
       // Meanwhile the group may have given the partition to another member.
       if (assigned.find(reader) !== reader) continue;

@@ -60,7 +60,7 @@ export class Transaction {
   readonly #claims: OffsetClaim[] = [];
   #mayBeCommitted = false;
   readonly #begunBy = currentCall();
-  readonly #onAborted = this.#begunBy?.beginTransaction();
+  readonly #onEnded = this.#begunBy?.beginTransaction();
   #aborting: Promise<void> | null = null;
 
   /** Throws ClientError WRONG_TRANSACTION_STATE, PRODUCER_FENCED. */
@@ -239,6 +239,7 @@ export class Transaction {
   async #abort(reason: ClientError): Promise<void> {
     const { session } = this.#host;
     this.#state = "aborting";
+    this.#onEnded?.(false);
     // The caller may be a delivery report, in the middle of the producer's work.
     await Promise.resolve();
     this.#host.failRecords(reason);
@@ -254,7 +255,7 @@ export class Transaction {
   #end(state: "committed" | "aborted" | "uncertain"): void {
     this.#state = state;
     this.#host.end();
-    if (state === "aborted") this.#onAborted?.();
+    if (state === "committed") this.#onEnded?.(true);
     // A producer that was fenced while it committed cannot find out the outcome.
     for (const claim of this.#claims)
       claim.ended(this.#mayBeCommitted && state === "aborted" ? "uncertain" : state);

@@ -125,6 +125,8 @@ class ConsumerRunSource<R> implements RunSource<R> {
     if (batch === null) return null;
     const { reader, records, nextOffset, highWatermark } = batch;
     const { topic, partition, positionId } = reader;
+    // Otherwise `uncommitted` does, which is more exact.
+    if (this.#deps.settings.autoCommit) reader.countUncommitted();
     return {
       topic,
       partition,
@@ -186,9 +188,10 @@ class ConsumerRunSource<R> implements RunSource<R> {
     return this.commits?.claim(offsets, begunBy) ?? null;
   }
 
-  withholdCommits(partition: TopicPartition): void {
+  withholdCommits(partition: TopicPartition): number {
     const reader = this.#deps.assigned.find(partition);
     if (reader !== null) this.#deps.group?.committer.withhold(reader);
+    return reader?.positionId ?? -1;
   }
 
   async rewind(...[partition, to]: Parameters<RunSource<R>["rewind"]>): Promise<void> {

@@ -24,8 +24,8 @@ export interface OffsetClaims {
 
 export interface CurrentCall {
   readonly run: OffsetClaims;
-  /** The handler begins a transaction. Returns the function to call if that is aborted. */
-  beginTransaction(): () => void;
+  /** The handler begins a transaction. Returns the function that reports its end. */
+  beginTransaction(): (isCommitted: boolean) => void;
 }
 
 /** Marks offsets that come from a consumer with a run, so that they are claimed outside handlers too. */

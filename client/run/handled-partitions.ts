@@ -4,6 +4,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { HandlerCall } from "./handler-calls.ts";
 import { HandledPartition, type Job, offsetAfter } from "./jobs.ts";
+import type { ManualCommits } from "./manual-commits.ts";
 import type { RunTopic } from "./retry-topics.ts";
 import type { RunSettings } from "./run-options.ts";
 import type { RunBatch } from "./run-source.ts";
@@ -21,6 +22,8 @@ export class HandledPartitions<R> {
   readonly #partitions = new Map<string, HandledPartition<R>>();
   /** The last retired position id of each partition. A retired id is never used again. */
   readonly #retiredIds = new Map<string, number>();
+  /** What was uncommitted before a seek stays so at the new position. */
+  readonly #beforeSeek = new Map<string, ManualCommits>();
 
   constructor(
     clock: Clock,
@@ -42,6 +45,8 @@ export class HandledPartitions<R> {
     const known = this.#partitions.get(key);
     if (known !== undefined) return known.isClosed || known.positionId !== batch.positionId ? null : known;
     const partition = new HandledPartition<R>(batch, runTopic);
+    partition.commits = this.#beforeSeek.get(key) ?? partition.commits;
+    this.#beforeSeek.delete(key);
     this.#partitions.set(key, partition);
     return partition;
   }
@@ -98,7 +103,7 @@ export class HandledPartitions<R> {
   /** The application commits everything that is processed. */
   coverAll(): void {
     this.hasManualCommits = true;
-    for (const { commits } of this.#partitions.values()) {
+    for (const commits of [...this.all().map((one) => one.commits), ...this.#beforeSeek.values()]) {
       commits.cover(Number.POSITIVE_INFINITY);
       commits.isOwed = true;
     }
@@ -118,6 +123,20 @@ export class HandledPartitions<R> {
     });
     await withTimeout(this.#clock, this.#times.closeTimeoutMs, Promise.all(ended));
     grace.cancel();
+  }
+
+  /** Retires a partition whose position has changed. */
+  retireAtSeek(partition: HandledPartition<R>): void {
+    this.retire(partition);
+    if (partition.isRewinding) return;
+    partition.commits.sought();
+    this.#beforeSeek.set(topicPartitionKey(partition), partition.commits);
+  }
+
+  /** The partitions continue from their committed offsets, here or in another member; all of them if null. */
+  dropUncommitted(partitions: readonly TopicPartition[] | null): void {
+    if (partitions === null) this.#beforeSeek.clear();
+    for (const partition of partitions ?? []) this.#beforeSeek.delete(topicPartitionKey(partition));
   }
 
   /** Ignores the outcome of its handlers from now on. */

@@ -36,8 +36,9 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
   isCommittedByTransaction = false;
   /** Its transaction was aborted with the results of records that already count as processed. */
   hasAbortedOthers = false;
-  /** Its last transaction was aborted. */
-  hasAborted = false;
+  /** How many of its transactions were committed before the first that was aborted; null if none was. */
+  #commitsBeforeAbort: number | null = null;
+  #commits = 0;
   /** It has continued to work after a transaction that committed all its records. */
   isPartlyCommitted = false;
   /** The run stops, and its records from `marked` on are to be read again, even if they are committed. */
@@ -101,18 +102,30 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
     return false;
   }
 
-  /** True if it has returned before the end of its batch, and wants the rest later. */
-  get hasLeftRest(): boolean {
-    const isInterrupted = this.hasPaused || this.#controller?.signal.aborted === true;
-    return isInterrupted && this.marked > this.first && this.job.processed < this.job.records.length;
+  /**
+   * True if it has returned before the end of its batch, and leaves the rest for later. `marksAll` says that
+   * the handler has so far marked every batch to its end.
+   */
+  hasLeftRest(marksAll: boolean): boolean {
+    const isInterrupted = this.hasPaused || this.partition.isClosed;
+    const usesMarks = marksAll || this.marked > this.first;
+    return isInterrupted && usesMarks && this.job.processed < this.job.records.length;
   }
 
-  beginTransaction(): () => void {
+  /**
+   * Whether results of the unprocessed records before this one may have been aborted. They were not if each
+   * has had a transaction of its own.
+   */
+  mayHaveAbortedBefore(index: number): boolean {
+    return index > this.job.processed && (this.#commitsBeforeAbort ?? Infinity) < index - this.first;
+  }
+
+  beginTransaction(): (isCommitted: boolean) => void {
     const { marked, committed } = this;
-    this.hasAborted = false;
-    return () => {
-      this.hasAborted = true;
-      if (this.isOver || this.marked <= Math.max(marked, committed)) return;
+    return (isCommitted) => {
+      if (isCommitted) this.#commits++;
+      else this.#commitsBeforeAbort ??= this.#commits;
+      if (isCommitted || this.isOver || this.marked <= Math.max(marked, committed)) return;
       this.marked = marked;
       this.hasAbortedOthers = true;
     };
@@ -121,6 +134,7 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
   /** The application commits its records below the offset. */
   finishUpTo(end: number): void {
     this.committed = Math.max(this.committed, this.countBelow(end));
+    this.job.committed = Math.max(this.job.committed ?? 0, this.committed);
   }
 
   /** How many records of the job lie below the offset or are processed. */

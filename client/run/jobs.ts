@@ -28,6 +28,10 @@ export interface Job<R> {
   /** How many times a handler was called starting with that record. */
   attempts: number;
   wasCalled?: boolean;
+  /** The most records that any of its calls has committed. */
+  committed?: number;
+  /** By offset: attempts of records that have failed while earlier ones were unprocessed. */
+  attemptsOutOfTurn?: Map<number, number>;
 }
 
 /** A partition while its records are given to handlers. */
@@ -40,7 +44,7 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   readonly calls = new Set<{ readonly isOver: boolean; abort(): void }>();
   /** Called once each, when no work is running. */
   readonly onIdle = new Set<() => void>();
-  readonly commits = new ManualCommits();
+  commits = new ManualCommits();
   /** Batches from its next position, which wait until its handlers have ended. */
   readonly waitingBatches: RunBatch<R>[] = [];
   /** The offset after the furthest record that a handler was called for. */
@@ -55,6 +59,8 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   isSuperseded = false;
   /** Where it is read again from, once its handlers have ended; null if it is not being rewound. */
   rewindTo: RewindTarget | null = null;
+  /** The consumer's position id when the rewind was requested. A later seek takes precedence. */
+  rewindFromId = -1;
   /** The partition was lost, or the time for its handlers is over: their outcome is ignored. */
   isRetired = false;
 
@@ -187,6 +193,15 @@ export function retryStateOf<R>({ partition }: Job<R>, { raw }: JobRecord<R>): R
   const { offset, timestamp } = raw;
   const origin = { topic: partition.topic, partition: partition.partition, offset, timestamp };
   return { origin, attempts: 0, dueMs: 0 };
+}
+
+/** Counts a failure of a record that is not the job's next one. Returns the job as that record sees it. */
+export function failedOutOfTurn<R>(job: Job<R>, index: number): Job<R> {
+  const { offset } = job.records[index]!.raw;
+  job.attemptsOutOfTurn ??= new Map();
+  const attempts = (job.attemptsOutOfTurn.get(offset) ?? 0) + 1;
+  job.attemptsOutOfTurn.set(offset, attempts);
+  return { ...job, processed: index, attempts };
 }
 
 /** The offset after the first `count` records of the job. */

@@ -43,6 +43,12 @@ export class ManualCommits {
     this.#deferred = Math.max(this.#deferred, offset);
   }
 
+  /** After a seek, the records below a deferred offset are new work. */
+  sought(): void {
+    this.#deferred = 0;
+    this.isOwed = false;
+  }
+
   /** The application has moved the committed offset back from `end`. */
   uncover(offset: number, end: number): void {
     this.#deferred = 0;

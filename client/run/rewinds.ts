@@ -82,6 +82,7 @@ export class Rewinds<R> {
   seekToCommitted(caller: HandlerCall<R> | null): void {
     if (caller !== null) caller.hasRewound = true;
     this.#deps.partitions.hasLostUncommitted = false;
+    this.#deps.partitions.dropUncommitted(null);
     for (const partition of this.#deps.partitions.all()) this.#rewind(partition, "committed", 0);
   }
 
@@ -97,17 +98,17 @@ export class Rewinds<R> {
     const { onError } = this.#deps;
     withCall(undefined, () =>
       this.#drain(partition)
-        .then(() => this.#forget(partition))
+        .then(() => partition.isRewinding || this.#forget(partition))
         .catch(onError),
     );
   }
 
   #rewind(partition: HandledPartition<R>, to: RewindTarget, delayMs: number): void {
-    if (partition.isSuperseded) return;
     const wasRewinding = partition.isRewinding;
-    if (!wasRewinding || to === "committed") partition.rewindTo = to;
+    if (to !== "committed" && (wasRewinding || partition.isSuperseded)) return;
+    partition.rewindTo = to;
+    partition.rewindFromId = this.#deps.source.withholdCommits(partition);
     if (wasRewinding) return;
-    this.#deps.source.withholdCommits(partition);
     // The caller may be a handler, which the new work must not belong to.
     const rewound = withCall(undefined, () => this.#seekBack(partition, delayMs))
       .catch(this.#deps.onError)
@@ -121,8 +122,14 @@ export class Rewinds<R> {
     while (!partition.isRetired) {
       try {
         const isInDoubt = partition.rewindTo === "unprocessed" && partition.commits.isInDoubt;
-        await source.rewind(partition, isInDoubt ? "uncertain" : partition.rewindTo!);
-        this.#forget(partition);
+        const { topic, rewindTo, rewindFromId: positionId } = partition;
+        await source.rewind(
+          { topic, partition: partition.partition, positionId },
+          isInDoubt ? "uncertain" : rewindTo!,
+        );
+        // Otherwise `seekToCommitted` was called meanwhile.
+        if (partition.rewindTo === rewindTo && partition.rewindFromId === positionId) this.#forget(partition);
+        else partition.rewindFromId = source.withholdCommits(partition);
       } catch (error) {
         if (!isRetriable(error) && !partition.isRetired) throw error;
       }
@@ -138,7 +145,7 @@ export class Rewinds<R> {
   /** Drops the records of a partition's former position, and continues with those of the new one. */
   #forget(partition: HandledPartition<R>): void {
     if (partition.isRetired) return;
-    this.#deps.partitions.retire(partition);
+    this.#deps.partitions.retireAtSeek(partition);
     if (partition.isPaused) this.#deps.source.resume([partition]);
     this.#deps.onRetired(partition);
   }

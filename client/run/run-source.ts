@@ -89,8 +89,8 @@ export interface RunSource<R> extends OffsetClaims {
   commitBelow(limits: readonly (TopicPartition & { readonly offset: number })[]): Promise<void>;
   /** A handler may have put results of the partition into a transaction that lacks their offsets. */
   uncommitted(partition: TopicPartition): void;
-  /** Nothing is committed for the partition until its position changes, or the run ends and rewinds it. */
-  withholdCommits(partition: TopicPartition): void;
+  /** Nothing is committed for the partition until its position changes. Returns its position id. */
+  withholdCommits(partition: TopicPartition): number;
   /** Reads the partition again. Does nothing for a former position id. */
   rewind(partition: PartitionAt, to: RewindTarget): Promise<void>;
   /**

@@ -83,7 +83,7 @@ describe("a run", () => {
       rewind: async () => {},
       takeBack: async () => {},
       commitStarts: async () => {},
-      withholdCommits: () => {},
+      withholdCommits: () => -1,
       groupId: null,
       topicNames: () => ["orders"],
       pattern: () => null,

@@ -22,7 +22,14 @@ import {
   HandlerCall,
   joinSmallBatches,
 } from "./handler-calls.ts";
-import { type HandledPartition, type Job, jobsOf, offsetAfter, withoutRecords } from "./jobs.ts";
+import {
+  failedOutOfTurn,
+  type HandledPartition,
+  type Job,
+  jobsOf,
+  offsetAfter,
+  withoutRecords,
+} from "./jobs.ts";
 import { FailureTopics } from "./retry-topics.ts";
 import { Rewinds } from "./rewinds.ts";
 import { FailedRecordError, type RunOptions, type RunSettings, readRunOptions } from "./run-options.ts";
@@ -79,6 +86,8 @@ export class Runner<R> {
   #endedCallsAtPoll = 0;
   #isBeginning = false;
   #mustBeginMore = false;
+  /** Whether the handler has marked every batch to its end; null before the first. */
+  #marksAll: boolean | null = null;
 
   /** Throws ClientError INVALID_OPTION. */
   constructor(deps: RunDeps<R>, options: RunOptions<R>) {
@@ -172,7 +181,7 @@ export class Runner<R> {
     for (const one of partitions) {
       const partition = this.partitions.find(one);
       if (partition !== null) this.#followPause(partition);
-      if (partition === call?.partition) call.hasPaused = partition.isHeld;
+      if (partition === call?.partition) call.hasPaused ||= partition.isHeld;
     }
     // Not at once: the caller does not expect handlers to run inside `resume`.
     this.#timer.atLatest(this.#deps.env.clock.monotonicMs());
@@ -357,10 +366,11 @@ export class Runner<R> {
 
   #returned(work: Work<Job<R>>, call: HandlerCall<R>): void {
     if (call.mayHaveStopped) this.#abandon(work);
-    else if (call.hasLeftRest) {
+    else if (call.hasLeftRest(this.#marksAll === true)) {
       call.job.attempts = 0;
       this.#callAgain(work, 0);
     } else {
+      this.#marksAll = this.#marksAll !== false && call.marked === call.job.records.length;
       this.#noteUncommitted(call, call.job.records.length);
       this.#finish(work);
     }
@@ -397,15 +407,15 @@ export class Runner<R> {
     const index = job.records.findIndex((record) => record.raw.offset === named);
     const isSingle = index >= job.processed;
     // The results of the records before it went down with the transaction, so they are not processed.
-    const isOutOfTurn = index > job.processed && call.hasAborted;
+    const isOutOfTurn = call.mayHaveAbortedBefore(index);
     if (isSingle && index > 0 && !isOutOfTurn) this.#processedInCall(call, index);
     // Attempts count for the first unprocessed record, which is another one now.
     if (job.processed !== call.first) job.attempts = 1;
-    const failed = isOutOfTurn ? { ...job, processed: index } : job;
+    const failed = isOutOfTurn ? failedOutOfTurn(job, index) : job;
     const outcome = await this.#failures.handle(failed, error, { isSingle, signal: call.signal });
     if (partition.isRetired) return;
     if (outcome.kind === "stop") {
-      call.isUndone = call.committed > job.processed;
+      call.isUndone = (job.committed ?? 0) > job.processed;
       call.marked = job.processed;
       this.#end(outcome.error);
     }
@@ -500,6 +510,7 @@ export class Runner<R> {
         this.partitions.hasLostUncommitted = true;
       this.partitions.retire(partition);
     }
+    this.partitions.dropUncommitted(partitions);
     this.#beginWork();
     if (why === "revoked") await this.#commitLast(this.#commitOwed(handled), lastCommitMaxMs);
   }

@@ -126,10 +126,11 @@ describe("commit() in a handler", () => {
   it("is taken back if the record then stops the run", async () => {
     const shop = await Shop.open(letters);
     await shop.run((consumer) => ({
-      eachRecord: async ({ offset }) => {
-        await consumer.commit();
+      eachRecord: async ({ offset }, { attempt }) => {
+        if (attempt === 1) await consumer.commit();
         if (offset === 1) throw new Error("no price");
       },
+      onError: retry({ attempts: 2 }),
     }));
     expect([shop.errors.length, await shop.committed()]).toEqual([1, 1]);
   });
@@ -149,7 +150,85 @@ describe("commit() in a handler", () => {
   });
 });
 
+describe("a batch with several transactions", () => {
+  it("does not repeat the records that had their own", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run(() => ({
+      eachBatch: async ({ records }) => {
+        for (const { value, offset } of records) {
+          await shop.transactional.transaction((tx) => {
+            if (offset === 1) throw new FailedRecordError(offset, new Error("no price"));
+            tx.send({ topic: "results", value });
+          });
+        }
+      },
+      onError: retry({ attempts: 2 }).orElse(deadLetter()),
+    }));
+    expect([await shop.read("results"), await shop.read("orders-dlq")]).toEqual([["a", "c"], ["b"]]);
+  });
+
+  it("keeps aborted records after another transaction, and counts attempts for each", async () => {
+    const shop = await Shop.open(letters);
+    const failing = [1, 2];
+    await shop.run((consumer) => ({
+      eachBatch: async ({ records }) => {
+        const offset = failing.shift();
+        if (offset === undefined) return await copy(shop, consumer, records);
+        await shop.transactional.beginTransaction().abort();
+        await shop.transactional.transaction((tx) => void tx.send({ topic: "results", value: "error" }));
+        throw new FailedRecordError(offset, new Error("no price"));
+      },
+      onError: retry({ attempts: 2 }).orElse(deadLetter()),
+    }));
+    expect(await shop.read("results")).toEqual(["error", "error", ...letters]);
+  });
+});
+
+describe("after a seek", () => {
+  it.each([0, 100])("seekToCommitted() still rewinds, %i ms later", async (delayMs) => {
+    const shop = await Shop.open(letters);
+    const seen: number[] = [];
+    await shop.run((consumer) => ({
+      eachRecord: async (record) => {
+        if (seen.push(record.offset) !== 2) return;
+        await consumer.seek(record, { offset: 3 });
+        if (delayMs === 0) await consumer.seekToCommitted();
+        else void shop.sleep(delayMs).then(() => consumer.seekToCommitted());
+      },
+    }));
+    expect(seen).toEqual([0, 1, 0, 1, 2]);
+  });
+
+  it("a run does not commit records that the application has left uncommitted", async () => {
+    const shop = await Shop.open([...letters, "bad"]);
+    const consumer = await shop.run((own) => ({
+      eachRecord: async (record) => {
+        if (record.offset === 0) await own.commit();
+        if (record.offset === 2) await own.seek(record, { offset: 3 });
+        if (record.offset === 3) throw new Error("no price");
+      },
+      onError: deadLetter(),
+    }));
+    await shop.cluster.run(consumer.close());
+    expect([await shop.read("orders-dlq"), await shop.committed()]).toEqual([["bad"], 1]);
+  });
+});
+
 describe("a handler", () => {
+  it("that marks a part of its batch and closes leaves the rest uncommitted", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run(
+      (consumer) => ({
+        eachBatch: async (_batch, { processed }) => {
+          processed(0);
+          await consumer.close();
+        },
+      }),
+      { autoCommit: true },
+    );
+    expect(await shop.committed()).toBe(1);
+  });
+
   it("that pauses its partition gets no more of it until it is resumed", async () => {
     const shop = await Shop.open(letters);
     const seen: number[] = [];

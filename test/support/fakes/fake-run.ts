@@ -175,7 +175,7 @@ export class FakeConsumer implements RunSource<FakeRecord> {
   readonly isPausedByApplication = (): boolean => false;
   readonly uncommitted = (): void => {};
   readonly commitBelow = async (): Promise<void> => {};
-  readonly withholdCommits = (): void => {};
+  readonly withholdCommits = (): number => -1;
   readonly takeBack = async (): Promise<void> => {};
   readonly commitStarts = async (): Promise<void> => {};
   readonly rewind = (): Promise<void> => Promise.reject(new Error("this consumer cannot rewind"));
