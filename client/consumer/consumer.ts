@@ -443,8 +443,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    */
   readToEnd(options: ReadToEndOptions = {}): AsyncIterableIterator<RecordOf<T>> {
     const findEnds = async (): Promise<Map<PartitionReader, number>> => {
-      const readers = this.#assigned.all.map((item) => item.reader);
       const isStopped = (): boolean => this.#isClosed || options.signal?.aborted === true;
+      await this.#group?.firstAssignment(isStopped);
+      const readers = this.#assigned.all.map((item) => item.reader);
       if (!options.stableOnly) await this.#check.waitForCommitted(readers.map(boundOf), isStopped);
       if (isStopped()) return new Map();
       const found = await this.#check.lookUp(

@@ -2,7 +2,7 @@
 // timeout. A consumer that stops asking for records leaves the group, so that others get its partitions.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
@@ -38,6 +38,9 @@ import { TopicLookup } from "./topic-lookup.ts";
  * within this time, and read once the other members learn of them through a heartbeat.
  */
 const topicCheckMs = 1_500;
+/** A new member gets its partitions only after their former owners have noticed it and given them up. */
+const assignmentWaitMs = 10_000;
+const assignmentPollMs = 20;
 /** Time limits for each step of closing. */
 const closeTimes = {
   /** The request or rebalance that the membership has started. */
@@ -90,6 +93,8 @@ export class GroupSession {
   /** The brokers or the group do not support the consumer protocol. */
   #isClassicOnly = false;
   #leaving: Promise<void> | null = null;
+  /** Monotonic; null until the member has first joined since it subscribed. */
+  #joinedAtMs: number | null = null;
   #isWatchingPolls = false;
   #isClosed = false;
 
@@ -175,6 +180,25 @@ export class GroupSession {
     return { ...this.#deps.topicOf(original), name };
   }
 
+  /**
+   * Waits until a member that has just subscribed has partitions, or seems to get none. Rejects with
+   * ClientError TIMED_OUT if it cannot join.
+   */
+  async firstAssignment(isStopped: () => boolean): Promise<void> {
+    const { env, assigned, settings, groupId } = this.#deps;
+    const beganMs = env.clock.monotonicMs();
+    while (this.#membership !== null && assigned.all.length === 0 && !isStopped()) {
+      const nowMs = env.clock.monotonicMs();
+      if (nowMs - (this.#joinedAtMs ?? nowMs) >= assignmentWaitMs) return;
+      if (this.#joinedAtMs === null && nowMs - beganMs >= settings.apiTimeoutMs) {
+        const text = `readToEnd: could not join the group ${groupId} within ${settings.apiTimeoutMs} ms`;
+        throw new ClientError("TIMED_OUT", text);
+      }
+      assigned.polled();
+      await sleep(env.clock, assignmentPollMs);
+    }
+  }
+
   rejoin(reason: string): void {
     this.#membership?.member.rejoin(reason);
   }
@@ -258,6 +282,8 @@ export class GroupSession {
       await Promise.race([assigned.waitForLastLoop(), graceOver]);
       await this.#leaving;
     }
+    // Stopping the member would cut its commit and its listener short.
+    if (partitions.revoking !== null) await this.#wait(partitions.revoking, closeTimes.commitMs);
     const membership = this.#membership;
     membership?.member.stop();
     if (membership !== null) await this.#wait(membership.ended, closeTimes.membershipMs);
@@ -285,6 +311,7 @@ export class GroupSession {
   }
 
   #enter(): void {
+    this.#joinedAtMs = null;
     this.#deps.assigned.isOfGroup = true;
     this.#deps.assigned.clearFailure();
     this.#join();
@@ -411,6 +438,7 @@ export class GroupSession {
       const { groupId, settings, env } = this.#deps;
       const { memberId, generationOrMemberEpoch, protocol } = this.identity;
       if (protocol === null) return;
+      this.#joinedAtMs ??= env.clock.monotonicMs();
       const facts = { groupId, memberId, generationOrMemberEpoch, protocol, ...how };
       emitEvent(settings.onEvent, { kind: "groupJoined", ...facts });
       env.log.info(facts, "joined the group");

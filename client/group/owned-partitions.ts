@@ -55,8 +55,9 @@ export class OwnedPartitions {
   /** By name: how far partitions were read that this member has given up. */
   readonly #formerTopics = new Map<string, TopicEnd>();
   #assignmentIds = 0;
-  /** No `onAssigned` may follow the last `onRevoked`. */
-  #isRevokedAtClose = false;
+  /** No `onAssigned` may follow the `onRevoked` of these. */
+  readonly #revoked = new WeakSet<PartitionReader>();
+  #revoking: Promise<void> | null = null;
 
   constructor(deps: OwnedPartitionsDeps) {
     this.#deps = deps;
@@ -78,10 +79,29 @@ export class OwnedPartitions {
    */
   async revoke(partitions: readonly TopicPartition[], timeoutMs: number, lost: Promise<void>): Promise<void> {
     if (partitions.length === 0) return;
+    const revoking = this.#revoke(partitions, timeoutMs, lost);
+    this.#revoking = revoking;
+    await revoking;
+    if (this.#revoking === revoking) this.#revoking = null;
+  }
+
+  /** The revocation in progress, if any. */
+  get revoking(): Promise<void> | null {
+    return this.#revoking;
+  }
+
+  async #revoke(
+    partitions: readonly TopicPartition[],
+    timeoutMs: number,
+    lost: Promise<void>,
+  ): Promise<void> {
     const { env, settings, assigned } = this.#deps;
     const deadlineMs = env.clock.monotonicMs() + timeoutMs;
     const leftMs = (): number => Math.max(0, deadlineMs - env.clock.monotonicMs());
-    for (const partition of partitions) assigned.find(partition)?.hold();
+    for (const reader of partitions.flatMap((partition) => assigned.find(partition) ?? [])) {
+      reader.hold();
+      this.#revoked.add(reader);
+    }
     assigned.notifyAndFetch();
     let isLost = false;
     const gone = lost.then(() => {
@@ -142,7 +162,7 @@ export class OwnedPartitions {
     const kept = assigned.all.filter(({ reader }) => !keys.has(topicPartitionKey(reader)));
     assigned.set([...kept, ...added]);
     await this.#findStarts(added.map((item) => item.reader).filter((reader) => reader.position < 0));
-    if (partitions.length > 0 && !this.#isRevokedAtClose) {
+    if (added.some(({ reader }) => !this.#revoked.has(reader))) {
       await this.#wait(this.#callListener(settings.onAssigned, partitions), timeoutMs);
       this.#emit("partitionsAssigned", partitions);
     }
@@ -160,7 +180,7 @@ export class OwnedPartitions {
 
   /** Call while the consumer closes, after its last commit. */
   async callRevokedAtClose(timeoutMs: number): Promise<void> {
-    this.#isRevokedAtClose = true;
+    for (const { reader } of this.#deps.assigned.all) this.#revoked.add(reader);
     const partitions = this.all;
     if (partitions.length === 0) return;
     await this.#wait(this.#callListener(this.#deps.settings.onRevoked, partitions), timeoutMs);

@@ -184,6 +184,16 @@ describe("a batch with several transactions", () => {
   });
 });
 
+it.each(["classic", "consumer"] as const)(
+  "readToEnd() waits for a new %s member's partitions",
+  async (protocol) => {
+    const shop = await Shop.open(letters);
+    const consumer = shop.consumer({ groupProtocol: protocol });
+    await consumer.subscribe(["orders"]);
+    expect(await shop.cluster.run(Array.fromAsync(consumer.readToEnd()))).toHaveLength(3);
+  },
+);
+
 describe("after a seek", () => {
   it.each([0, 100])("seekToCommitted() still rewinds, %i ms later", async (delayMs) => {
     const shop = await Shop.open(letters);

@@ -55,6 +55,11 @@ export class GroupModel {
     return `${this.plan.id} ${id}`;
   }
 
+  #wasMoved(id: string): boolean {
+    const isOwnRetry = (entry: Entry): boolean => entry.id === id && entry.group === this.plan.id;
+    return this.retried.has(id) || this.logs.all.some((log) => log.level > 0 && log.entries.some(isOwnRetry));
+  }
+
   #results(id: string): Entry[] {
     return this.logs.entriesOf(resultsTopic).filter((entry) => entry.id === this.resultOf(id));
   }
@@ -100,7 +105,7 @@ export class GroupModel {
       if (status !== "committed") continue;
       this.history.saw("transaction: committed");
       // A move to a retry topic is not part of any transaction. The client warns of that combination.
-      const mayRepeat = this.soughtAgain.has(id) || this.retried.has(id);
+      const mayRepeat = this.soughtAgain.has(id) || this.#wasMoved(id);
       if (seen.has(id) && !mayRepeat) this.history.fail("a transactional result is not repeated", result);
       seen.add(id);
     }
