@@ -7,7 +7,7 @@ import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { WakeSignal } from "../wake-signal.ts";
 import { type DeferredRecord, decodeConsumerRecord } from "./consumer-record.ts";
-import { type BatchSource, type FetchedBatch, nextValidBatch } from "./iteration.ts";
+import { type BatchSource, type FetchedBatch, keepIfValid } from "./iteration.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 import { SchemaGate } from "./schema-gate.ts";
 
@@ -173,13 +173,17 @@ export class AssignedPartitions {
    * Returns the next whole batch to a caller that reports its own progress (`processedInRun`), or null if the
    * consumer is closed or the signal aborted. Throws like an iteration.
    */
-  async takeBatch(signal: AbortSignal | undefined): Promise<FetchedBatch | null> {
+  async takeBatch(signal: AbortSignal | undefined): Promise<(FetchedBatch & { positionId: number }) | null> {
     this.polled();
     const stopReading = this.#startReading(signal);
     try {
-      const batch = await nextValidBatch(() => this.#next(signal, null));
-      batch?.reader.handOut(batch.nextOffset, batch.leaderEpoch, "run");
-      return batch;
+      for (;;) {
+        const batch = await this.#next(signal, null);
+        if (batch === null) return null;
+        if (!keepIfValid(batch)) continue;
+        batch.reader.handOut(batch.nextOffset, batch.leaderEpoch, "run");
+        return { ...batch, positionId: batch.reader.positionId };
+      }
     } finally {
       stopReading();
     }

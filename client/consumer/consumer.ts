@@ -364,6 +364,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   async seek(partition: TopicPartition, to: From): Promise<void> {
     const reader = this.#assigned.get(partition, "seek");
     const target = startTargetOf(to, "seek: the position");
+    // Even if the partition is back, another member may have committed the record.
+    if (this.#retriesBySeek && this.#assigned.lostInLoop !== null)
+      throw new ClientError("NOTHING_ASSIGNED", "seek: the partition of this record was lost");
     const isRetry = this.#retriesBySeek && "offset" in target && reader.isInHand(target.offset);
     const { runner } = this.#runs;
     if (isRetry) reader.seekInSameTopic(target.offset, -1);
@@ -412,6 +415,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * Throws a `BrokerError` if a broker refuses to serve a partition or the group.
    */
   records(options: ReadOptions = {}): AsyncIterableIterator<RecordOf<T>> {
+    if (this.#runs.runner === null) this.#group?.dropRetryTopics();
     return new RecordIteration<RecordOf<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
     );
@@ -422,6 +426,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * the same: a batch counts as processed once the loop asks for the next one.
    */
   batches(options: ReadOptions = {}): AsyncIterableIterator<ConsumerBatch<T>> {
+    if (this.#runs.runner === null) this.#group?.dropRetryTopics();
     return new BatchIteration<ConsumerBatch<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
     );

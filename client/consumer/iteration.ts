@@ -112,17 +112,14 @@ function giveBack({ reader, version }: FetchedBatch): void {
 }
 
 /**
- * The next batch that may still be handed out. After a batch was taken, the application may seek or pause,
- * and the group may revoke the partition.
+ * Gives the batch back if it may not be handed out. At each `await` after it was taken, the application may
+ * seek or pause, and the group may revoke the partition.
  */
-export async function nextValidBatch(next: () => Promise<FetchedBatch | null>): Promise<FetchedBatch | null> {
-  for (;;) {
-    const batch = await next();
-    if (batch === null) return null;
-    const { reader, version } = batch;
-    if (reader.version === version && reader.state !== "held" && !reader.isPaused) return batch;
-    giveBack(batch);
-  }
+export function keepIfValid(batch: FetchedBatch): boolean {
+  const { reader, version } = batch;
+  if (reader.version === version && reader.state !== "held" && !reader.isPaused) return true;
+  giveBack(batch);
+  return false;
 }
 
 /** A record at a time. */
@@ -204,8 +201,9 @@ export class BatchIteration<Item> extends Iteration<Item> {
   async next(): Promise<IteratorResult<Item>> {
     this.returnFromLoop();
     for (;;) {
-      const batch = this.isOver ? null : await nextValidBatch(() => this.nextBatch());
+      const batch = this.isOver ? null : await this.nextBatch();
       if (batch === null) return { value: undefined, done: true };
+      if (!keepIfValid(batch)) continue;
       const { reader, leaderEpoch, nextOffset, highWatermark } = batch;
       let records: RecordList<unknown>;
       try {

@@ -85,6 +85,8 @@ export class ClassicMembership implements Membership {
   #failure: Error | null = null;
   /** The inputs of the current assignment: this member's topics and, for the leader, all partition counts. */
   #topics: readonly string[] = [];
+  /** For the leader: the topics of all members. */
+  #groupTopics: readonly string[] = [];
   #partitionCounts: ReadonlyMap<string, number> | null = null;
   /** Consecutive checks in which a topic was missing or had fewer partitions. */
   #misses = 0;
@@ -305,7 +307,8 @@ export class ClassicMembership implements Membership {
   }
 
   async #countPartitions(subscribed: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const shapes = await this.#deps.topics.shapes([...new Set(subscribed)], this.#topics);
+    this.#groupTopics = [...new Set(subscribed)];
+    const shapes = await this.#deps.topics.shapes(this.#groupTopics, this.#topics);
     return new Map([...shapes].map(([topic, { partitions }]) => [topic, partitions]));
   }
 
@@ -355,8 +358,8 @@ export class ClassicMembership implements Membership {
       const before = this.#partitionCounts;
       try {
         const subscribed = await topics.topicsOf(subscription());
-        // Topics of this member that did not exist may have been created.
-        const names = before === null ? [] : new Set([...before.keys(), ...this.#topics]);
+        // Topics that did not exist may have been created.
+        const names = before === null ? [] : new Set([...this.#groupTopics, ...this.#topics]);
         const now = await topics.partitionCounts([...names]);
         if (before !== this.#partitionCounts || !this.#isMember) continue;
         if (!hasSameNames(subscribed, this.#topics)) this.#joinAgain("the pattern matches other topics");

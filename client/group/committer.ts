@@ -87,10 +87,11 @@ export class OffsetCommitter {
   }
 
   /** Commits the first position of each partition that has no committed offset. */
-  async commitStarts(): Promise<void> {
+  async commitStarts(partitions: readonly TopicPartition[] | null): Promise<void> {
     const startOf = (reader: PartitionReader): number =>
       this.positions.acknowledged(reader) < 0 ? reader.firstPosition : -1;
-    const starts = this.#due(startOf, null);
+    const starts = this.#due(startOf, partitions === null ? null : topicPartitionKeys(partitions));
+    if (starts.length === 0) return;
     // Transactions with explicit offsets commit without this consumer.
     const committed = await this.committed(starts);
     await this.commitOffsets(starts.filter((_, index) => committed[index] === null));

@@ -6,6 +6,7 @@ import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
+import type { PartitionReader } from "../consumer/partition-reader.ts";
 import type { PositionCheck } from "../consumer/position-check.ts";
 import { asError, ClientError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
@@ -87,6 +88,8 @@ export class GroupSession {
   readonly #starts: StartOffsets;
   /** Retry topics of runs, and the topics whose definitions decode their records. */
   readonly #retryTopics = new Map<string, string>();
+  /** Partitions of dropped retry topics, which are paused until the group revokes them. */
+  readonly #dropped = new WeakSet<PartitionReader>();
   #subscription: Subscription | null = null;
   /** `ended` settles with `run` of the membership. */
   #membership: { readonly member: Membership; readonly ended: Promise<void> } | null = null;
@@ -229,10 +232,25 @@ export class GroupSession {
     const isNew = topics.some(({ name }) => !this.#retryTopics.has(name));
     for (const { name, original } of topics) this.#retryTopics.set(name, original);
     // A pattern may have matched them before the run began.
-    for (const item of this.#deps.assigned.all)
-      if (topics.some(({ name }) => name === item.reader.topic))
-        item.topic = this.#topicOf(item.reader.topic);
+    for (const item of this.#deps.assigned.all) {
+      if (!topics.some(({ name }) => name === item.reader.topic)) continue;
+      item.topic = this.#topicOf(item.reader.topic);
+      if (this.#dropped.delete(item.reader)) item.reader.resume();
+    }
     if (isNew) this.#membership?.member.subscriptionChanged();
+  }
+
+  /** Whatever reads next would take the retry topics of an earlier run for ordinary ones. */
+  dropRetryTopics(): void {
+    if (this.#retryTopics.size === 0) return;
+    for (const { reader } of this.#deps.assigned.all) {
+      const { topic } = reader;
+      if (!this.#retryTopics.has(topic) || this.topicNames.includes(topic) || this.pattern?.(topic)) continue;
+      reader.pause();
+      this.#dropped.add(reader);
+    }
+    this.#retryTopics.clear();
+    this.#membership?.member.subscriptionChanged();
   }
 
   /**

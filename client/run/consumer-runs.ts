@@ -60,6 +60,7 @@ export class ConsumerRuns<R> {
       const { committer } = group;
       source.commits = new RunCommits({ groupId: settings.groupId!, committer, assigned, runner });
       group.originalOf = (topic) => runner.originalOf(topic);
+      if (!runner.hasRetryTopics) group.dropRetryTopics();
     }
     this.#running = { runner, commits: source.commits };
     try {
@@ -123,8 +124,8 @@ class ConsumerRunSource<R> implements RunSource<R> {
     const { assigned } = this.#deps;
     const batch = await assigned.takeBatch(signal);
     if (batch === null) return null;
-    const { reader, records, nextOffset, highWatermark } = batch;
-    const { topic, partition, positionId } = reader;
+    const { reader, records, nextOffset, highWatermark, positionId } = batch;
+    const { topic, partition } = reader;
     // Otherwise `uncommitted` does, which is more exact.
     if (this.#deps.settings.autoCommit) reader.countUncommitted();
     return {
@@ -225,9 +226,10 @@ class ConsumerRunSource<R> implements RunSource<R> {
       await group!.committer.commitOffsets([{ topic, partition, offset }]);
   }
 
-  async commitStarts(): Promise<void> {
-    const { settings, group } = this.#deps;
-    if (!settings.autoCommit && settings.offsetReset === "latest") await group?.committer.commitStarts();
+  async commitStarts(partitions: readonly TopicPartition[] | null): Promise<void> {
+    const { settings, group, assigned } = this.#deps;
+    if (assigned.isOfGroup && !settings.autoCommit && settings.offsetReset === "latest")
+      await group?.committer.commitStarts(partitions);
   }
 
   /** What the run has not processed is read again by the next iteration or run. */

@@ -64,6 +64,14 @@ export class PipelineHandler<T extends AnyTopic> {
     this.#failureTopics = new FailureTopics(onError, { groupId, pattern: () => deps.pattern });
   }
 
+  /** They may have been deleted or recreated. Returns false if there were none. */
+  forgetDeadLetterTopics(): boolean {
+    const hadSome = this.#deadLetterTopics.size > 0;
+    this.#deadLetterTopics.clear();
+    this.#largest.clear();
+    return hadSome;
+  }
+
   /** A broker has refused a record as too large. Returns true if a dead-letter topic has more room now. */
   async makeRoom(): Promise<boolean> {
     const { topics } = this.#deps;

@@ -80,6 +80,8 @@ class Pipeline<T extends AnyTopic> {
   readonly #retries = new Map<string, Timer>();
   /** Why the consumer cannot continue. */
   #readingError: unknown = null;
+  /** The dead-letter topics have been looked up again since the last commit. */
+  #hasCheckedTopics = false;
   #madeRoomAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(env: ClientEnv, settings: PipelineSettings<T>) {
@@ -129,7 +131,10 @@ class Pipeline<T extends AnyTopic> {
       producer: () => this.#producer,
       offsets: { offsetsToCommit: () => this.#consumer.offsetsToCommit("processed") },
       commitIntervalMs,
-      onCommitted: () => this.#backoff.reset(),
+      onCommitted: () => {
+        this.#backoff.reset();
+        this.#hasCheckedTopics = false;
+      },
       onFailed: () => this.#reading.abort(),
     });
   }
@@ -173,7 +178,7 @@ class Pipeline<T extends AnyTopic> {
         await this.#prepare();
         await this.#readRecords();
       } catch (error) {
-        if (!this.#canContinue(error) && !(await this.#madeRoom(error))) throw error;
+        if (!this.#canContinue(error) && !(await this.#repairsDeadLetters(error))) throw error;
         this.#mustSeek = true;
         const isUsual = hasClientCode(error, "COMMIT_FENCED");
         const facts = { group: this.#settings.groupId, reason: asError(error).message };
@@ -239,9 +244,14 @@ class Pipeline<T extends AnyTopic> {
     return isRetriable(error) || hasClientCode(error, "COMMIT_FENCED", "COMMIT_UNCERTAIN");
   }
 
-  /** Whether a record was too large, and a dead-letter topic accepts larger ones now. */
-  async #madeRoom(error: unknown): Promise<boolean> {
-    if (!hasClientCode(error, "TRANSACTION_ABORTED") || causeIn(error, isTooLarge) === null) return false;
+  /** Whether a dead-letter topic may have refused the transaction, and may accept it next time. */
+  async #repairsDeadLetters(error: unknown): Promise<boolean> {
+    if (!hasClientCode(error, "TRANSACTION_ABORTED")) return false;
+    if (causeIn(error, isTooLarge) === null) {
+      if (this.#hasCheckedTopics) return false;
+      this.#hasCheckedTopics = true;
+      return this.#handler.forgetDeadLetterTopics();
+    }
     const { clock } = this.#env;
     if (await this.#handler.makeRoom()) this.#madeRoomAtMs = clock.monotonicMs();
     return clock.monotonicMs() - this.#madeRoomAtMs < newLimitMs;

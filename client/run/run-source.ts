@@ -99,7 +99,7 @@ export interface RunSource<R> extends OffsetClaims {
    */
   takeBack(partition: PartitionAt, offset: number): Promise<void>;
   /** Commits where partitions without an offset began, if the next run would begin at their ends instead. */
-  commitStarts(): Promise<void>;
+  commitStarts(partitions: readonly TopicPartition[] | null): Promise<void>;
 }
 
 /** Writes failed records to other topics. It has to wait for all in-sync replicas (acks "all"). */

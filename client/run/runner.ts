@@ -5,7 +5,7 @@ import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
-import { asError, HandlerError } from "../errors.ts";
+import { asError } from "../errors.ts";
 import type { OnClientEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
@@ -30,6 +30,7 @@ import {
   offsetAfter,
   withoutRecords,
 } from "./jobs.ts";
+import { LastCommits, lastCommitMaxMs } from "./last-commits.ts";
 import { FailureTopics } from "./retry-topics.ts";
 import { Rewinds } from "./rewinds.ts";
 import { FailedRecordError, type RunOptions, type RunSettings, readRunOptions } from "./run-options.ts";
@@ -50,9 +51,6 @@ const pollMs = 3_000;
 const turnMs = 10;
 /** For shorter waits a partition is not paused. */
 const pauseFromMs = 1_000;
-/** The last commit has what is left of `closeTimeoutMs`, within these limits. */
-const lastCommitMinMs = 1_000;
-const lastCommitMaxMs = 2_000;
 
 const skippedCopiesWarning =
   "the pattern matches a topic with dead letters or retries of its other topics; those records are skipped";
@@ -75,7 +73,7 @@ export class Runner<R> {
   /** Woken when a handler ends, or begins to wait for the consumer to close. */
   readonly #callEnded = new WakeSignal();
   readonly #host: CallHost<R>;
-  readonly #undone: HandlerCall<R>[] = [];
+  readonly #last: LastCommits<R>;
   readonly #warnings = new Set<string>();
   #state: "new" | "running" | "ending" | "ended" = "new";
   #failure: Error | null = null;
@@ -119,6 +117,7 @@ export class Runner<R> {
       },
       onError: this.#fail,
     });
+    this.#last = new LastCommits(env, deps.source, this.partitions);
     this.#host = {
       claims: deps.source,
       commit: async () => {
@@ -200,7 +199,7 @@ export class Runner<R> {
       this.partitions.runningCalls(partition).some(({ isLeaving }) => !isLeaving);
     while (clock.monotonicMs() < untilMs && this.partitions.all().some(isBusy))
       await this.#callEnded.waitAtMost(clock, untilMs - clock.monotonicMs());
-    await this.#commitLast(this.#deps.source.commitAtEnd(), lastCommitMaxMs);
+    await this.#last.beforeLeaving();
   }
 
   /** The records below the offset must not reach a handler again, whatever this one does next. */
@@ -358,7 +357,7 @@ export class Runner<R> {
       // A handler that ends because its signal was aborted has not failed.
       else if (partition.isAborted || this.rewinds.takeOver(call, failure.error)) this.#abandon(work);
       else await this.#failed(work, call, failure.error);
-      if (call.isUndone) this.#undone.push(call);
+      if (failure !== null) this.#last.failed(call);
     }
     partition.calls.delete(call);
     if (this.#callEnded.isAwaited) this.#callEnded.wake();
@@ -512,19 +511,7 @@ export class Runner<R> {
     }
     this.partitions.dropUncommitted(partitions);
     this.#beginWork();
-    if (why === "revoked") await this.#commitLast(this.#commitOwed(handled), lastCommitMaxMs);
-  }
-
-  /**
-   * With `autoCommit` off: commits what the application has asked to commit while an earlier record was
-   * unfinished, and records that the policy has finished after its last commit.
-   */
-  async #commitOwed(partitions: readonly HandledPartition<R>[]): Promise<void> {
-    const owing = partitions.filter(({ commits }) => commits.isOwed && !commits.isInDoubt);
-    if (!this.partitions.hasManualCommits || owing.length === 0) return;
-    await this.#deps.source.commitBelow(
-      owing.map(({ topic, partition, commits }) => ({ topic, partition, offset: commits.firstUncommitted })),
-    );
+    if (why === "revoked") await this.#last.atRevocation(partitions, handled);
   }
 
   // ---- The end ----
@@ -551,7 +538,7 @@ export class Runner<R> {
       const partitions = this.#retireAll();
       const leftMs = this.#settings.closeTimeoutMs - (clock.monotonicMs() - beganMs);
       if (this.#removeListener !== null) {
-        await this.#commitLast(this.#commitAtEnd(partitions), leftMs);
+        await this.#last.atEnd(partitions, leftMs);
       }
       this.#removeListener?.();
     } catch (error) {
@@ -572,26 +559,5 @@ export class Runner<R> {
     const paused = partitions.filter((partition) => partition.isPaused);
     if (paused.length > 0) source.resume(paused);
     return partitions;
-  }
-
-  async #commitAtEnd(partitions: readonly HandledPartition<R>[]): Promise<void> {
-    const { source } = this.#deps;
-    const takenBack = this.#undone.map(({ partition, job, marked }) =>
-      source.takeBack(partition, job.records[marked]?.raw.offset ?? Number.POSITIVE_INFINITY),
-    );
-    await Promise.all([...takenBack, source.commitAtEnd(), this.#commitOwed(partitions)]);
-    // The error promises that the next run reads the record again.
-    if (this.#failure instanceof HandlerError) await source.commitStarts();
-  }
-
-  /** Never rejects. */
-  async #commitLast(commit: Promise<unknown>, leftMs: number): Promise<void> {
-    const { clock, log } = this.#deps.env;
-    const timeoutMs = Math.min(lastCommitMaxMs, Math.max(lastCommitMinMs, leftMs));
-    const committed = commit.catch((error: unknown) => {
-      // Records that are processed and not committed are read again: at least once, as promised.
-      log.warn({ reason: asError(error).message }, "the last commit of a run failed");
-    });
-    await withTimeout(clock, timeoutMs, committed);
   }
 }

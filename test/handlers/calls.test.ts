@@ -225,6 +225,18 @@ describe("after a seek", () => {
 });
 
 describe("a handler", () => {
+  it('that waits for a retry at a clean stop keeps its record, also with "latest"', async () => {
+    const shop = await Shop.open(["old"]);
+    const eachRecord = (): Promise<void> => Promise.reject(new Error("the database is away"));
+    const consumer = await shop.run(() => ({ eachRecord, onError: retry({ attempts: 100 }) }), {
+      offsetReset: "latest",
+    });
+    await shop.write("orders", letters);
+    await shop.pass(1_000);
+    await shop.cluster.run(consumer.close());
+    expect(await shop.committed()).toBe(1);
+  });
+
   it("that marks a part of its batch and closes leaves the rest uncommitted", async () => {
     const shop = await Shop.open(letters);
     await shop.run(

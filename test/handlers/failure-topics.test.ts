@@ -59,3 +59,29 @@ it.each([
   expect([shop.errors, seen.at(-1)]).toEqual([[], "orders next"]);
   expect((await shop.read("orders-dlq")).map(({ length }) => length)).toEqual([2_000_000]);
 });
+
+it("a run without retry topics does not read those of the run before it", async () => {
+  const shop = await Shop.open([]);
+  const stop = new AbortController();
+  const onError = retryTopics({ delaysMs: [100] });
+  const consumer = await shop.run(() => ({ eachRecord: () => {}, onError, signal: stop.signal }));
+  stop.abort();
+  await shop.write("orders-retry-1", ["a"]);
+  await shop.write("orders", ["b"]);
+  const seen: string[] = [];
+  void consumer.run({ eachRecord: handlerOf(seen) });
+  await shop.pass(3_000);
+  expect([seen, consumer.assignment()]).toEqual([["orders b"], [{ topic: "orders", partition: 0 }]]);
+});
+
+it("a pipeline creates its dead-letter topic again", async () => {
+  const shop = await Shop.open(["bad1"]);
+  const { env, bootstrap, admin } = shop.cluster;
+  const options = { groupId: "billing", from: ["orders"], eachRecord: handlerOf([]), onError: deadLetter() };
+  runPipeline(env, { bootstrap, ...options }).catch((error: Error) => shop.errors.push(error));
+  await shop.pass(3_000);
+  await shop.cluster.run(admin.deleteTopics(["orders-dlq"]));
+  await shop.write("orders", ["bad2"]);
+  await shop.pass(20_000);
+  expect([shop.errors, await shop.read("orders-dlq")]).toEqual([[], ["bad2"]]);
+});
