@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { ConsumerRecord } from "../../client/consumer/consumer-record.ts";
 import { deadLetter, retry, retryTopics } from "../../client/run/failure-policy.ts";
+import { runPipeline } from "../../client/run/pipeline.ts";
 import { FailedRecordError } from "../../client/run/run-options.ts";
 import { json } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
@@ -322,4 +323,34 @@ describe("a handler", () => {
     await shop.pass(1_000);
     expect([shop.errors.length, await shop.committed()]).toEqual([1, 1]);
   });
+});
+
+it.each([0, 1])("a pipeline does not retry a record of partition %i after losing it", async (partition) => {
+  const shop = await Shop.open(null);
+  const { env, bootstrap, admin } = shop.cluster;
+  await shop.cluster.run(admin.createTopics([{ name: "orders", partitions: 2 }]));
+  const records = letters.map((value) => ({ value, partition }));
+  await shop.cluster.run(shop.transactional.transaction((tx) => tx.enqueueAll("orders", records)));
+  let calls = 0;
+  const start = (signal?: AbortSignal): Promise<unknown> =>
+    runPipeline(env, {
+      bootstrap,
+      groupId: "billing",
+      from: ["orders"],
+      signal,
+      consumer: { maxPollIntervalMs: 30_000 },
+      onError: retry({ attempts: 3 }),
+      eachRecord: async ({ value }, output) => {
+        if (++calls === 1) await shop.sleep(28_000).then(() => Promise.reject(new Error("timed out")));
+        output.send({ topic: "results", value });
+      },
+    }).catch((error: Error) => shop.errors.push(error));
+  void start();
+  await shop.pass(1_000);
+  const second = new AbortController();
+  void start(second.signal);
+  await shop.pass(23_000);
+  second.abort();
+  await shop.pass(15_000);
+  expect([await shop.read("results"), shop.errors]).toEqual([letters, []]);
 });
