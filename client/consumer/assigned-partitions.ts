@@ -53,6 +53,7 @@ export class AssignedPartitions {
   #waiting = 0;
   #isReading = false;
   #isClosed = false;
+  #areLoopsAbandoned = false;
   #failure: { error: Error; isOnce: boolean } | null = null;
 
   constructor(env: AssignedPartitionsEnv) {
@@ -126,10 +127,16 @@ export class AssignedPartitions {
     this.notify();
   }
 
-  /** Resolves once no loop is processing a record from these partitions, or the consumer is closed. */
+  /** Resolves once no loop is processing a record from these partitions, or after `abandonLoops`. */
   async waitForLoops(partitions: readonly TopicPartition[]): Promise<void> {
     const isInLoop = (partition: TopicPartition): boolean => this.find(partition)?.isInLoop === true;
-    while (!this.#isClosed && partitions.some(isInLoop)) await this.#changed.wait();
+    while (!this.#areLoopsAbandoned && partitions.some(isInLoop)) await this.#changed.wait();
+  }
+
+  /** A closing consumer has waited long enough. */
+  abandonLoops(): void {
+    this.#areLoopsAbandoned = true;
+    this.notify();
   }
 
   /** The same for all partitions of a closed consumer. */

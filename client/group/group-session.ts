@@ -295,17 +295,18 @@ export class GroupSession {
     this.#isClosed = true;
     const { assigned, settings } = this.#deps;
     const { partitions, committer } = this;
+    const loopEnded = Promise.race([assigned.waitForLastLoop(), graceOver]).then(() =>
+      assigned.abandonLoops(),
+    );
+    if (this.#leaving !== null || partitions.revoking !== null) await loopEnded;
     // Otherwise both would commit, call `onRevoked` and leave.
-    if (this.#leaving !== null) {
-      await Promise.race([assigned.waitForLastLoop(), graceOver]);
-      await this.#leaving;
-    }
+    if (this.#leaving !== null) await this.#leaving;
     // Stopping the member would cut its commit and its listener short.
     if (partitions.revoking !== null) await this.#wait(partitions.revoking, closeTimes.commitMs);
     const membership = this.#membership;
     membership?.member.stop();
     if (membership !== null) await this.#wait(membership.ended, closeTimes.membershipMs);
-    await Promise.race([assigned.waitForLastLoop(), graceOver]);
+    await loopEnded;
     await partitions.endRuns(Math.min(closeTimes.runsMs, rebalanceTimeoutOf(settings)));
     if (settings.autoCommit) {
       const { commitMs } = closeTimes;
