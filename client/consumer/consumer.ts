@@ -449,6 +449,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   readToEnd(options: ReadToEndOptions = {}): AsyncIterableIterator<RecordOf<T>> {
     const findEnds = async (): Promise<Map<PartitionReader, number>> => {
       const isStopped = (): boolean => this.#isClosed || options.signal?.aborted === true;
+      if (this.#runs.runner === null) this.#group?.dropRetryTopics();
       await this.#group?.firstAssignment(isStopped);
       const readers = this.#assigned.all.map((item) => item.reader);
       if (!options.stableOnly) await this.#check.waitForCommitted(readers.map(boundOf), isStopped);

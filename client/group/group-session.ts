@@ -90,6 +90,8 @@ export class GroupSession {
   readonly #retryTopics = new Map<string, string>();
   /** Partitions of dropped retry topics, which are paused until the group revokes them. */
   readonly #dropped = new WeakSet<PartitionReader>();
+  /** An assignment of these may still be on its way, and must not start at the end. */
+  readonly #droppedNames = new Set<string>();
   #subscription: Subscription | null = null;
   /** `ended` settles with `run` of the membership. */
   #membership: { readonly member: Membership; readonly ended: Promise<void> } | null = null;
@@ -124,7 +126,8 @@ export class GroupSession {
       isMember: () => this.#membership !== null,
       onRefused: (action) => this.#membership?.member.commitRefused(action),
     });
-    const isRetryTopic = (topic: string): boolean => this.#originalOf(topic) !== null;
+    const isRetryTopic = (topic: string): boolean =>
+      this.#originalOf(topic) !== null || this.#droppedNames.has(topic);
     const starts = new StartOffsets({
       ...deps.startRole,
       groupId,
@@ -173,6 +176,10 @@ export class GroupSession {
     return this.#subscription?.kind === "names" ? this.#subscription.topics : [];
   }
 
+  #isSubscribed(name: string): boolean {
+    return this.topicNames.includes(name) || this.pattern?.(name) === true;
+  }
+
   #originalOf(name: string): string | null {
     return this.#retryTopics.get(name) ?? this.originalOf(name);
   }
@@ -214,6 +221,9 @@ export class GroupSession {
     }
     this.#subscription = subscription;
     this.pattern = patternOf(subscription);
+    for (const { reader } of this.#deps.assigned.all)
+      if (this.#isSubscribed(reader.topic) && this.#dropped.delete(reader)) reader.resume();
+    this.#deps.assigned.notifyAndFetch();
     this.#starts.subscribed(subscription);
     // If the member is still leaving, `unsubscribe` rejoins once it has left.
     if (this.#leaving !== null) return;
@@ -245,10 +255,11 @@ export class GroupSession {
     if (this.#retryTopics.size === 0) return;
     for (const { reader } of this.#deps.assigned.all) {
       const { topic } = reader;
-      if (!this.#retryTopics.has(topic) || this.topicNames.includes(topic) || this.pattern?.(topic)) continue;
+      if (!this.#retryTopics.has(topic) || this.#isSubscribed(topic)) continue;
       reader.pause();
       this.#dropped.add(reader);
     }
+    for (const name of this.#retryTopics.keys()) this.#droppedNames.add(name);
     this.#retryTopics.clear();
     this.#membership?.member.subscriptionChanged();
   }

@@ -18,7 +18,8 @@ export class LastCommits<R> {
   readonly #source: RunSource<R>;
   readonly #partitions: HandledPartitions<R>;
   readonly #undone: HandlerCall<R>[] = [];
-  #hasFailed = false;
+  /** By partition: the index of the furthest work whose handler has failed. */
+  readonly #failedAt = new WeakMap<HandledPartition<R>, number>();
 
   constructor(env: Pick<ClientEnv, "clock" | "log">, source: RunSource<R>, partitions: HandledPartitions<R>) {
     this.#env = env;
@@ -27,7 +28,8 @@ export class LastCommits<R> {
   }
 
   failed(call: HandlerCall<R>): void {
-    this.#hasFailed = true;
+    const { partition, index } = call;
+    this.#failedAt.set(partition, Math.max(index, this.#failedAt.get(partition) ?? -1));
     if (call.isUndone) this.#undone.push(call);
   }
 
@@ -39,7 +41,7 @@ export class LastCommits<R> {
   atRevocation(revoked: readonly TopicPartition[], handled: readonly HandledPartition<R>[]): Promise<void> {
     return this.#within(lastCommitMaxMs, async () => {
       await this.#commitOwed(handled);
-      await this.#commitStarts(revoked);
+      await this.#commitStarts(revoked, handled);
     });
   }
 
@@ -49,7 +51,7 @@ export class LastCommits<R> {
         this.#source.takeBack(partition, job.records[marked]?.raw.offset ?? Number.POSITIVE_INFINITY),
       );
       await Promise.all([...takenBack, this.#source.commitAtEnd(), this.#commitOwed(handled)]);
-      await this.#commitStarts(null);
+      await this.#commitStarts(null, handled);
     });
   }
 
@@ -65,9 +67,15 @@ export class LastCommits<R> {
     );
   }
 
-  /** A run that neither commits nor fails may only be watching, and start at the end next time too. */
-  async #commitStarts(partitions: readonly TopicPartition[] | null): Promise<void> {
-    if (this.#hasFailed || this.#partitions.hasManualCommits) await this.#source.commitStarts(partitions);
+  /** Without commits or a failing record, the run may only be watching, and start at the end next time too. */
+  async #commitStarts(
+    partitions: readonly TopicPartition[] | null,
+    handled: readonly HandledPartition<R>[],
+  ): Promise<void> {
+    const isLeftFailing = (one: HandledPartition<R>): boolean =>
+      one.prefix.lowest <= (this.#failedAt.get(one) ?? -1);
+    if (handled.some(isLeftFailing) || this.#partitions.hasManualCommits)
+      await this.#source.commitStarts(partitions);
   }
 
   async #within(leftMs: number, commit: () => Promise<void>): Promise<void> {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { ConsumerRecord } from "../../client/consumer/consumer-record.ts";
-import { deadLetter, retry, retryTopics } from "../../client/run/failure-policy.ts";
+import { deadLetter, retry, retryTopics, skip } from "../../client/run/failure-policy.ts";
 import { runPipeline } from "../../client/run/pipeline.ts";
 import { FailedRecordError } from "../../client/run/run-options.ts";
 import { json } from "../../client/topics/codecs.ts";
@@ -226,6 +226,16 @@ describe("after a seek", () => {
 });
 
 describe("a handler", () => {
+  it('that only watches with "latest" commits nothing, even if a record was skipped', async () => {
+    const shop = await Shop.open(["old"]);
+    const eachRecord = (): Promise<void> => Promise.reject(new Error("no price"));
+    const consumer = await shop.run(() => ({ eachRecord, onError: skip() }), { offsetReset: "latest" });
+    await shop.write("orders", letters);
+    await shop.pass(1_000);
+    await shop.cluster.run(consumer.close());
+    expect(await shop.committed()).toBe(undefined);
+  });
+
   it('that waits for a retry at a clean stop keeps its record, also with "latest"', async () => {
     const shop = await Shop.open(["old"]);
     const eachRecord = (): Promise<void> => Promise.reject(new Error("the database is away"));

@@ -60,9 +60,12 @@ const events = [
 ];
 
 // Each has found a race that is rare among the others.
-it.each([283, 297, 1018, 1254, 1262, 3359, 3443])("scenario %i keeps the rules of the model", async (seed) => {
-  expect((await runScenario(scenarioOf(seed))).violation).toBe(null);
-});
+it.each([283, 297, 1018, 1254, 1262, 3359, 3443])(
+  "scenario %i keeps the rules of the model",
+  async (seed) => {
+    expect((await runScenario(scenarioOf(seed))).violation).toBe(null);
+  },
+);
 
 it("generated consumers and handlers keep the rules of the model", { timeout: 180_000 }, async () => {
   const seen = new Set<string>();
