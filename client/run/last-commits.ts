@@ -67,7 +67,7 @@ export class LastCommits<R> {
     );
   }
 
-  /** Without commits or a failing record, the run may only be watching, and start at the end next time too. */
+  /** Without commits or a failing record, the run may only be watching the latest records. */
   async #commitStarts(
     partitions: readonly TopicPartition[] | null,
     handled: readonly HandledPartition<R>[],
