@@ -3,12 +3,13 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
+import { ErrorCode } from "../../proto/errors.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import type { PartitionReader } from "../consumer/partition-reader.ts";
 import type { PositionCheck } from "../consumer/position-check.ts";
-import { asError, ClientError } from "../errors.ts";
+import { asError, brokerError, ClientError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { TopicPattern } from "../run/retry-topics.ts";
 import type { RetryTopic } from "../run/run-source.ts";
@@ -17,7 +18,7 @@ import { assignorsOf } from "./assignors/known-assignors.ts";
 import { ClassicMemberState } from "./classic-member-state.ts";
 import { ClassicMembership } from "./classic-membership.ts";
 import { CommitGuard } from "./commit-guard.ts";
-import { CommittedOffsets } from "./committed-offsets.ts";
+import { CommittedOffsets, isBetweenGenerations } from "./committed-offsets.ts";
 import { OffsetCommitter } from "./committer.ts";
 import { ConsumerMemberState } from "./consumer-member-state.ts";
 import { ConsumerMembership, ProtocolRefusedError } from "./consumer-membership.ts";
@@ -168,7 +169,16 @@ export class GroupSession {
   get metadata(): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
     const group = { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
-    return withCompleter(group, (offsets) => this.committer.completeForTransaction(offsets));
+    // Brokers take offsets without a generation from anyone, so they would not be fenced.
+    const hasLeft = this.#deps.assigned.isOfGroup && this.#membership === null;
+    const isRejoining = isBetweenGenerations(this.identity);
+    return withCompleter(group, (offsets) => {
+      const what = `commit offsets of group ${group.groupId}`;
+      if (hasLeft) throw new ClientError("COMMIT_FENCED", `${what}: the consumer has left the group`);
+      const completed = this.committer.completeForTransaction(offsets);
+      if (isRejoining) throw brokerError(what, ErrorCode.ILLEGAL_GENERATION);
+      return completed;
+    });
   }
 
   /** The topics that are subscribed to by name. */

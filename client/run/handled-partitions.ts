@@ -4,7 +4,6 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { HandlerCall } from "./handler-calls.ts";
 import { HandledPartition, type Job, offsetAfter } from "./jobs.ts";
-import type { ManualCommits } from "./manual-commits.ts";
 import type { RunTopic } from "./retry-topics.ts";
 import type { RunSettings } from "./run-options.ts";
 import type { RunBatch } from "./run-source.ts";
@@ -23,7 +22,7 @@ export class HandledPartitions<R> {
   /** The last retired position id of each partition. A retired id is never used again. */
   readonly #retiredIds = new Map<string, number>();
   /** What was uncommitted before a seek stays so at the new position. */
-  readonly #beforeSeek = new Map<string, ManualCommits>();
+  readonly #beforeSeek = new Map<string, Pick<HandledPartition<R>, "commits" | "topicId">>();
 
   constructor(
     clock: Clock,
@@ -45,7 +44,8 @@ export class HandledPartitions<R> {
     const known = this.#partitions.get(key);
     if (known !== undefined) return known.isClosed || known.positionId !== batch.positionId ? null : known;
     const partition = new HandledPartition<R>(batch, runTopic);
-    partition.commits = this.#beforeSeek.get(key) ?? partition.commits;
+    const before = this.#beforeSeek.get(key);
+    if (before !== undefined && before.topicId === batch.topicId) partition.commits = before.commits;
     this.#beforeSeek.delete(key);
     this.#partitions.set(key, partition);
     return partition;
@@ -103,7 +103,7 @@ export class HandledPartitions<R> {
   /** The application commits everything that is processed. */
   coverAll(): void {
     this.hasManualCommits = true;
-    for (const commits of [...this.all().map((one) => one.commits), ...this.#beforeSeek.values()]) {
+    for (const { commits } of [...this.all(), ...this.#beforeSeek.values()]) {
       commits.cover(Number.POSITIVE_INFINITY);
       commits.isOwed = true;
     }
@@ -130,7 +130,8 @@ export class HandledPartitions<R> {
     this.retire(partition);
     if (partition.isRewinding) return;
     partition.commits.sought();
-    this.#beforeSeek.set(topicPartitionKey(partition), partition.commits);
+    const { commits, topicId } = partition;
+    this.#beforeSeek.set(topicPartitionKey(partition), { commits, topicId });
   }
 
   /** The partitions continue from their committed offsets, here or in another member; all of them if null. */

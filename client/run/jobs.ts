@@ -39,6 +39,7 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   readonly topic: string;
   readonly partition: number;
   readonly positionId: number;
+  readonly topicId: string | undefined;
   readonly runTopic: RunTopic;
   /** Handler calls that are still running, including their follow-up work. */
   readonly calls = new Set<{ readonly isOver: boolean; abort(): void }>();
@@ -69,6 +70,7 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
     this.topic = batch.topic;
     this.partition = batch.partition;
     this.positionId = batch.positionId;
+    this.topicId = batch.topicId;
     this.runTopic = runTopic;
   }
 

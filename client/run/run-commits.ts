@@ -100,6 +100,9 @@ export class RunCommits<R> implements OffsetClaims {
       return partition.isRewinding || partition.commits.isClaimed(offset) ? -1 : offset;
     });
     if (call !== null) checkNotFenced(call, "sendOffsets");
+    // Its topic was deleted, so there is no offset left to commit.
+    if (call !== null && !offsets.offsets.some((one) => isSamePartition(one, call.partition)))
+      call.finishUpTo(call.committableEnd);
     return Object.assign(offsets, { [runOfOffsets]: this });
   }
 

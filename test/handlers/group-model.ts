@@ -19,6 +19,7 @@ export class GroupModel {
   readonly soughtAgain = new Set<string>();
   /** A member was killed, cut off or has lost partitions, or a handler has outlasted its limits. */
   wasDisrupted = false;
+  stoppedAtMs = Number.POSITIVE_INFINITY;
   readonly #topics: readonly string[];
   /** Written before a group that starts at "latest". */
   readonly #tooOld = new Set<Entry>();
@@ -81,10 +82,16 @@ export class GroupModel {
     return this.#results(entry.id).some(({ status }) => status === "committed");
   }
 
+  /** A member that has lost its partitions can still write a retry while all of them stop for good. */
+  stop(): void {
+    if (this.wasDisrupted) this.stoppedAtMs = this.logs.wallMs;
+  }
+
   /** What the group has yet to do. */
   missing(): string[] {
     const owed = this.logs.all.flatMap((log) => this.owedIn(log));
-    const missing = owed.filter((entry) => !this.isComplete(entry)).map(nameOf);
+    const isLate = ({ log, timestamp }: Entry): boolean => log.level > 0 && timestamp >= this.stoppedAtMs;
+    const missing = owed.filter((entry) => !this.isComplete(entry) && !isLate(entry)).map(nameOf);
     const letters = this.#topics.flatMap((topic) => this.logs.entriesOf(`${topic}-dlq`));
     for (const id of this.deadLetters) {
       // A pipeline's dead letter is aborted with its transaction, and the record may then succeed.

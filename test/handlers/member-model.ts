@@ -142,6 +142,9 @@ export class MemberModel {
     const committed = logs.committed(plan.id, log) ?? 0;
     const next = this.#group.owedIn(log).find(({ offset }) => offset >= committed);
     if (next === undefined) return;
+    // A record that has failed after its own commit still holds back the later ones.
+    const failed = [...this.#failed.values()].filter(({ call }) => call.tenure === tenure);
+    if (failed.some(({ entry }) => entry.offset < next.offset && !tenure.done.has(entry))) return;
     const how = tenure.done.get(next);
     const isAsked =
       plan.autoCommit ||

@@ -127,6 +127,7 @@ class ScenarioRun {
     for (const step of steps) await this.#step(step);
     await this.#until("every record is finished in the end", progressMs, () => this.#missing());
     this.#isEnding = true;
+    for (const group of this.#groups.values()) group.stop();
     for (const { instance } of slots) instance?.stop(this.#scenario.seed % 2 === 0 ? "close" : "signal");
     await this.#until("every run ends", stopMs, () =>
       slots.flatMap((slot) => slot.instance?.member.name ?? []),
