@@ -21,6 +21,8 @@ export interface Tenure {
   askedTo: number;
   /** Records that finished after the `commit()` of a later one, and that no `commit()` has covered since. */
   readonly unasked: Set<Entry>;
+  /** A handler of the member had committed by the time it gave up the partition. */
+  hadCommitted?: boolean;
   hasSought: boolean;
   /** No record has started since the last seek. */
   awaitsSought: boolean;
@@ -124,6 +126,7 @@ export class MemberModel {
     this.#history.saw(`partitions are ${state}`);
     for (const tenure of partitions.flatMap((one) => this.tenures.get(keyOf(one)) ?? [])) {
       tenure.state = state;
+      tenure.hadCommitted = this.hasCommitted;
       tenure.mayRepeat ||= state === "lost";
     }
     if (state === "lost") this.#group.wasDisrupted = true;
@@ -149,7 +152,7 @@ export class MemberModel {
     const isAsked =
       plan.autoCommit ||
       (next.offset < tenure.askedTo && !tenure.unasked.has(next)) ||
-      (how === "disposed" && this.hasCommitted);
+      (how === "disposed" && tenure.hadCommitted === true);
     const wasCommitted = next.offset < tenure.from && !tenure.hasSought;
     if ((how !== undefined && isAsked) || wasCommitted)
       this.fail("an orderly stop commits finished records", `${nameOf(next)}; the offset is ${committed}`);
