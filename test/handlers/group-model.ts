@@ -19,7 +19,7 @@ export class GroupModel {
   readonly soughtAgain = new Set<string>();
   /** A member was killed, cut off or has lost partitions, or a handler has outlasted its limits. */
   wasDisrupted = false;
-  stoppedAtMs = Number.POSITIVE_INFINITY;
+  #atStop: ReadonlySet<Entry> | null = null;
   readonly #topics: readonly string[];
   /** Written before a group that starts at "latest". */
   readonly #tooOld = new Set<Entry>();
@@ -84,13 +84,13 @@ export class GroupModel {
 
   /** A member that has lost its partitions can still write a retry while all of them stop for good. */
   stop(): void {
-    if (this.wasDisrupted) this.stoppedAtMs = this.logs.wallMs;
+    if (this.wasDisrupted) this.#atStop = new Set(this.logs.all.flatMap(({ entries }) => entries));
   }
 
   /** What the group has yet to do. */
   missing(): string[] {
     const owed = this.logs.all.flatMap((log) => this.owedIn(log));
-    const isLate = ({ log, timestamp }: Entry): boolean => log.level > 0 && timestamp >= this.stoppedAtMs;
+    const isLate = (entry: Entry): boolean => entry.log.level > 0 && this.#atStop?.has(entry) === false;
     const missing = owed.filter((entry) => !this.isComplete(entry) && !isLate(entry)).map(nameOf);
     const letters = this.#topics.flatMap((topic) => this.logs.entriesOf(`${topic}-dlq`));
     for (const id of this.deadLetters) {
