@@ -1,5 +1,5 @@
-// test: the application's code for a record or batch, in every way of consuming. It does what the records'
-// plans say, and tells the model.
+// test: the application's code for a record or batch, in every way of consuming. It follows each record's
+// plan and reports to the model.
 import type { Env } from "../../base/ports/env.ts";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { asError, hasClientCode, isRetriable } from "../../client/errors.ts";
