@@ -6,6 +6,7 @@ import { realClientEnv } from "../../base/real/client-env.ts";
 import { serveRegistry } from "../../registry/standalone/serve.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { allInSync, runCluster } from "../process/running-cluster.ts";
+import { call } from "./registry-calls.ts";
 
 it("the brokers take over a registry's schemas, with everything at work", { timeout: 400_000 }, async () => {
   await using running = await runCluster({ brokers: 3, settings: fewPartitions });
@@ -24,6 +25,8 @@ it("the brokers take over a registry's schemas, with everything at work", { time
   await using work = await EverythingAtWork.start({ bootstrap, schemaRegistry: former.url });
   // The workload keeps registering schemas, which nobody can do until the first broker has restarted.
   await work.pause();
+  const subjects: string[] = (await call(former.url, "GET /subjects")).json;
+  expect(subjects).not.toEqual([]);
   await serving.disposeAsync();
 
   for (const id of [1, 2, 3]) {
@@ -35,6 +38,11 @@ it("the brokers take over a registry's schemas, with everything at work", { time
     await (id === 1 ? work.resume({ bootstrap }) : work.progress());
   }
   await work.finish();
-  for (const { http } of cluster.brokers)
+  // A broker reads `_schemas`, and has metrics about it, only once its registry has been asked something.
+  for (const { id, http } of cluster.brokers) {
+    const [described] = await admin.describeConfigs([{ type: "broker", id }]);
+    const url = described!.configs.find(({ name }) => name === "ottla.schemas.url")!.value!;
+    expect((await call(url, "GET /subjects")).json).toEqual(expect.arrayContaining(subjects));
     expect(await (await fetch(`http://${http}/metrics`)).text()).toContain("ottla_schemas_skipped_records 0");
+  }
 });
