@@ -88,3 +88,23 @@ it("does not wait with stableOnly, for a range that ends earlier, or after an ab
   expect((await Promise.all([valuesOf(consumer.readToEnd()), consumer.close()]))[0]).toEqual([]);
   await open.abort();
 });
+
+it.each(["assign", "seek"])("%s to a time leaves out older records of an open transaction", async (way) => {
+  const { topic, consumer } = await setUp();
+  const now = Date.now();
+  const transaction = cluster.producer({ transactionalId: topic }).beginTransaction();
+  await transaction.send({ topic, value: "too old", timestamp: now - 60_000 });
+  await transaction.send({ topic, value: "in time", timestamp: now });
+  const from = async (timestamp: number): Promise<Consumer> => {
+    const reader = timestamp < now ? consumer : cluster.consumer({ isolation: "readCommitted" });
+    await reader.assign([{ topic, from: way === "assign" ? { timestamp } : "earliest" }]);
+    if (way === "seek") await reader.seek({ topic, partition: 0 }, { timestamp });
+    return reader;
+  };
+  const inside = await from(now - 30_000);
+  const after = await from(now + 30_000);
+  await transaction.send({ topic, value: "later", timestamp: now + 60_000 });
+  await transaction.commit();
+  expect(await valuesOf(inside.readToEnd())).toEqual(["in time", "later"]);
+  expect(await valuesOf(after.readToEnd())).toEqual(["later"]);
+});

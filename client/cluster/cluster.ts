@@ -139,6 +139,14 @@ export class Cluster {
     return this.#nextRefresh.promise;
   }
 
+  /** Like `refreshed`, but without the usual pause after a recent refresh. Never call it in a retry loop. */
+  async refreshedAtOnce(): Promise<void> {
+    // A request that is under way may have been answered before the call.
+    if (this.#isRefreshing) await this.#nextRefresh.promise;
+    this.#lastRefreshMs = Number.NEGATIVE_INFINITY;
+    await this.refreshed();
+  }
+
   /** Refreshes the metadata unless it is recent, and waits a moment for that. Never rejects. */
   async freshen(): Promise<void> {
     const { clock } = this.#env;

@@ -164,8 +164,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
               writesMarks: !role.offsetResetOf,
             },
           });
-    this.#runs = new ConsumerRuns({ env, settings, assigned, group: this.#group });
     this.#ranges = new OpenRanges({ env, settings, onInvalid, schemas });
+    this.#runs = new ConsumerRuns({ env, settings, assigned, ranges: this.#ranges, group: this.#group });
     this.#signal = options.signal ?? null;
     if (this.#signal?.aborted) this.#abort();
     else this.#signal?.addEventListener("abort", this.#abort, { once: true });
@@ -451,6 +451,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
       const isStopped = (): boolean => this.#isClosed || options.signal?.aborted === true;
       if (this.#runs.runner === null) this.#group?.dropRetryTopics();
       await this.#group?.firstAssignment(isStopped);
+      await this.#manual.catchUp(isStopped);
       const readers = this.#assigned.all.map((item) => item.reader);
       if (!options.stableOnly) await this.#check.waitForCommitted(readers.map(boundOf), isStopped);
       if (isStopped()) return new Map();

@@ -3,7 +3,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
-import { asError, ClientError } from "../errors.ts";
+import { asError, ClientError, isRetriable } from "../errors.ts";
 import { closedError } from "../timers.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import type { AssignedPartition, AssignedPartitions } from "./assigned-partitions.ts";
@@ -75,6 +75,30 @@ export class ManualAssignment<T extends AnyTopic> {
     this.#watch().catch(() => {});
   }
 
+  /**
+   * Picks up added partitions and recreated topics now, so that a read to the end includes them. Rejects with
+   * ClientError TOPIC_REPLACED, or like `assign`.
+   */
+  async catchUp(isStopped: () => boolean): Promise<void> {
+    const { cluster, assigned, check } = this.#deps;
+    if (assigned.isOfGroup) return;
+    // The lookup that follows reports a refused login.
+    await cluster.refreshedAtOnce().catch(() => {});
+    if (isStopped()) return;
+    for (const { reader } of assigned.all) {
+      const topic = cluster.cache.topic(reader.topic);
+      if (topic === null || reader.isOfTopic(topic.topicId)) continue;
+      // A retriable error means stale metadata, or a partition that the new topic lacks.
+      await check.replaced(reader).catch((error: unknown) => {
+        if (!isRetriable(error)) throw error;
+      });
+    }
+    for (const topic of this.#wholeTopics) {
+      this.#dropPartitions(topic);
+      await this.#addPartitions(topic);
+    }
+  }
+
   #partitionsOf({ name }: AnyTopic): number {
     return this.#deps.cluster.cache.topic(name)?.partitions.length ?? 0;
   }
@@ -103,8 +127,9 @@ export class ManualAssignment<T extends AnyTopic> {
   /** Resolves times and ends of logs to offsets. */
   async #locate(ranges: readonly PartitionRange[]): Promise<AssignedPartition[]> {
     const { check, env, settings, cluster } = this.#deps;
-    const queries: OffsetQuery[] = [];
-    const ask = ({ topic, partition }: PartitionRange, timestamp: number): OffsetQuery => {
+    const starts: OffsetQuery[] = [];
+    const ends: OffsetQuery[] = [];
+    const ask = (queries: OffsetQuery[], { topic, partition }: PartitionRange, timestamp: number) => {
       const query = { topic: topic.name, partition, timestamp };
       queries.push(query);
       return query;
@@ -112,26 +137,25 @@ export class ManualAssignment<T extends AnyTopic> {
     const asked = ranges.map((range) => {
       const from = startTargetOf(range.from);
       const to = endTargetOf(range.to);
-      const isByTime = "timestamp" in from || (to !== null && "timestamp" in to);
       return {
         range,
-        from: "offset" in from ? from : ask(range, from.timestamp),
-        to: to === null || "offset" in to ? to : ask(range, to.timestamp),
+        from: "offset" in from ? from : ask(starts, range, from.timestamp),
+        to: to === null || "offset" in to ? to : ask(ends, range, to.timestamp),
         // A time after the last record means the log end.
-        latest: isByTime ? ask(range, listOffsetsAt.latest) : null,
+        latest: to !== null && "timestamp" in to ? ask(ends, range, listOffsetsAt.latest) : null,
       };
     });
     const bounds = asked.flatMap(({ to }) =>
       to === null || "offset" in to ? [] : [{ topic: to.topic, partition: to.partition, to }],
     );
     await check.waitForCommitted(bounds, this.#deps.isClosed);
-    const found = await check.lookUp(queries);
+    const queries = [...starts, ...ends];
+    const found = (await Promise.all([check.lookUpStarts(starts), check.lookUp(ends)])).flat();
     const answers = new Map(found.map((answer, index) => [queries[index]!, answer]));
     return asked.map(({ range: { topic, partition }, from, to, latest }) => {
       const logEnd = latest === null ? null : answers.get(latest)!;
       const orLogEnd = (answer: OffsetAnswer): OffsetAnswer => (answer.offset < 0 ? logEnd! : answer);
-      const start =
-        "offset" in from ? { offset: from.offset, leaderEpoch: -1 } : orLogEnd(answers.get(from)!);
+      const start = "offset" in from ? { offset: from.offset, leaderEpoch: -1 } : answers.get(from)!;
       const end = to === null || "offset" in to ? to : orLogEnd(answers.get(to)!);
       const reader = new PartitionReader(
         {
@@ -198,6 +222,7 @@ export class ManualAssignment<T extends AnyTopic> {
     const located = await this.#locate(added);
     // The application may have assigned something else meanwhile.
     if (!this.#wholeTopics.includes(whole) || isClosed()) return;
+    if (whole.partitions !== before) return await this.#addPartitions(whole);
     whole.partitions = count;
     assigned.set([...assigned.all, ...located]);
   }

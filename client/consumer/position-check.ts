@@ -43,8 +43,31 @@ export class PositionCheck {
   }
 
   lookUp(queries: readonly OffsetQuery[]): Promise<OffsetAnswer[]> {
-    const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs, isolation } = this.#settings;
-    const isCommittedOnly = isolation === "readCommitted";
+    return this.#list(queries, this.#settings.isolation === "readCommitted");
+  }
+
+  /**
+   * Where reads from these times begin. A time after the last record means the log end. That includes the
+   * records of open transactions, which would otherwise be read although they are too old.
+   */
+  async lookUpStarts(queries: readonly OffsetQuery[]): Promise<OffsetAnswer[]> {
+    const byTime = queries.filter(({ timestamp }) => timestamp >= 0);
+    const others = queries.filter(({ timestamp }) => timestamp < 0);
+    // The ends come first, so that a record that arrives between the two requests is not passed over.
+    const atEnds = byTime.map((query) => ({ ...query, timestamp: listOffsetsAt.latest }));
+    const [ends, starts] = await Promise.all([this.#list(atEnds, false), this.lookUp(others)]);
+    const found = await this.#list(byTime, false);
+    const answers = new Map([
+      ...others.map((query, index) => [query, starts[index]!] as const),
+      ...byTime.map(
+        (query, index) => [query, found[index]!.offset < 0 ? ends[index]! : found[index]!] as const,
+      ),
+    ]);
+    return queries.map((query) => answers.get(query)!);
+  }
+
+  #list(queries: readonly OffsetQuery[], isCommittedOnly: boolean): Promise<OffsetAnswer[]> {
+    const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.#settings;
     const options = { isCommittedOnly, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
     return listOffsets(this.#env, this.#cluster, queries, options);
   }
@@ -97,16 +120,12 @@ export class PositionCheck {
       this.#env.log.warn(facts, "ignoring a seek to an offset of a topic that has since been recreated");
       return;
     }
-    const [[found, end]] = await Promise.all([
-      this.lookUp([
-        { topic, partition, timestamp: target.timestamp },
-        { topic, partition, timestamp: listOffsetsAt.latest },
-      ]),
+    const [[start]] = await Promise.all([
+      this.lookUpStarts([{ topic, partition, timestamp: target.timestamp }]),
       // The answer is about the topic that has the name now, of which a paused reader may not have heard.
       this.#cluster.freshen(),
     ]);
-    const start = found!.offset < 0 ? end! : found!;
-    reader.seek(start.offset, start.leaderEpoch, this.#cluster.cache.topic(topic)?.topicId);
+    reader.seek(start!.offset, start!.leaderEpoch, this.#cluster.cache.topic(topic)?.topicId);
   }
 
   /**

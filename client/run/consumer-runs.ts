@@ -5,6 +5,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import { plainRecordsOf } from "../consumer/indexed-records.ts";
+import type { OpenRanges } from "../consumer/range.ts";
 import { ClientError } from "../errors.ts";
 import type { GroupSession } from "../group/group-session.ts";
 import type { TransactionOffsets } from "../group/offset-commit.ts";
@@ -16,11 +17,13 @@ import { RunCommits } from "./run-commits.ts";
 import type { RunOptions } from "./run-options.ts";
 import type { RetryTopic, RevokedListener, RunBatch, RunSource, RunTopics } from "./run-source.ts";
 import { Runner } from "./runner.ts";
+import { warnOfStrandedRetries } from "./stranded-retries.ts";
 
 interface ConsumerRunsDeps {
   readonly env: ClientEnv;
   readonly settings: ConsumerSettings;
   readonly assigned: AssignedPartitions;
+  readonly ranges: OpenRanges;
   /** Null if the consumer has no group, and so commits nothing. */
   readonly group: GroupSession | null;
 }
@@ -63,9 +66,13 @@ export class ConsumerRuns<R> {
       if (!runner.hasRetryTopics) group.dropRetryTopics();
     }
     this.#running = { runner, commits: source.commits };
+    const ended = new AbortController();
     try {
-      await runner.start(source.topicNames());
+      const running = runner.start(source.topicNames());
+      if (group !== null) this.#lookForStrandedRetries(group, runner, ended.signal);
+      await running;
     } finally {
+      ended.abort();
       this.#running = null;
       if (group !== null) group.originalOf = () => null;
       source.close();
@@ -87,6 +94,21 @@ export class ConsumerRuns<R> {
     const call = runner?.runningCall() ?? null;
     if (call !== null) await runner!.waitForOthers(call);
     if (call === null || call.isOver) await leaving;
+  }
+
+  #lookForStrandedRetries(group: GroupSession, runner: Runner<R>, signal: AbortSignal): void {
+    const { env, settings, ranges } = this.#deps;
+    const topics = group.topicNames;
+    if (topics.length === 0) return;
+    void warnOfStrandedRetries({
+      env,
+      groupId: settings.groupId!,
+      ranges,
+      topics,
+      signal,
+      committed: () => group.committer.allCommitted(() => !signal.aborted),
+      isRead: (topic) => group.topicNames.includes(topic) || runner.originalOf(topic) !== null,
+    });
   }
 
   #addRetryTopics(topics: readonly RetryTopic[]): void {

@@ -1,5 +1,5 @@
 // test: retry and dead-letter topics with patterns, several groups and large records, against a real broker.
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import type { ConsumerRecord } from "../../client/consumer/consumer-record.ts";
 import { deadLetter, retryTopics } from "../../client/run/failure-policy.ts";
 import { runPipeline } from "../../client/run/pipeline.ts";
@@ -85,3 +85,28 @@ it("a pipeline creates its dead-letter topic again", async () => {
   await shop.pass(20_000);
   expect([shop.errors, await shop.read("orders-dlq")]).toEqual([[], ["bad2"]]);
 });
+
+it.each([
+  ["without its second delay", "billing", retryTopics({ delaysMs: [100] }), ["orders-retry-2"]],
+  ["without the stage", "billing", deadLetter(), ["orders-retry-2"]],
+  ["with other names", "billing", retryTopics({ delaysMs: [100, 100], name: renamed }), ["orders-retry-2"]],
+  ["with the same policy", "billing", retryTopics({ delaysMs: [100, 600_000] }), []],
+  ["of a group that has no retries there", "shipping", deadLetter(), []],
+])("a run %s warns of exactly the retries that it strands", async (_how, groupId, onError, stranded) => {
+  const shop = await Shop.open(["bad"]);
+  const former = retryTopics({ delaysMs: [100, 600_000] });
+  const shipping = await shop.run(() => ({ eachRecord: () => {}, onError: former }), { groupId: "shipping" });
+  await shop.cluster.run(shipping.commit().then(() => shipping.close()));
+  const billing = await shop.run(() => ({ eachRecord: handlerOf([]), onError: former }), {
+    autoCommit: true,
+  });
+  await shop.cluster.run(billing.close());
+  using warn = vi.spyOn(shop.cluster.env.log, "warn");
+  await shop.run(() => ({ eachRecord: () => {}, onError }), { groupId });
+  const warnings = warn.mock.calls.filter(([, text]) => text.includes("has retries"));
+  expect([shop.errors, warnings.map(([facts]) => facts.topic)]).toEqual([[], stranded]);
+});
+
+function renamed(topic: string, level: number): string {
+  return `again.${level}.${topic}`;
+}
