@@ -9,6 +9,7 @@ import { WakeSignal } from "../wake-signal.ts";
 import { type DeferredRecord, decodeConsumerRecord } from "./consumer-record.ts";
 import { type BatchSource, type FetchedBatch, keepIfValid } from "./iteration.ts";
 import type { PartitionReader } from "./partition-reader.ts";
+import type { ReadEnds } from "./read-ends.ts";
 import { SchemaGate } from "./schema-gate.ts";
 
 export interface AssignedPartition {
@@ -26,13 +27,12 @@ interface AssignedPartitionsEnv {
   readonly deferredTopicOf: ((name: string) => AnyTopic | null) | null;
 }
 
-/** Where an iteration ends, exclusive. */
-type Ends = ReadonlyMap<PartitionReader, number>;
-
 interface IterationScope {
   readonly signal?: AbortSignal | undefined;
   /** Finds the iteration's end offsets; null for an unbounded iteration. */
-  readonly findEnds: (() => Promise<Ends>) | null;
+  readonly findEnds: (() => Promise<ReadEnds>) | null;
+  /** For a bounded iteration in a group: waits for the end of a rebalance. */
+  readonly settle?: (() => Promise<void>) | undefined;
 }
 
 export class AssignedPartitions {
@@ -150,8 +150,8 @@ export class AssignedPartitions {
   }
 
   /** What an iteration reads from. */
-  source({ signal, findEnds }: IterationScope): BatchSource {
-    let ends: Ends | null = null;
+  source({ signal, findEnds, settle }: IterationScope): BatchSource {
+    let ends: ReadEnds | null = null;
     let stopReading: (() => void) | null = null;
     return {
       begin: async (): Promise<void> => {
@@ -165,7 +165,7 @@ export class AssignedPartitions {
         // A revocation may wait for the end of the loop.
         this.notify();
       },
-      next: () => this.#next(signal, ends),
+      next: () => this.#next(signal, ends, settle),
       isStopped: (): boolean => this.#isClosed || signal?.aborted === true,
       asked: (processed: PartitionReader | null): void => {
         this.polled();
@@ -218,13 +218,24 @@ export class AssignedPartitions {
    * Returns a batch from any partition, or null if there will be no more. Throws the error of a failed
    * partition.
    */
-  async #next(signal: AbortSignal | undefined, ends: Ends | null): Promise<FetchedBatch | null> {
+  async #next(
+    signal: AbortSignal | undefined,
+    ends: ReadEnds | null,
+    settle?: IterationScope["settle"],
+  ): Promise<FetchedBatch | null> {
     for (;;) {
       if (this.#isClosed || signal?.aborted) return null;
       this.#throwFailure();
       const batch = this.#take(ends);
       if (batch !== null) return batch;
-      if (this.#isAllRead(ends)) return null;
+      if (this.#isAllRead(ends)) {
+        const readers = (): PartitionReader[] => this.#all.map(({ reader }) => reader);
+        if (ends === null || !this.isOfGroup || ends.missingFrom(readers()).length === 0) return null;
+        await settle?.();
+        ends.handOver(readers());
+        this.#env.wakeFetcher();
+        continue;
+      }
       this.#waiting++;
       this.onWait?.();
       await this.#changed.wait();
@@ -239,23 +250,23 @@ export class AssignedPartitions {
     throw error;
   }
 
-  #isAllRead(ends: Ends | null): boolean {
-    if (ends !== null) return this.#all.every(({ reader }) => !ends.has(reader) || isRead(reader, ends));
+  #isAllRead(ends: ReadEnds | null): boolean {
+    if (ends !== null) return this.#all.every(({ reader }) => ends.isRead(reader));
     return !this.isOfGroup && this.#all.every(({ reader }) => reader.isAtEnd);
   }
 
   /** Takes a batch from the next partition in turn. */
-  #take(ends: Ends | null): FetchedBatch | null {
+  #take(ends: ReadEnds | null): FetchedBatch | null {
     const count = this.#all.length;
     for (let n = 0; n < count; n++) {
       const index = (this.#turn + n) % count;
       const item = this.#all[index]!;
       const { reader } = item;
-      if (reader.state === "held" || (ends !== null && !ends.has(reader))) continue;
+      if (reader.state === "held" || ends?.of(reader) === null) continue;
       if (reader.failure !== null) throw reader.failure;
-      if (reader.isPaused || reader.isFull || isRead(reader, ends)) continue;
+      if (reader.isPaused || reader.isFull || reader.isAtEnd || ends?.isRead(reader)) continue;
       const hadBytes = reader.bufferedBytes > 0;
-      const batch = this.#takeFrom(item, ends?.get(reader) ?? null);
+      const batch = this.#takeFrom(item, ends?.of(reader) ?? null);
       if (hadBytes) this.#env.wakeFetcher();
       if (batch === null) continue;
       this.#turn = (index + 1) % count;
@@ -294,9 +305,4 @@ function deferredRecord(
 ): DeferredRecord {
   const { offset, timestamp, key, value, headers } = record;
   return { topic, partition, offset, timestamp, key, value, headers, definition };
-}
-
-function isRead(reader: PartitionReader, ends: Ends | null): boolean {
-  const end = ends?.get(reader);
-  return reader.isAtEnd || (end !== undefined && reader.position >= end);
 }

@@ -32,10 +32,10 @@ import { type ConsumerBatch, type RecordOf, TopicTable } from "./consumer-record
 import { RecordFetcher } from "./fetcher.ts";
 import { BatchIteration, RecordIteration, type UndecodedBatch, UndecodedIteration } from "./iteration.ts";
 import { ManualAssignment } from "./manual-assignment.ts";
-import type { PartitionReader } from "./partition-reader.ts";
 import { PositionCheck } from "./position-check.ts";
 import { OpenRanges, RecordRange } from "./range.ts";
 import { planRange, type RangeQuery } from "./range-query.ts";
+import { ReadEnds } from "./read-ends.ts";
 
 export interface ReadOptions {
   /** Aborting it ends the iteration normally, without an error. */
@@ -447,22 +447,24 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * back, the iteration waits, and throws `ClientError` TIMED_OUT after `apiTimeoutMs`.
    */
   readToEnd(options: ReadToEndOptions = {}): AsyncIterableIterator<RecordOf<T>> {
-    const findEnds = async (): Promise<Map<PartitionReader, number>> => {
-      const isStopped = (): boolean => this.#isClosed || options.signal?.aborted === true;
+    const { signal } = options;
+    const isStopped = (): boolean => this.#isClosed || signal?.aborted === true;
+    const settle = async (): Promise<void> => await this.#group?.settled(isStopped);
+    const findEnds = async (): Promise<ReadEnds> => {
+      const ends = new ReadEnds();
       if (this.#runs.runner === null) this.#group?.dropRetryTopics();
-      await this.#group?.firstAssignment(isStopped);
+      await settle();
       await this.#manual.catchUp(isStopped);
       const readers = this.#assigned.all.map((item) => item.reader);
       if (!options.stableOnly) await this.#check.waitForCommitted(readers.map(boundOf), isStopped);
-      if (isStopped()) return new Map();
+      if (isStopped()) return ends;
       const found = await this.#check.lookUp(
         readers.map(({ topic, partition }) => ({ topic, partition, timestamp: listOffsetsAt.latest })),
       );
-      const ends = new Map(readers.map((reader, index) => [reader, found[index]!.offset]));
-      for (const [reader, end] of ends) reader.readTo(end);
+      for (const [index, reader] of readers.entries()) ends.add(reader, found[index]!.offset);
       return ends;
     };
-    return new RecordIteration<RecordOf<T>>(this.#assigned.source({ signal: options.signal, findEnds }));
+    return new RecordIteration<RecordOf<T>>(this.#assigned.source({ signal, findEnds, settle }));
   }
 
   /**

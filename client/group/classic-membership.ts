@@ -77,6 +77,8 @@ export class ClassicMembership implements Membership {
   #isSuspended = false;
   /** Before a join is sent, partitions are revoked; then it waits for the other members. */
   #phase: "idle" | "preparing" | "joining" = "idle";
+  /** Unlike `#phase`, it includes taking up the new assignment. */
+  #isRebalancing = false;
   /** Null if there is no reason to rejoin. */
   #joinReason: string | null = "first join";
   #isLost = false;
@@ -102,6 +104,10 @@ export class ClassicMembership implements Membership {
     const { memberId, generationId: generationOrMemberEpoch } = this.#state;
     const { groupInstanceId } = this.#times;
     return { memberId, generationOrMemberEpoch, groupInstanceId, protocol: "classic" };
+  }
+
+  get isJoining(): boolean {
+    return this.#isSuspended || this.#isLost || this.#joinReason !== null || this.#isRebalancing;
   }
 
   async run(): Promise<void> {
@@ -220,7 +226,9 @@ export class ClassicMembership implements Membership {
         await this.#joinDue.wait();
         continue;
       }
+      this.#isRebalancing = true;
       const action = await this.#rebalance(this.#joinReason);
+      this.#isRebalancing = false;
       if (action.kind === "none") backoff.reset();
       else await this.#pause.waitAtMost(env.clock, backoff.nextMs());
     }

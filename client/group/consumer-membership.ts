@@ -108,14 +108,18 @@ export class ConsumerMembership implements Membership {
     }
   }
 
+  get isJoining(): boolean {
+    return this.#isSuspended || this.#mustLeave || this.#state.epoch <= 0;
+  }
+
   subscriptionChanged(): void {
     this.#topicCheckDue.wake();
   }
 
-  /** The next heartbeat shows what has become of the membership. */
   /** Does nothing: with this protocol, the broker decides when to reassign. */
   rejoin(): void {}
 
+  /** The next heartbeat shows what has become of the membership. */
   commitRefused(): void {
     this.#heartbeatDue.wake();
   }

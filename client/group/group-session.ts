@@ -30,7 +30,7 @@ import {
   type Subscription,
 } from "./group-options.ts";
 import type { MemberIdentity, Membership, MembershipEvents } from "./membership.ts";
-import { type GroupMetadata, withCompleter } from "./offset-commit.ts";
+import { type GroupMetadata, withConsumer } from "./offset-commit.ts";
 import { OwnedPartitions } from "./owned-partitions.ts";
 import { StartOffsets, type StartRole } from "./start-offsets.ts";
 import { TopicLookup } from "./topic-lookup.ts";
@@ -99,8 +99,9 @@ export class GroupSession {
   /** The brokers or the group do not support the consumer protocol. */
   #isClassicOnly = false;
   #leaving: Promise<void> | null = null;
-  /** Monotonic; null until the member has first joined since it subscribed. */
-  #joinedAtMs: number | null = null;
+  /** When the member got its latest generation or epoch; monotonic. */
+  #joinedAtMs = 0;
+  #hasEntered = false;
   #isWatchingPolls = false;
   #isClosed = false;
 
@@ -169,15 +170,21 @@ export class GroupSession {
   get metadata(): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
     const group = { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
-    // Brokers take offsets without a generation from anyone, so they would not be fenced.
-    const hasLeft = this.#deps.assigned.isOfGroup && this.#membership === null;
+    const { committer } = this;
+    const { assigned } = this.#deps;
+    const isManual = !assigned.isOfGroup && assigned.all.length > 0;
+    const hasLeft = this.#hasEntered && this.#membership === null && !isManual;
     const isRejoining = isBetweenGenerations(this.identity);
-    return withCompleter(group, (offsets) => {
-      const what = `commit offsets of group ${group.groupId}`;
-      if (hasLeft) throw new ClientError("COMMIT_FENCED", `${what}: the consumer has left the group`);
-      const completed = this.committer.completeForTransaction(offsets);
-      if (isRejoining) throw brokerError(what, ErrorCode.ILLEGAL_GENERATION);
-      return completed;
+    return withConsumer(group, {
+      complete: (offsets) => {
+        const completed = committer.completeForTransaction(offsets);
+        // Brokers take offsets without a generation from anyone, so they would not be fenced.
+        if (!isRejoining) return completed;
+        throw brokerError(`commit offsets of group ${group.groupId}`, ErrorCode.ILLEGAL_GENERATION);
+      },
+      committed: (offsets) => committer.positions.noteOwn(offsets),
+      current: isRejoining ? () => this.metadata : null,
+      ownOffsetOf: hasLeft ? (partition) => committer.positions.lastOwn(partition) : null,
     });
   }
 
@@ -201,20 +208,24 @@ export class GroupSession {
   }
 
   /**
-   * Waits until a member that has just subscribed has partitions, or seems to get none. Rejects with
-   * ClientError TIMED_OUT if it cannot join.
+   * Waits until the member has joined and has partitions, or seems to get none. Rejects with ClientError
+   * TIMED_OUT if it cannot join.
    */
-  async firstAssignment(isStopped: () => boolean): Promise<void> {
+  async settled(isStopped: () => boolean): Promise<void> {
     const { env, assigned, settings, groupId } = this.#deps;
     const beganMs = env.clock.monotonicMs();
-    while (this.#membership !== null && assigned.all.length === 0 && !isStopped()) {
+    while (this.#membership !== null && !isStopped()) {
+      const { member } = this.#membership;
+      assigned.polled();
+      member.resume();
       const nowMs = env.clock.monotonicMs();
-      if (nowMs - (this.#joinedAtMs ?? nowMs) >= assignmentWaitMs) return;
-      if (this.#joinedAtMs === null && nowMs - beganMs >= settings.apiTimeoutMs) {
+      const isOverdue = nowMs - beganMs >= settings.apiTimeoutMs;
+      if (assigned.all.length > 0 && (!member.isJoining || isOverdue)) return;
+      if (!member.isJoining && (isOverdue || nowMs - this.#joinedAtMs >= assignmentWaitMs)) return;
+      if (isOverdue) {
         const text = `readToEnd: could not join the group ${groupId} within ${settings.apiTimeoutMs} ms`;
         throw new ClientError("TIMED_OUT", text);
       }
-      assigned.polled();
       await sleep(env.clock, assignmentPollMs);
     }
   }
@@ -260,17 +271,27 @@ export class GroupSession {
     if (isNew) this.#membership?.member.subscriptionChanged();
   }
 
+  /** Whether the topic is read only because a run has added it as a retry topic. */
+  isAddedByRun(name: string): boolean {
+    return (this.#retryTopics.has(name) || this.#droppedNames.has(name)) && !this.#isSubscribed(name);
+  }
+
   /** Whatever reads next would take the retry topics of an earlier run for ordinary ones. */
-  dropRetryTopics(): void {
-    if (this.#retryTopics.size === 0) return;
+  dropRetryTopics(isKept = (_topic: RetryTopic): boolean => false): void {
+    const names = new Set<string>();
+    for (const [name, original] of this.#retryTopics)
+      if (!this.#isSubscribed(original) || !isKept({ name, original })) names.add(name);
+    if (names.size === 0) return;
     for (const { reader } of this.#deps.assigned.all) {
       const { topic } = reader;
-      if (!this.#retryTopics.has(topic) || this.#isSubscribed(topic)) continue;
+      if (!names.has(topic) || this.#isSubscribed(topic)) continue;
       reader.pause();
       this.#dropped.add(reader);
     }
-    for (const name of this.#retryTopics.keys()) this.#droppedNames.add(name);
-    this.#retryTopics.clear();
+    for (const name of names) {
+      this.#droppedNames.add(name);
+      this.#retryTopics.delete(name);
+    }
     this.#membership?.member.subscriptionChanged();
   }
 
@@ -351,7 +372,7 @@ export class GroupSession {
   }
 
   #enter(): void {
-    this.#joinedAtMs = null;
+    this.#hasEntered = true;
     this.#deps.assigned.isOfGroup = true;
     this.#deps.assigned.clearFailure();
     this.#join();
@@ -478,7 +499,7 @@ export class GroupSession {
       const { groupId, settings, env } = this.#deps;
       const { memberId, generationOrMemberEpoch, protocol } = this.identity;
       if (protocol === null) return;
-      this.#joinedAtMs ??= env.clock.monotonicMs();
+      this.#joinedAtMs = env.clock.monotonicMs();
       const facts = { groupId, memberId, generationOrMemberEpoch, protocol, ...how };
       emitEvent(settings.onEvent, { kind: "groupJoined", ...facts });
       env.log.info(facts, "joined the group");

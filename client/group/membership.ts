@@ -15,6 +15,8 @@ export interface MemberIdentity {
 
 export interface Membership {
   identity(): MemberIdentity;
+  /** True while the member is outside the group, or has yet to complete a join that is due. */
+  readonly isJoining: boolean;
   /** Joins, and stays a member until `stop`. Rejects with the error that permanently ends the membership. */
   run(): Promise<void>;
   subscriptionChanged(): void;

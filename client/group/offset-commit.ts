@@ -40,21 +40,27 @@ export interface GroupMetadata {
   readonly groupInstanceId: string | null;
 }
 
-const offsetCompleter = Symbol("completes offsets");
-
-type Completer = (offsets: readonly CommitEntry[]) => readonly CommitEntry[];
-
-/** Lets a transaction ask the consumer for the topic ids of offsets. The application sees no difference. */
-export function withCompleter(group: GroupMetadata, complete: Completer): GroupMetadata {
-  return Object.defineProperty(group, offsetCompleter, { value: complete });
+/** What a transaction can ask of the consumer behind `groupMetadata()`. */
+interface MetadataConsumer {
+  /** Adds the topic ids. Throws if the offsets cannot be committed at the moment. */
+  complete(offsets: readonly CommitEntry[]): readonly CommitEntry[];
+  committed(offsets: readonly OffsetCommit[]): void;
+  /** Null unless the metadata lacks a generation because the member was joining. */
+  readonly current: (() => GroupMetadata) | null;
+  /** Null unless the consumer had left the group. See `CommitPositions.lastOwn`. */
+  readonly ownOffsetOf: ((partition: TopicPartition) => number) | null;
 }
 
-/** Adds what the consumer behind `group` knows about the offsets, if it came from `groupMetadata()`. */
-export function completeOffsets(
-  group: GroupMetadata,
-  offsets: readonly CommitEntry[],
-): readonly CommitEntry[] {
-  return (group as { [offsetCompleter]?: Completer })[offsetCompleter]?.(offsets) ?? offsets;
+const metadataConsumer = Symbol("the consumer");
+
+/** The application sees no difference. */
+export function withConsumer(group: GroupMetadata, consumer: MetadataConsumer): GroupMetadata {
+  return Object.defineProperty(group, metadataConsumer, { value: consumer });
+}
+
+/** Null unless `group` came from `groupMetadata()`. */
+export function consumerOf(group: GroupMetadata): MetadataConsumer | null {
+  return (group as { [metadataConsumer]?: MetadataConsumer })[metadataConsumer] ?? null;
 }
 
 /** Offsets of a group, to be committed with a transaction. */
@@ -101,11 +107,23 @@ export class CommitPositions {
   readonly #acknowledged = new Map<string, Stored & { readonly positionId: number }>();
   /** Partitions that were given up while the application still held uncommitted records from them. */
   readonly #cutOff = new Map<string, TopicPartition>();
+  readonly #own = new Map<string, number>();
 
   /** The committed offset of a partition when it is assigned. */
   add(partition: TopicPartition, offset: number, positionId: number, stored: Partial<Stored> = {}): void {
     const { topicId, metadata = "" } = stored;
     this.#acknowledged.set(topicPartitionKey(partition), { offset, positionId, topicId, metadata });
+    this.#own.set(topicPartitionKey(partition), offset);
+  }
+
+  /** A transaction has committed these explicit offsets. */
+  noteOwn(offsets: readonly OffsetCommit[]): void {
+    for (const one of offsets) this.#own.set(topicPartitionKey(one), one.offset);
+  }
+
+  /** The last offset that this consumer has found or committed, even if it has given up the partition. */
+  lastOwn(partition: TopicPartition): number {
+    return this.#own.get(topicPartitionKey(partition)) ?? -1;
   }
 
   /** Adds the mark, if this consumer writes one. */

@@ -26,13 +26,14 @@ import { CoordinatorConnection } from "../group/coordinator-connection.ts";
 import {
   type CommitEntry,
   commitTopics,
-  completeOffsets,
+  consumerOf,
   type GroupMetadata,
   type TransactionOffsets,
   withoutMarks,
 } from "../group/offset-commit.ts";
 import { groupByTopic, type TopicPartition } from "../topic-partition.ts";
 import type { ProducerIdentity } from "./batch.ts";
+import { checkNobodyTookOver } from "./former-member.ts";
 import type { ProducerSettings } from "./producer-options.ts";
 
 const versionFeature = "transaction.version";
@@ -162,7 +163,8 @@ export class TransactionRequests {
       try {
         const member = typeof group === "function" ? group() : group;
         // Each attempt has to ask: the consumer refuses offsets of a partition that it has lost meanwhile.
-        const latest = completeOffsets(member, offsets);
+        const consumer = consumerOf(member);
+        const latest = consumer?.complete(offsets) ?? offsets;
         completed ??= latest;
         if (!isAdded) await this.#addGroup(identity, member.groupId, scope);
         isAdded = true;
@@ -171,10 +173,11 @@ export class TransactionRequests {
           if (typeof group === "function") group();
           return scope.shouldContinue();
         };
-        return await this.#commitOffsetsAs(member, { identity, isNewProtocol }, completed, {
-          ...scope,
-          shouldContinue,
-        });
+        const started = { identity, isNewProtocol };
+        await this.#commitOffsetsAs(member, started, completed, { ...scope, shouldContinue });
+        if (consumer?.ownOffsetOf)
+          await this.#checkFormerMember(member, offsets, consumer.ownOffsetOf, scope);
+        return;
       } catch (error) {
         if (!isOf(error, refusalsOfMembers)) throw error;
         // A member that keeps its partitions in a rebalance soon has its new generation or epoch.
@@ -184,6 +187,18 @@ export class TransactionRequests {
         await this.#cluster.sleeper.sleep(backoff.nextMs());
       }
     }
+  }
+
+  #checkFormerMember(
+    { groupId }: GroupMetadata,
+    partitions: readonly TopicPartition[],
+    ownOffsetOf: (partition: TopicPartition) => number,
+    { shouldContinue }: RequestScope,
+  ): Promise<void> {
+    const coordinator = this.#groupCoordinator(groupId);
+    return this.#repeat({ what: `look for members of group ${groupId}`, coordinator, shouldContinue }, () =>
+      checkNobodyTookOver(coordinator, groupId, partitions, ownOffsetOf),
+    );
   }
 
   async #addGroup({ producerId, epoch }: ProducerIdentity, groupId: string, scope: RequestScope) {

@@ -2,7 +2,7 @@
 // aborted.
 import { BrokerError, type ErrorName } from "../../proto/errors.ts";
 import { asError, ClientError, hasClientCode, isRetriable } from "../errors.ts";
-import { type GroupOffsets, readCommit } from "../group/offset-commit.ts";
+import { consumerOf, type GroupMetadata, type GroupOffsets, readCommit } from "../group/offset-commit.ts";
 import { currentCall, type OffsetClaim, runOf } from "../run/current-call.ts";
 import { closedError } from "../timers.ts";
 import type { RawPart } from "../topics/codecs.ts";
@@ -174,11 +174,13 @@ export class Transaction {
 
   async #sendOffsets(from: OffsetSource | GroupOffsets): Promise<void> {
     const given = "offsetsToCommit" in from ? from.offsetsToCommit() : from;
-    const { group, onCommitted } = given;
+    const { onCommitted } = given;
+    const { group, lastMember } = followedGroup(given.group);
     const offsets = given.offsets.map((one) => readCommit(one, "sendOffsets"));
     if (offsets.length === 0) return;
     const claim = runOf(given)?.claim({ offsets, group }, this.#begunBy) ?? null;
     if (claim !== null) this.#claims.push(claim);
+    this.#onCommitted.push(() => consumerOf(lastMember())?.committed(offsets));
     if (onCommitted !== undefined) this.#onCommitted.push(onCommitted);
     try {
       await this.#host.session.addOffsets(claim ?? { offsets, group }, claim?.ready);
@@ -313,3 +315,17 @@ const passing: readonly ErrorName[] = [
   "UNKNOWN_PRODUCER_ID",
   "OUT_OF_ORDER_SEQUENCE_NUMBER",
 ];
+
+/** Replaces metadata that was taken during a join with the member's latest, and remembers what was used. */
+function followedGroup(given: GroupOffsets["group"]): {
+  readonly group: GroupOffsets["group"];
+  lastMember(): GroupMetadata;
+} {
+  const ask = typeof given === "function" ? given : (consumerOf(given)?.current ?? null);
+  let last = given as GroupMetadata;
+  const group = (): GroupMetadata => {
+    last = ask!();
+    return last;
+  };
+  return { group: ask === null ? given : group, lastMember: () => last };
+}

@@ -63,7 +63,7 @@ export class ConsumerRuns<R> {
       const { committer } = group;
       source.commits = new RunCommits({ groupId: settings.groupId!, committer, assigned, runner });
       group.originalOf = (topic) => runner.originalOf(topic);
-      if (!runner.hasRetryTopics) group.dropRetryTopics();
+      group.dropRetryTopics((topic) => runner.isRetryTopic(topic));
     }
     this.#running = { runner, commits: source.commits };
     const ended = new AbortController();
@@ -134,7 +134,7 @@ class ConsumerRunSource<R> implements RunSource<R> {
 
   topicNames(): readonly string[] {
     const { assigned, group } = this.#deps;
-    const names = assigned.all.map(({ reader }) => reader.topic);
+    const names = assigned.all.map(({ reader }) => reader.topic).filter((name) => !group?.isAddedByRun(name));
     return [...new Set([...(group?.topicNames ?? []), ...names])];
   }
 

@@ -27,9 +27,9 @@ export class LastCommits<R> {
     this.#partitions = partitions;
   }
 
-  failed(call: HandlerCall<R>): void {
+  threw(call: HandlerCall<R>, isAborted: boolean): void {
     const { partition, index } = call;
-    this.#failedAt.set(partition, Math.max(index, this.#failedAt.get(partition) ?? -1));
+    if (!isAborted) this.#failedAt.set(partition, Math.max(index, this.#failedAt.get(partition) ?? -1));
     if (call.isUndone) this.#undone.push(call);
   }
 

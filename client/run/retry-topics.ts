@@ -84,6 +84,14 @@ export class FailureTopics {
     return null;
   }
 
+  /** Whether the policy gives this name to one of the retry topics of `original`. */
+  isRetryTopic({ name, original }: Pick<RunTopic, "name" | "original">): boolean {
+    const stage = this.#policy.stages.find((item) => item.kind === "retryTopics");
+    const nameAt = (index: number): string | null =>
+      nameOrNull((one) => stage!.name(one, index + 1), original);
+    return stage?.delaysMs.some((_, index) => nameAt(index) === name) ?? false;
+  }
+
   /** Whether the pattern has matched the dead-letter topic of another topic that it matches. */
   isDeadLetterTopic(name: string): boolean {
     const stage = this.#policy.stages.find((item) => item.kind === "deadLetter");

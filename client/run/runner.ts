@@ -34,7 +34,7 @@ import { LastCommits, lastCommitMaxMs } from "./last-commits.ts";
 import { FailureTopics } from "./retry-topics.ts";
 import { Rewinds } from "./rewinds.ts";
 import { FailedRecordError, type RunOptions, type RunSettings, readRunOptions } from "./run-options.ts";
-import type { RunBatch, RunProducer, RunSource, RunTopics } from "./run-source.ts";
+import type { RetryTopic, RunBatch, RunProducer, RunSource, RunTopics } from "./run-source.ts";
 import { type Work, WorkQueue } from "./work-queue.ts";
 
 interface RunDeps<R> {
@@ -156,6 +156,10 @@ export class Runner<R> {
 
   get hasRetryTopics(): boolean {
     return this.#settings.onError.stages.some(({ kind }) => kind === "retryTopics");
+  }
+
+  isRetryTopic(topic: RetryTopic): boolean {
+    return this.#failureTopics.isRetryTopic(topic);
   }
 
   /** See `FailureTopics.originalOf`. */
@@ -353,11 +357,12 @@ export class Runner<R> {
     call.isOver = true;
     this.#endedCalls++;
     if (!partition.isRetired) {
+      const { isAborted } = partition;
       if (failure === null) this.#returned(work, call);
       // A handler that ends because its signal was aborted has not failed.
-      else if (partition.isAborted || this.rewinds.takeOver(call, failure.error)) this.#abandon(work);
+      else if (isAborted || this.rewinds.takeOver(call, failure.error)) this.#abandon(work);
       else await this.#failed(work, call, failure.error);
-      if (failure !== null) this.#last.failed(call);
+      if (failure !== null) this.#last.threw(call, isAborted);
     }
     partition.calls.delete(call);
     if (this.#callEnded.isAwaited) this.#callEnded.wake();

@@ -364,3 +364,14 @@ it.each([0, 1])("a pipeline does not retry a record of partition %i after losing
   await shop.pass(15_000);
   expect([await shop.read("results"), shop.errors]).toEqual([letters, []]);
 });
+
+it("a run that only watches the latest records commits nothing when closing aborts its handler", async () => {
+  const shop = await Shop.open(["old"]);
+  const eachRecord = (_record: unknown, { signal }: { signal: AbortSignal }): Promise<never> =>
+    new Promise((_resolve, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+  const consumer = await shop.run(() => ({ eachRecord }), { offsetReset: "latest" });
+  await shop.write("orders", ["slow"]);
+  await shop.pass(1_000);
+  await shop.cluster.run(consumer.close());
+  expect([shop.errors, await shop.committed()]).toEqual([[], undefined]);
+});

@@ -110,3 +110,24 @@ it.each([
 function renamed(topic: string, level: number): string {
   return `again.${level}.${topic}`;
 }
+
+it.each([
+  ["other names", retryTopics({ delaysMs: [3_600_000], name: renamed }), "again.1.orders"],
+  ["only dead letters", deadLetter(), "orders-dlq"],
+])("the consumer's next run, with %s, leaves the former retry topic alone", async (_how, onError, added) => {
+  const shop = await Shop.open(["bad"]);
+  const stop = new AbortController();
+  const first = { eachRecord: handlerOf([]), onError: retryTopics({ delaysMs: [3_600_000] }) };
+  const consumer = await shop.run(() => ({ ...first, signal: stop.signal }), { autoCommit: true });
+  await shop.pass(15_000);
+  stop.abort();
+  await shop.pass(1_000);
+  const seen: string[] = [];
+  void consumer.run({ eachRecord: handlerOf(seen), onError });
+  await shop.pass(15_000);
+  const names = (await shop.cluster.run(shop.cluster.admin.listTopics())).map(({ name }) => name);
+  expect([seen, names.filter((name) => name.includes("orders")).sort()]).toEqual([
+    [],
+    [added, "orders", "orders-retry-1"].sort(),
+  ]);
+});

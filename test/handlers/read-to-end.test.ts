@@ -1,6 +1,7 @@
-// test: `readToEnd` after `assign` reads the topic as it is at the call, not as the consumer last saw it.
-import { expect, it } from "vitest";
+// test: `readToEnd` reads the topic as it is at the call, and a rebalance does not cut it short.
+import { describe, expect, it } from "vitest";
 import { ProducerClient } from "../../client/producer/producer.ts";
+import { retryTopics } from "../../client/run/failure-policy.ts";
 import { Shop, textOf } from "./shop-fixture.ts";
 
 async function setUp(offsetReset: "earliest" | "error" = "earliest") {
@@ -43,4 +44,53 @@ it('reports a recreated topic with offsetReset "error"', async () => {
   const { read, recreate } = await setUp("error");
   await recreate();
   await expect(read()).rejects.toMatchObject({ code: "TOPIC_REPLACED" });
+});
+
+describe.each(["classic", "consumer"] as const)("in a group with the %s protocol", (groupProtocol) => {
+  const values = Array.from({ length: 20 }, (_, index) => `v${index}`);
+
+  it("reads everything after a run with retry topics", async () => {
+    const shop = await Shop.open([]);
+    const stop = new AbortController();
+    const options = { eachRecord: () => {}, signal: stop.signal, onError: retryTopics({ delaysMs: [100] }) };
+    const consumer = await shop.run(() => options, { groupProtocol });
+    await shop.pass(15_000);
+    stop.abort();
+    await shop.write("orders", values);
+    const read = Array.fromAsync(consumer.readToEnd(), ({ value }) =>
+      shop.sleep(10).then(() => textOf(value)),
+    );
+    expect(await shop.cluster.run(read)).toEqual(values);
+  });
+
+  it("rejoins for each call after maxPollIntervalMs has passed", async () => {
+    const shop = await Shop.open([]);
+    const consumer = shop.consumer({ groupProtocol, autoCommit: true, maxPollIntervalMs: 30_000 });
+    await consumer.subscribe(["orders"]);
+    for (const sent of ["a", "b", "c"]) {
+      await shop.write("orders", [sent]);
+      const read = Array.fromAsync(consumer.readToEnd(), ({ value }) => textOf(value));
+      expect(await shop.cluster.run(read)).toEqual([sent]);
+      await shop.pass(60_000);
+    }
+  });
+
+  it.each(["another member joins", "a record takes too long"])("continues when %s", async (event) => {
+    const shop = await Shop.open(values);
+    await shop.create("other");
+    const consumer = shop.consumer({ groupProtocol, autoCommit: true, maxPollIntervalMs: 30_000 });
+    await consumer.subscribe(["orders"]);
+    const seen = new Set<string>();
+    const read = async (): Promise<void> => {
+      for await (const { value } of consumer.readToEnd()) {
+        const isNew = !seen.has(textOf(value));
+        seen.add(textOf(value));
+        if (isNew && seen.size === 3 && event === "a record takes too long") await shop.sleep(60_000);
+        else if (isNew && seen.size === 3) await shop.consumer({ groupProtocol }).subscribe(["other"]);
+        await shop.sleep(1_000);
+      }
+    };
+    await shop.cluster.run(read());
+    expect([...seen]).toEqual(values);
+  });
 });

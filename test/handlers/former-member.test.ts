@@ -1,0 +1,80 @@
+// test: explicit offsets in a transaction, from a consumer that is outside its group.
+import { describe, expect, it } from "vitest";
+import type { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { GroupOffsets } from "../../client/group/offset-commit.ts";
+import { ProducerClient } from "../../client/producer/producer.ts";
+import { Shop, textOf } from "./shop-fixture.ts";
+
+describe.each(["classic", "consumer"] as const)("with the %s protocol", (groupProtocol) => {
+  async function setUp() {
+    const shop = await Shop.open(["a", "b", "c"]);
+    const { cluster } = shop;
+    const join = async (): Promise<ConsumerClient> => {
+      const consumer = shop.consumer({ groupProtocol });
+      await consumer.subscribe(["orders"]);
+      return consumer;
+    };
+    const take = async (consumer: ConsumerClient, count: number): Promise<string[]> => {
+      const values: string[] = [];
+      for await (const { value } of consumer) if (values.push(textOf(value)) === count) break;
+      return values;
+    };
+    let producers = 0;
+    const copy = (values: readonly string[], offset: number, group: GroupOffsets["group"]): Promise<void> => {
+      const { env, bootstrap } = cluster;
+      const producer = new ProducerClient(env, { bootstrap, transactionalId: `copy-${producers++}` });
+      const committed = producer.transaction(async (tx) => {
+        for (const value of values) await tx.send({ topic: "results", value });
+        await tx.sendOffsets({ offsets: [{ topic: "orders", partition: 0, offset }], group });
+      });
+      return cluster.run(committed);
+    };
+    const results = async (): Promise<string[]> => await shop.read("results");
+    return {
+      cluster,
+      join,
+      copy,
+      results,
+      take: (...args: Parameters<typeof take>) => cluster.run(take(...args)),
+    };
+  }
+
+  it("metadata from before the first join stands for the member", async () => {
+    const { join, take, copy, results } = await setUp();
+    const consumer = await join();
+    const early = consumer.groupMetadata();
+    await copy(await take(consumer, 3), 3, early);
+    expect(await results()).toEqual(["a", "b", "c"]);
+  });
+
+  describe.each(["close", "unsubscribe"] as const)("after %s", (leave) => {
+    it("the only member can still commit", async () => {
+      const { cluster, join, take, copy, results } = await setUp();
+      const consumer = await join();
+      await take(consumer, 3);
+      await copy(["a"], 1, consumer.groupMetadata());
+      await cluster.run(consumer[leave]());
+      await copy(["b"], 2, consumer.groupMetadata());
+      await copy(["c"], 3, () => consumer.groupMetadata());
+      expect(await results()).toEqual(["a", "b", "c"]);
+    });
+
+    it.each(["the group has members", "someone else has committed"])("it is fenced if %s", async (reason) => {
+      const { cluster, join, take, copy, results } = await setUp();
+      const former = await join();
+      const held = await take(former, 3);
+      await cluster.run(former[leave]());
+      const next = await join();
+      const taken = await take(next, 2);
+      const finish = (): Promise<void> => copy(taken, 2, next.groupMetadata());
+      const isGone = reason.includes("committed");
+      if (isGone) await finish().then(() => cluster.run(next.close()));
+      await expect(copy(held, 3, () => former.groupMetadata())).rejects.toMatchObject({
+        code: "COMMIT_FENCED",
+        message: expect.stringContaining(reason),
+      });
+      if (!isGone) await finish();
+      expect(await results()).toEqual(["a", "b"]);
+    });
+  });
+});
