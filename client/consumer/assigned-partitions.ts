@@ -31,8 +31,8 @@ interface IterationScope {
   readonly signal?: AbortSignal | undefined;
   /** Finds the iteration's end offsets; null for an unbounded iteration. */
   readonly findEnds: (() => Promise<ReadEnds>) | null;
-  /** For a bounded iteration in a group: waits for the end of a rebalance. */
-  readonly settle?: (() => Promise<void>) | undefined;
+  /** For a bounded iteration that has lost unfinished partitions: waits for the rebalance, and updates it. */
+  readonly settle?: ((ends: ReadEnds) => Promise<void>) | undefined;
 }
 
 export class AssignedPartitions {
@@ -229,10 +229,8 @@ export class AssignedPartitions {
       const batch = this.#take(ends);
       if (batch !== null) return batch;
       if (this.#isAllRead(ends)) {
-        const readers = (): PartitionReader[] => this.#all.map(({ reader }) => reader);
-        if (ends === null || !this.isOfGroup || ends.missingFrom(readers()).length === 0) return null;
-        await settle?.();
-        ends.handOver(readers());
+        if (!this.isOfGroup || !ends?.missingFrom(this.#all.map(({ reader }) => reader)).length) return null;
+        await settle!(ends);
         this.#env.wakeFetcher();
         continue;
       }

@@ -449,11 +449,11 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   readToEnd(options: ReadToEndOptions = {}): AsyncIterableIterator<RecordOf<T>> {
     const { signal } = options;
     const isStopped = (): boolean => this.#isClosed || signal?.aborted === true;
-    const settle = async (): Promise<void> => await this.#group?.settled(isStopped);
+    const settle = (ends: ReadEnds): Promise<void> => this.#group!.continueRead(ends, isStopped);
     const findEnds = async (): Promise<ReadEnds> => {
       const ends = new ReadEnds();
       if (this.#runs.runner === null) this.#group?.dropRetryTopics();
-      await settle();
+      await this.#group?.settled(isStopped);
       await this.#manual.catchUp(isStopped);
       const readers = this.#assigned.all.map((item) => item.reader);
       if (!options.stableOnly) await this.#check.waitForCommitted(readers.map(boundOf), isStopped);
@@ -461,7 +461,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
       const found = await this.#check.lookUp(
         readers.map(({ topic, partition }) => ({ topic, partition, timestamp: listOffsetsAt.latest })),
       );
-      for (const [index, reader] of readers.entries()) ends.add(reader, found[index]!.offset);
+      for (const [index, reader] of readers.entries())
+        ends.add(reader, found[index]!.offset, this.#cluster.cache.topic(reader.topic)?.topicId ?? null);
       return ends;
     };
     return new RecordIteration<RecordOf<T>>(this.#assigned.source({ signal, findEnds, settle }));

@@ -3,7 +3,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
-import { asError, ClientError, isRetriable } from "../errors.ts";
+import { asError, ClientError } from "../errors.ts";
 import { closedError } from "../timers.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import type { AssignedPartition, AssignedPartitions } from "./assigned-partitions.ts";
@@ -75,24 +75,13 @@ export class ManualAssignment<T extends AnyTopic> {
     this.#watch().catch(() => {});
   }
 
-  /**
-   * Picks up added partitions and recreated topics now, so that a read to the end includes them. Rejects with
-   * ClientError TOPIC_REPLACED, or like `assign`.
-   */
+  /** Learns of added partitions and recreated topics now, for a read to the end. Rejects like `assign`. */
   async catchUp(isStopped: () => boolean): Promise<void> {
-    const { cluster, assigned, check } = this.#deps;
+    const { cluster, assigned } = this.#deps;
     if (assigned.isOfGroup) return;
     // The lookup that follows reports a refused login.
     await cluster.refreshedAtOnce().catch(() => {});
     if (isStopped()) return;
-    for (const { reader } of assigned.all) {
-      const topic = cluster.cache.topic(reader.topic);
-      if (topic === null || reader.isOfTopic(topic.topicId)) continue;
-      // A retriable error means stale metadata, or a partition that the new topic lacks.
-      await check.replaced(reader).catch((error: unknown) => {
-        if (!isRetriable(error)) throw error;
-      });
-    }
     for (const topic of this.#wholeTopics) {
       this.#dropPartitions(topic);
       await this.#addPartitions(topic);

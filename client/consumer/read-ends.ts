@@ -1,25 +1,37 @@
 // core: where `readToEnd` stops in each partition. A partition that the group takes away and gives back has
-// a new reader, which inherits the end unless its predecessor had reached it.
+// a new reader, which inherits the end unless it would repeat records.
+import type { Uuid } from "../../base/uuid.ts";
+import { areDifferentTopics } from "../cluster/metadata-cache.ts";
 import { topicPartitionKey } from "../topic-partition.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
-export class ReadEnds {
+interface End {
   /** Exclusive. */
-  readonly #ends = new Map<PartitionReader, number>();
+  readonly offset: number;
+  /** The deleted topic that the reader was still in. The offset applies once it has moved on. */
+  readonly deletedId: Uuid | null;
+}
 
-  add(reader: PartitionReader, end: number): void {
-    this.#ends.set(reader, end);
-    reader.readTo(end);
+export class ReadEnds {
+  readonly #ends = new Map<PartitionReader, End>();
+
+  /** `topicId` is that of the topic to which the offset belongs. */
+  add(reader: PartitionReader, offset: number, topicId: Uuid | null): void {
+    const deletedId = areDifferentTopics(reader.topicId, topicId) ? reader.topicId : null;
+    this.#ends.set(reader, { offset, deletedId });
+    reader.readTo(offset);
   }
 
   /** Null if the partition is not part of the read. */
   of(reader: PartitionReader): number | null {
-    return this.#ends.get(reader) ?? null;
+    const end = this.#ends.get(reader);
+    if (end === undefined) return null;
+    return end.deletedId !== null && end.deletedId === reader.topicId ? Number.POSITIVE_INFINITY : end.offset;
   }
 
   isRead(reader: PartitionReader): boolean {
-    const end = this.#ends.get(reader);
-    return end === undefined || reader.isAtEnd || reader.position >= end;
+    const end = this.of(reader);
+    return end === null || reader.isAtEnd || reader.position >= end;
   }
 
   /** The unfinished readers that are not among these. */
@@ -28,13 +40,22 @@ export class ReadEnds {
     return [...this.#ends.keys()].filter((reader) => !present.has(reader) && !this.isRead(reader));
   }
 
-  /** Passes the ends of missing readers on to their successors, and forgets those that have none. */
-  handOver(assigned: readonly PartitionReader[]): void {
+  /**
+   * Passes the ends of missing readers on to their successors. Returns those whose successor is further back:
+   * only the application knows whether it has kept the records in between.
+   */
+  handOver(assigned: readonly PartitionReader[]): PartitionReader[] {
     const byKey = new Map(assigned.map((reader) => [topicPartitionKey(reader), reader]));
+    const cutShort: PartitionReader[] = [];
     for (const former of this.missingFrom(assigned)) {
-      const next = byKey.get(topicPartitionKey(former));
-      if (next?.topicId === former.topicId) this.add(next, this.#ends.get(former)!);
+      const { offset } = this.#ends.get(former)!;
       this.#ends.delete(former);
+      const next = byKey.get(topicPartitionKey(former));
+      if (next === undefined) continue;
+      const wouldRepeat = next.position < former.position && former.position !== former.firstPosition;
+      if (wouldRepeat || next.topicId !== former.topicId) cutShort.push(former);
+      else this.add(next, offset, next.topicId);
     }
+    return cutShort;
   }
 }

@@ -160,6 +160,19 @@ export class OffsetCommitter {
     return this.withTopicIds(offsets, "sendOffsets");
   }
 
+  /** Explicit offsets may cover records from before a rebalance, which must not be read again. */
+  committedByTransaction(offsets: readonly OffsetCommit[]): void {
+    const { assigned } = this.#deps;
+    this.positions.noteOwn(offsets);
+    for (const one of offsets) {
+      const reader = assigned.find(one);
+      const isUnread = reader !== null && !reader.hasChangedTopic && reader.position === reader.firstPosition;
+      if (!isUnread || reader.position >= one.offset || !this.positions.isCutOff(one)) continue;
+      reader.seekInSameTopic(one.offset, -1);
+      assigned.notifyAndFetch();
+    }
+  }
+
   /** See `ConsumerClient.offsetsToCommit`. */
   offsetsToCommit(of: "returned" | "processed", offsetOf = committableOf): GroupOffsets {
     const { assigned, settings, identity, groupId, isMember } = this.#deps;

@@ -9,6 +9,7 @@ import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import type { PartitionReader } from "../consumer/partition-reader.ts";
 import type { PositionCheck } from "../consumer/position-check.ts";
+import type { ReadEnds } from "../consumer/read-ends.ts";
 import { asError, brokerError, ClientError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { TopicPattern } from "../run/retry-topics.ts";
@@ -168,23 +169,32 @@ export class GroupSession {
   }
 
   get metadata(): GroupMetadata {
+    return this.#metadata(false);
+  }
+
+  /** `isFollowed`: it stands in for older metadata, whose generation would have fenced a lost partition. */
+  #metadata(isFollowed: boolean): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
     const group = { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
     const { committer } = this;
-    const { assigned } = this.#deps;
+    const { assigned, settings } = this.#deps;
     const isManual = !assigned.isOfGroup && assigned.all.length > 0;
     const hasLeft = this.#hasEntered && this.#membership === null && !isManual;
+    const isStatic = settings.groupInstanceId !== null && !this.#deps.isInstanceIdGenerated;
     const isRejoining = isBetweenGenerations(this.identity);
     return withConsumer(group, {
       complete: (offsets) => {
         const completed = committer.completeForTransaction(offsets);
+        const what = `commit offsets of group ${group.groupId}`;
         // Brokers take offsets without a generation from anyone, so they would not be fenced.
-        if (!isRejoining) return completed;
-        throw brokerError(`commit offsets of group ${group.groupId}`, ErrorCode.ILLEGAL_GENERATION);
+        if (isRejoining) throw brokerError(what, ErrorCode.ILLEGAL_GENERATION);
+        const lost = isFollowed && !hasLeft && offsets.find((one) => assigned.find(one) === null);
+        if (!lost) return completed;
+        throw new ClientError("COMMIT_FENCED", `${what}: ${lost.topic}-${lost.partition} is not assigned`);
       },
-      committed: (offsets) => committer.positions.noteOwn(offsets),
-      current: isRejoining ? () => this.metadata : null,
-      ownOffsetOf: hasLeft ? (partition) => committer.positions.lastOwn(partition) : null,
+      committed: (offsets) => committer.committedByTransaction(offsets),
+      current: isRejoining && this.identity.protocol === "classic" ? () => this.#metadata(true) : null,
+      former: hasLeft ? { isStatic, ownOffsetOf: (one) => committer.positions.lastOwn(one) } : null,
     });
   }
 
@@ -227,6 +237,16 @@ export class GroupSession {
         throw new ClientError("TIMED_OUT", text);
       }
       await sleep(env.clock, assignmentPollMs);
+    }
+  }
+
+  /** Lets `readToEnd` continue with the partitions that come back. Rejects like `settled`. */
+  async continueRead(ends: ReadEnds, isStopped: () => boolean): Promise<void> {
+    const { env, assigned } = this.#deps;
+    await this.settled(isStopped);
+    for (const { topic, partition } of ends.handOver(assigned.all.map(({ reader }) => reader))) {
+      const text = "readToEnd stops early: a rebalance has reset the partition to its committed offset";
+      env.log.warn({ topic, partition }, text);
     }
   }
 

@@ -45,10 +45,17 @@ interface MetadataConsumer {
   /** Adds the topic ids. Throws if the offsets cannot be committed at the moment. */
   complete(offsets: readonly CommitEntry[]): readonly CommitEntry[];
   committed(offsets: readonly OffsetCommit[]): void;
-  /** Null unless the metadata lacks a generation because the member was joining. */
+  /** Null unless the metadata lacks a generation because a classic member was joining. */
   readonly current: (() => GroupMetadata) | null;
-  /** Null unless the consumer had left the group. See `CommitPositions.lastOwn`. */
-  readonly ownOffsetOf: ((partition: TopicPartition) => number) | null;
+  /** Null unless the consumer had left the group. */
+  readonly former: FormerMember | null;
+}
+
+export interface FormerMember {
+  /** The group keeps its place until its session expires. */
+  readonly isStatic: boolean;
+  /** See `CommitPositions.lastOwn`. */
+  ownOffsetOf(partition: TopicPartition): number;
 }
 
 const metadataConsumer = Symbol("the consumer");
@@ -116,7 +123,7 @@ export class CommitPositions {
     this.#own.set(topicPartitionKey(partition), offset);
   }
 
-  /** A transaction has committed these explicit offsets. */
+  /** This consumer has committed these offsets, perhaps through a transaction. */
   noteOwn(offsets: readonly OffsetCommit[]): void {
     for (const one of offsets) this.#own.set(topicPartitionKey(one), one.offset);
   }
@@ -144,6 +151,10 @@ export class CommitPositions {
       this.#acknowledged.delete(key);
       if (hasUncommitted) this.#cutOff.set(key, { topic, partition });
     }
+  }
+
+  isCutOff(partition: TopicPartition): boolean {
+    return this.#cutOff.has(topicPartitionKey(partition));
   }
 
   /** The partitions that were cut off since the last call: other members read their records again. */
@@ -179,6 +190,7 @@ export class CommitPositions {
     entries: readonly CommitEntry[],
     positionIdOf: (partition: TopicPartition) => number | null,
   ): void {
+    this.noteOwn(entries);
     for (const entry of entries) {
       const positionId = positionIdOf(entry);
       const stored = { topicId: entry.topicId, metadata: metadataOf(entry) };

@@ -4,17 +4,18 @@ import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import type { CoordinatorConnection } from "../group/coordinator-connection.ts";
+import type { FormerMember } from "../group/offset-commit.ts";
 import { groupByTopic, type TopicPartition } from "../topic-partition.ts";
 
 /**
- * Call it after TxnOffsetCommit: a member that joins later waits for the transaction. `ownOffsetOf` returns
- * the group's offset as the consumer left it. Rejects with ClientError COMMIT_FENCED, or like a request.
+ * Call it after TxnOffsetCommit: a member that joins later waits for the transaction. Rejects
+ * with ClientError COMMIT_FENCED, or like a request.
  */
 export async function checkNobodyTookOver(
   coordinator: CoordinatorConnection,
   groupId: string,
   partitions: readonly TopicPartition[],
-  ownOffsetOf: (partition: TopicPartition) => number,
+  { isStatic, ownOffsetOf }: FormerMember,
 ): Promise<void> {
   const what = `commit offsets of group ${groupId}`;
   const fenced = (reason: string): ClientError => {
@@ -25,7 +26,7 @@ export async function checkNobodyTookOver(
   const listed = await coordinator.request("control", apis.ListGroups, {}, { versions: { min: 4 } });
   if (listed.errorCode !== ErrorCode.NONE) throw brokerError(what, listed.errorCode);
   const state = listed.groups.find((group) => group.groupId === groupId)?.groupState ?? "Dead";
-  if (state !== "Empty" && state !== "Dead") throw fenced("the group has members");
+  if (!isStatic && state !== "Empty" && state !== "Dead") throw fenced("the group has members");
 
   const topics = groupByTopic(partitions).map((one) => ({
     name: one.topic,

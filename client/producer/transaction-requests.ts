@@ -27,6 +27,7 @@ import {
   type CommitEntry,
   commitTopics,
   consumerOf,
+  type FormerMember,
   type GroupMetadata,
   type TransactionOffsets,
   withoutMarks,
@@ -175,8 +176,7 @@ export class TransactionRequests {
         };
         const started = { identity, isNewProtocol };
         await this.#commitOffsetsAs(member, started, completed, { ...scope, shouldContinue });
-        if (consumer?.ownOffsetOf)
-          await this.#checkFormerMember(member, offsets, consumer.ownOffsetOf, scope);
+        if (consumer?.former) await this.#checkFormerMember(member, offsets, consumer.former, scope);
         return;
       } catch (error) {
         if (!isOf(error, refusalsOfMembers)) throw error;
@@ -192,12 +192,12 @@ export class TransactionRequests {
   #checkFormerMember(
     { groupId }: GroupMetadata,
     partitions: readonly TopicPartition[],
-    ownOffsetOf: (partition: TopicPartition) => number,
+    former: FormerMember,
     { shouldContinue }: RequestScope,
   ): Promise<void> {
     const coordinator = this.#groupCoordinator(groupId);
     return this.#repeat({ what: `look for members of group ${groupId}`, coordinator, shouldContinue }, () =>
-      checkNobodyTookOver(coordinator, groupId, partitions, ownOffsetOf),
+      checkNobodyTookOver(coordinator, groupId, partitions, former),
     );
   }
 

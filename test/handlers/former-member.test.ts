@@ -9,8 +9,8 @@ describe.each(["classic", "consumer"] as const)("with the %s protocol", (groupPr
   async function setUp() {
     const shop = await Shop.open(["a", "b", "c"]);
     const { cluster } = shop;
-    const join = async (): Promise<ConsumerClient> => {
-      const consumer = shop.consumer({ groupProtocol });
+    const join = async (groupInstanceId: string | null = null): Promise<ConsumerClient> => {
+      const consumer = shop.consumer({ groupProtocol, groupInstanceId });
       await consumer.subscribe(["orders"]);
       return consumer;
     };
@@ -39,11 +39,24 @@ describe.each(["classic", "consumer"] as const)("with the %s protocol", (groupPr
     };
   }
 
-  it("metadata from before the first join stands for the member", async () => {
+  it("metadata from before the first join stands for a classic member, for its own partitions", async () => {
     const { join, take, copy, results } = await setUp();
     const consumer = await join();
     const early = consumer.groupMetadata();
-    await copy(await take(consumer, 3), 3, early);
+    const outcome = await copy(await take(consumer, 3), 3, early).catch(({ code }) => code);
+    const second = await join();
+    const stranger = copy(["again"], 3, second.groupMetadata());
+    await expect(stranger).rejects.toMatchObject({ code: "COMMIT_FENCED" });
+    const expected = groupProtocol === "classic" ? [undefined, ["a", "b", "c"]] : ["COMMIT_FENCED", []];
+    expect([outcome, await results()]).toEqual(expected);
+  });
+
+  it("a static member can commit after close", async () => {
+    const { cluster, join, take, copy, results } = await setUp();
+    const consumer = await join("only");
+    const held = await take(consumer, 3);
+    await cluster.run(consumer.close());
+    await copy(held, 3, consumer.groupMetadata());
     expect(await results()).toEqual(["a", "b", "c"]);
   });
 

@@ -1,5 +1,5 @@
 // test: `readToEnd` reads the topic as it is at the call, and a rebalance does not cut it short.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { retryTopics } from "../../client/run/failure-policy.ts";
 import { Shop, textOf } from "./shop-fixture.ts";
@@ -75,22 +75,59 @@ describe.each(["classic", "consumer"] as const)("in a group with the %s protocol
     }
   });
 
-  it.each(["another member joins", "a record takes too long"])("continues when %s", async (event) => {
+  async function readThrough(disturb: (shop: Shop) => Promise<unknown>, autoCommit: boolean) {
     const shop = await Shop.open(values);
     await shop.create("other");
-    const consumer = shop.consumer({ groupProtocol, autoCommit: true, maxPollIntervalMs: 30_000 });
+    const consumer = shop.consumer({ groupProtocol, autoCommit, maxPollIntervalMs: 30_000 });
     await consumer.subscribe(["orders"]);
-    const seen = new Set<string>();
-    const read = async (): Promise<void> => {
-      for await (const { value } of consumer.readToEnd()) {
-        const isNew = !seen.has(textOf(value));
-        seen.add(textOf(value));
-        if (isNew && seen.size === 3 && event === "a record takes too long") await shop.sleep(60_000);
-        else if (isNew && seen.size === 3) await shop.consumer({ groupProtocol }).subscribe(["other"]);
-        await shop.sleep(1_000);
-      }
-    };
-    await shop.cluster.run(read());
-    expect([...seen]).toEqual(values);
+    using warn = vi.spyOn(shop.cluster.env.log, "warn");
+    const read = Array.fromAsync(consumer.readToEnd(), async ({ value }, index) => {
+      if (index === 2) await disturb(shop);
+      await shop.sleep(1_000);
+      return textOf(value);
+    });
+    const seen = await shop.cluster.run(read);
+    return { seen, isWarned: warn.mock.calls.some(([, text]) => text.includes("stops early")) };
+  }
+
+  it("continues when another member joins", async () => {
+    const join = (shop: Shop): Promise<void> => shop.consumer({ groupProtocol }).subscribe(["other"]);
+    expect(await readThrough(join, true)).toEqual({ seen: values, isWarned: false });
   });
+
+  it("does not read again what a transaction commits after the partition has come back", async () => {
+    const shop = await Shop.open(values);
+    const consumer = shop.consumer({ groupProtocol, maxPollIntervalMs: 30_000 });
+    await consumer.subscribe(["orders"]);
+    const copy = async (slowOffset: number): Promise<void> => {
+      const held = await Array.fromAsync(consumer.readToEnd(), async (record) => {
+        if (record.offset === slowOffset) await shop.sleep(60_000);
+        return record;
+      });
+      await shop.transactional.transaction(async (tx) => {
+        for (const { value } of held) await tx.send({ topic: "results", value });
+        const offsets = [{ topic: "orders", partition: 0, offset: held.at(-1)!.offset + 1 }];
+        await tx.sendOffsets({ offsets, group: consumer.groupMetadata() });
+      });
+    };
+    await shop.cluster.run(copy(2).then(() => copy(-1)));
+    expect(await shop.read("results")).toEqual(values);
+  });
+
+  it("warns and stops rather than repeat records after losing its partition", async () => {
+    const result = await readThrough((shop) => shop.sleep(60_000), false);
+    expect(result).toEqual({ seen: values.slice(0, 3), isWarned: true });
+  });
+});
+
+it("returns what it has fetched from a deleted topic before the new topic's records", async () => {
+  const shop = await Shop.open(["a", "b", "c"]);
+  const { cluster } = shop;
+  const consumer = shop.consumer({ groupId: null });
+  await cluster.run(consumer.assign([{ topic: "orders" }]));
+  await shop.pass(1_000);
+  await cluster.run(cluster.admin.deleteTopics(["orders"]));
+  await shop.create("orders", ["new"]);
+  const read = Array.fromAsync(consumer.readToEnd(), ({ value }) => textOf(value));
+  expect(await cluster.run(read)).toEqual(["a", "b", "c", "new"]);
 });
