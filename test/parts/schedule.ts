@@ -33,7 +33,16 @@ export const fixedList: readonly string[] = [
 export const sets: readonly { readonly name: string; readonly parts: readonly string[] }[] = [
   {
     name: "cluster",
-    parts: ["load", "scaling", "consensus", "regression-seeds", "security", "security-clients"],
+    parts: [
+      "load",
+      "scaling",
+      "consensus",
+      "regression-seeds",
+      "security",
+      "security-clients",
+      "handlers",
+      "expensive-requests",
+    ],
   },
   {
     name: "connect",
@@ -41,16 +50,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "delivery",
-    parts: [
-      "commands",
-      "handlers",
-      "package",
-      "deploy",
-      "containers",
-      "console-browser",
-      "schemas-processes",
-      "expensive-requests",
-    ],
+    parts: ["commands", "package", "deploy", "containers", "console-browser", "schemas-processes"],
   },
 ];
 
