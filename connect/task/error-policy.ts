@@ -17,6 +17,7 @@ export class Retries {
   readonly #action: string;
   readonly #backoff: Backoff;
   #failingSinceMs: number | null = null;
+  #position = Number.NEGATIVE_INFINITY;
 
   /** `action` completes "could not ...", and must be unique within the task. */
   constructor(task: TaskDeps, stalls: Stalls, action: string) {
@@ -60,6 +61,12 @@ export class Retries {
   /** Removes the error from the status, for an attempt that has neither failed nor finished. */
   hide(): void {
     this.#stalls.set(this.#action, null);
+  }
+
+  /** An operation that gets further between its errors starts again with the first delay and a new timeout. */
+  progressed(position: number): void {
+    if (position > this.#position) this.reset();
+    this.#position = position;
   }
 
   reset(): void {

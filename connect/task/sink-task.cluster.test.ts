@@ -38,6 +38,21 @@ const tolerant = (topic: string) => ({
   "errors.deadletterqueue.context.headers.enable": true,
 });
 
+it("the retry timeout starts again whenever a failing write has stored more", async () => {
+  let stored = 0;
+  const flaky = opened({
+    safe: () => stored,
+    write() {
+      if (++stored < 9) throw retriable("busy");
+    },
+  });
+  await using task = await run(flaky, [..."123456789"], {
+    "errors.retry.timeout": 1,
+    "errors.restart": "never",
+  });
+  await expect.poll(task.committed).toEqual([9]);
+});
+
 describe("the offsets of a sink", () => {
   it("never pass what it has consumed", async () => {
     await using task = await run(opened({ safe: () => 1_000 }), ["1", "2"]);

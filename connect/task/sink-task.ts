@@ -148,19 +148,21 @@ export class SinkTask implements RunningTask {
 
   /** Retries after transient errors. Rebalances, commits and pauses happen between the attempts. */
   #call<T>(action: string, call: () => T | Promise<T>): Promise<T> {
+    const retries = this.#errors.retries(action);
     const attempt = async (): Promise<T> => {
       const reason = `still trying to ${action} after ${slowCallMs / 1_000} s`;
       try {
         return await this.#stalls.during(reason, this.#inTurn(call), slowCallMs);
       } catch (error) {
         const { signal } = this.#stopping;
+        if (isTransient(error)) retries.progressed(this.#storedTotal());
         if (!signal.aborted) throw error;
         // A sink may end its call by throwing once it has been asked to stop.
         const isExpected = this.#writer?.stop !== undefined || this.#ending.signal.aborted;
         throw isExpected || isTransient(error) ? signal.reason : error;
       }
     };
-    return this.#errors.retries(action).run(attempt, async (delayMs) => {
+    return retries.run(attempt, async (delayMs) => {
       await this.#commitIfDue();
       await this.#errors.wait(delayMs);
       await this.#gate.passed();
@@ -341,6 +343,12 @@ export class SinkTask implements RunningTask {
     if (safe > delivered) return Math.min(finished, failedAt);
     if (Number.isInteger(safe)) return Math.min(safe, failedAt);
     throw new Error(`the sink's safe() returned ${safe} for ${topic}-${partition}, which is not an offset`);
+  }
+
+  /** Grows whenever the sink stores records, even in a call that then fails. */
+  #storedTotal(): number {
+    const started = this.#input.partitions.filter(({ isStarted }) => isStarted);
+    return started.reduce((sum, owner) => sum + this.#storedOffset(owner), 0);
   }
 
   async #commitIfDue(): Promise<void> {
