@@ -44,10 +44,20 @@ function testPostgres(server: () => DatabaseServer): void {
     expect(await database.query(sql)).toEqual([{ client_dn: "/CN=reader" }]);
   });
 
-  it("takes a missing password from the environment, but never the TLS mode", async () => {
+  it("sends the worker's password only to the worker's server, and ignores its TLS mode", async () => {
     await using db = await server().createDatabase();
     onTestFinished(() => void vi.unstubAllEnvs());
-    vi.stubEnv("PGPASSWORD", password);
+    writeFileSync(`${server().certificates.ca}.pgpass`, `*:*:*:*:${password.replace(/[:\\]/g, "\\$&")}`, {
+      mode: 0o600,
+    });
+    vi.stubEnv("PGPASSFILE", `${server().certificates.ca}.pgpass`);
+    vi.stubEnv("PGHOST", "127.0.0.1");
+    for (const own of [undefined, password]) {
+      vi.stubEnv("PGPASSWORD", own);
+      const opening = openDatabase(db.url, { user: "reader", password: "" });
+      await expect(opening).rejects.toThrow("Set connection.password");
+    }
+    vi.stubEnv("PGPORT", String(server().port));
     await using _database = await openDatabase(db.url, { user: "reader", password: null });
     for (const mode of ["disable", "no-verify"]) {
       vi.stubEnv("PGSSLMODE", mode);

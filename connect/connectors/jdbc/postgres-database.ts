@@ -44,15 +44,22 @@ function withDefaultCa(tls: TlsSettings): TlsSettings {
   return existsSync(ca) ? { ...tls, ca } : tls;
 }
 
-/** Connects as `tls` demands. Returns the client, and the configuration with which it succeeded. */
+const noPassword =
+  "the server requires a password. Set connection.password, or database.password for postgres-changes. " +
+  "The worker's PGPASSWORD and ~/.pgpass apply only to the server in its PGHOST and PGPORT.";
+
+/** Connects as `tls` demands. */
 export async function connectPostgres(
   { host, port, database, user, password, tls }: ServerAddress,
   extra: ClientConfig = {},
-): Promise<{ readonly client: Client; readonly config: ClientConfig }> {
+): Promise<{ readonly client: Client }> {
   const { default: pg } = await optionalPackage("pg", () => import("pg"));
+  // Without a password, pg would send the worker's own to whichever server asks for one.
+  const isWorkersServer = host === process.env.PGHOST && port === Number(process.env.PGPORT || 5432);
+  const fallback = isWorkersServer ? "" : () => Promise.reject(new Error(noPassword));
   let failure: unknown;
   for (const usesTls of attempts[tls.mode] ?? [true]) {
-    const config: ClientConfig = {
+    const client = new pg.Client({
       connectionTimeoutMillis: defaultConnectTimeoutMs,
       keepAlive: true,
       keepAliveInitialDelayMillis: 30_000,
@@ -62,23 +69,21 @@ export async function connectPostgres(
       port,
       database,
       ...(user === null ? {} : { user }),
-      ...(password === null ? {} : { password }),
+      password: password || fallback,
       ssl: usesTls ? { host, ...(await tlsOptions(withDefaultCa(tls))) } : false,
-    };
-    // pg hides the private key in the object that it gets, which would corrupt the returned configuration.
-    const client = new pg.Client({ ...config, ssl: usesTls && { ...(config.ssl as object) } });
+    });
     // Without a listener, a lost connection would end the process. The next call reports it.
     client.on("error", () => {});
     try {
       await client.connect();
-      return { client, config };
+      return { client };
     } catch (error) {
       void client.end().catch(() => {});
       const { code = "", message } = error as { code?: string; message: string };
       if (/does not support SSL/.test(message)) failure ??= error;
       // pg_hba.conf may admit the other kind of connection.
       else if (code === "28000" || code.startsWith("ERR_SSL_")) failure = error;
-      else if (/password must be a string/.test(message)) throw new Error("the server requires a password");
+      else if (/password must be a string/.test(message)) throw new Error(noPassword);
       else throw error;
     }
   }
