@@ -89,7 +89,19 @@ describe("the time in a field", () => {
     expect(folderOf(config, withField(value, schema))).toBe("year=2026_month=01_day=17_hour=00");
   });
 
-  it.each([[null], [undefined], [true], ["01/02/2026"], [ms * 1_000], [{}]])("may not be %s", (value) => {
+  it.each([
+    [ms / 1_000, "seconds"],
+    [`${ms * 1_000}`, "microseconds"],
+    [BigInt(ms) * 1_000_000n, "nanoseconds"],
+  ])("may be %s only with timestamp.unit=%s", (value, unit) => {
+    const record = withField(value, null);
+    expect(() => folderOf(config, record)).toThrow(expect.objectContaining({ option: "timestamp.unit" }));
+    expect(folderOf({ ...config, "timestamp.unit": unit }, record)).toBe("year=2026_month=01_day=17_hour=00");
+  });
+
+  const doubtful = ["01/02/2026", "01/02/2026 10:00 GMT", "2026-02-31T00:00Z", "31 Feb 2026 10:00 GMT"];
+
+  it.each([null, undefined, true, {}, ...doubtful])("may not be %s", (value) => {
     expect(() => folderOf(config, withField(value, null))).toThrow(DataError);
   });
 });

@@ -28,6 +28,11 @@ export const pathOptions = {
     "Wallclock",
   ),
   "timestamp.field": text("The field that holds the time, for the RecordField extractor.", "timestamp"),
+  "timestamp.unit": oneOf(
+    "The unit of a plain number in timestamp.field. By default, milliseconds in the years 1973 to 9999.",
+    ["", "seconds", "milliseconds", "microseconds", "nanoseconds"],
+    "",
+  ),
   timezone: text("The time zone of folder names and scheduled rotation, such as Europe/Berlin.", "UTC"),
   locale: text("The language of month and weekday names in path.format. English by default.", ""),
   "directory.delim": text("The separator between the parts of a path.", "/"),
@@ -64,7 +69,7 @@ const presets = new Map([
   ["HourlyPartitioner", { parts: [...dayParts, "'hour'=HH"], durationMs: 3_600_000 }],
 ]);
 
-/** The years 1 to 9999. Anything else is most likely in the wrong unit. */
+/** The years 1 to 9999. */
 const earliestMs = -62_135_596_800_000;
 const latestMs = 253_402_300_799_999;
 
@@ -92,23 +97,39 @@ function fieldText({ schema, value }: Data, path: string): string {
 
 const nanosToMs = (nanos: bigint): number => Number(floorDivide(nanos, 1_000_000n));
 
+const perSecond = { seconds: 1, milliseconds: 1e3, microseconds: 1e6, nanoseconds: 1e9 };
+
+/** Throws ConfigError if the count may be in another unit than milliseconds, and none is set. */
+function countToMs(count: number, { "timestamp.unit": unit, "timestamp.field": path }: PathOptions): number {
+  if (unit === "" && count !== 0 && (Math.abs(count) < 1e11 || count > latestMs)) {
+    throw new ConfigError(`The field ${path} is ${count}. Set timestamp.unit to its unit.`, "timestamp.unit");
+  }
+  const rate = perSecond[unit || "milliseconds"];
+  return Math.floor(rate === 1 ? count * 1e3 : count / (rate / 1e3));
+}
+
+/** The date of `Sat, 17 Jan 2026 05:30 GMT` or `Sat Jan 17 2026 05:30 GMT`, whose order is beyond doubt. */
+const namedDate = /^(?:[a-z]+,? )?(?:(\d\d?) [a-z]+|[a-z]+ (\d\d?),?) \d{4} /i;
+
 /** NaN if the value is not a time. A date, or a text without an offset, is a local time of `zone`. */
-function instantOf({ schema, value }: Data, zone: ZoneOffsets): number {
+function instantOf({ schema, value }: Data, zone: ZoneOffsets, options: PathOptions): number {
   const fromLocal = (ms: number): number => (ms >= earliestMs && ms <= latestMs ? zone.instantOf(ms) : ms);
   if (typeof value === "string") {
-    if (/^-?\d+$/.test(value)) return Number(value);
+    if (/^-?\d+$/.test(value)) return countToMs(Number(value), options);
     const hasOffset = /:\d\d(?:[.,]\d+)?\s*(?:Z|GMT|UTC|[+-]\d\d)/i.test(value);
-    const nanos = tryParseTimestamp(value);
+    const nanos = tryParseTimestamp(value.replaceAll("/", "-").replace(/ ?(?:GMT|UTC)$/, "Z"));
     if (nanos !== null) return hasOffset ? nanosToMs(nanos) : fromLocal(nanosToMs(nanos));
-    // Without an offset, Date would use the time zone of whichever worker runs the task.
-    return hasOffset ? Date.parse(value) : Number.NaN;
+    // Date would roll 31 February over, and use the worker's time zone if there is no offset.
+    const [date, day, laterDay] = namedDate.exec(value) ?? [];
+    const isValid = hasOffset && new Date(`${date}00:00 GMT`).getUTCDate() === Number(day ?? laterDay);
+    return isValid ? Date.parse(value) : Number.NaN;
   }
   const kind = temporalType(schema)?.kind;
   if (kind === "time" || kind === "duration") return Number.NaN;
   const nanos = temporalNanos(value, schema);
   if (nanos !== null) return kind === "date" ? fromLocal(nanosToMs(nanos)) : nanosToMs(nanos);
   const isNumber = typeof value === "number" || typeof value === "bigint";
-  return Math.floor(isNumber ? Number(value) : (decimalOf(value, schema)?.toNumber() ?? Number.NaN));
+  return countToMs(isNumber ? Number(value) : (decimalOf(value, schema)?.toNumber() ?? Number.NaN), options);
 }
 
 function timeFoldersOf(partitioner: string, options: PathOptions): ((timeMs: number) => string) | null {
@@ -169,11 +190,11 @@ export class FilePaths {
     const { "timestamp.extractor": extractor, "timestamp.field": path } = this.#options;
     if (this.#timeFolder === null || extractor !== "RecordField") return record.timestamp;
     const field = fieldOf(record, path);
-    const timeMs = instantOf(field, this.zone);
+    const timeMs = instantOf(field, this.zone, this.#options);
     if (timeMs >= earliestMs && timeMs <= latestMs) return timeMs;
     const shown = typeof field.value === "object" ? kindOf(field.value) : quoted(String(field.value));
     throw new DataError(
-      `The field ${path} is ${shown}. It should be an ISO timestamp or milliseconds since 1970, ` +
+      `The field ${path} is ${shown}. It should be an ISO timestamp or a number in timestamp.unit, ` +
         "in the years 1 to 9999.",
     );
   }

@@ -48,11 +48,12 @@ interface Cut {
 export interface Round<Row> {
   readonly files: readonly BufferedFile<Row>[];
   readonly firstOffset: number;
-  readonly firstTimeMs: number | null;
   readonly bytes: number;
   readonly cut: Cut;
   /** Whether its file names are known to be free, or to belong to an earlier attempt at this round. */
   isClaimed: boolean;
+  /** Whether an earlier task has claimed them, and so may have written some. */
+  isReplay: boolean;
 }
 
 interface OpenRound<Row> {
@@ -68,9 +69,7 @@ interface OpenRound<Row> {
 /** Keeps a note well within Kafka's default offset.metadata.max.bytes of 4096. */
 const cutsPerNote = 50;
 
-/**
- * `cuts=200,300@1768638600000 from=100`, or `cuts=` between rounds. The short form `cut=200` is only read.
- */
+/** `cuts=200,300@1768638600000 from=100`, or `cuts=` between rounds. The short form is `cut=200`. */
 const notePattern = /^cuts?=([\d@,]*)(?: from=(\d+))?$/;
 
 export const idleNote = "cuts=";
@@ -88,10 +87,7 @@ function readNote(note: string): { readonly cuts: Cut[]; readonly from: number }
 }
 
 export class FileRounds<Row> {
-  /**
-   * True while the committed offset may be that of a writer that does not note its cuts, such as Confluent's
-   * connector. It may have left files beyond that offset.
-   */
+  /** True after a note of the short form, whose writer may have left files beyond its one cut. */
   followsUnnotedFiles: boolean;
   readonly #rules: RoundRules;
   /** Cuts of the committed note that the records have not reached yet. They override all rules. */
@@ -107,7 +103,7 @@ export class FileRounds<Row> {
     this.#rules = rules;
     this.#replayed = cuts;
     this.#replayedFrom = from;
-    this.followsUnnotedFiles = !note.startsWith(idleNote);
+    this.followsUnnotedFiles = note.startsWith("cut=");
   }
 
   /** The offset after the last record, or null before the first. */
@@ -139,7 +135,7 @@ export class FileRounds<Row> {
     const unclaimed = pending.findIndex(({ isClaimed }) => !isClaimed);
     const claimed = unclaimed < 0 ? pending : pending.slice(0, unclaimed);
     const cuts = [...claimed.map(({ cut }) => cut), ...this.#replayed];
-    if (cuts.length === 0) return this.followsUnnotedFiles ? "" : idleNote;
+    if (cuts.length === 0) return this.followsUnnotedFiles ? "cut=" : idleNote;
     return `cuts=${cuts.map(cutText).join(",")} from=${this.firstUnstored ?? this.#replayedFrom}`;
   }
 
@@ -223,10 +219,10 @@ export class FileRounds<Row> {
     }
   }
 
-  #close(cut: Cut, isClaimed: boolean): void {
+  #close(cut: Cut, isReplay: boolean): void {
     if (this.#open === null) return;
-    const { files, firstOffset, firstTimeMs, bytes } = this.#open;
-    this.#ended.push({ files, firstOffset, firstTimeMs, bytes, cut, isClaimed });
+    const { files, firstOffset, bytes } = this.#open;
+    this.#ended.push({ files, firstOffset, bytes, cut, isClaimed: isReplay, isReplay });
     this.#open = null;
   }
 }

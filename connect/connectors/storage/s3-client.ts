@@ -14,7 +14,7 @@ export const s3Options = {
   "s3.region": text("The bucket's region.", "us-west-2"),
   "store.url": text("The URL of an S3-compatible server. By default, Amazon S3.", null),
   "s3.path.style.access.enabled": flag("Put the bucket in the URL's path instead of its host name.", true),
-  "aws.access.key.id": text("The access key. By default, the AWS SDK finds the worker's credentials.", null),
+  "aws.access.key.id": text("The access key. For Amazon S3, the default is the worker's credentials.", null),
   "aws.secret.access.key": secret("The secret access key.", null),
   "s3.sse.customer.key": secret("A base64-encoded 256-bit key, for encryption with SSE-C.", null),
   "s3.credentials.provider.class": unsupported(
@@ -33,6 +33,16 @@ export const s3Options = {
 
 export type S3Options = OptionsOf<typeof s3Options>;
 
+/** Only the hosts of S3: other names under amazonaws.com belong to Amazon's customers. */
+const amazonHost =
+  /(^|\.)s3(-[a-z\d-]+)?(\.dualstack)?(\.[a-z]{2}(-[a-z]+)+-\d+)?(\.vpce)?\.amazonaws\.com(\.cn)?$/;
+
+/** Whether the worker's credentials are meant for this server. A request reveals their session token. */
+function isWorkersStore({ hostname, origin }: URL): boolean {
+  const own = process.env.AWS_ENDPOINT_URL_S3 || process.env.AWS_ENDPOINT_URL || "";
+  return amazonHost.test(hostname) || origin === URL.parse(own)?.origin;
+}
+
 /** Throws ConfigError. */
 export function checkS3Options(options: S3Options): void {
   const { "store.url": url, "aws.access.key.id": keyId, "aws.secret.access.key": secretKey } = options;
@@ -45,6 +55,13 @@ export function checkS3Options(options: S3Options): void {
     throw new ConfigError(
       `${missing} is missing. Set both the access key and its secret, or neither.`,
       missing,
+    );
+  }
+  if (url && !keyId && !isWorkersStore(new URL(url))) {
+    throw new ConfigError(
+      "The worker's own credentials are not sent to store.url. Set aws.access.key.id and " +
+        "aws.secret.access.key, or start the worker with that URL in AWS_ENDPOINT_URL_S3.",
+      "aws.access.key.id",
     );
   }
   customerKeyOf(options);
@@ -96,6 +113,7 @@ const transientNames = new Set([
   "RequestTimeout",
   "SlowDown",
   "OperationAborted",
+  "ConditionalRequestConflict",
   "BadDigest",
 ]);
 

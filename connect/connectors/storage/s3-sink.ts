@@ -1,5 +1,6 @@
 // adapter: s3-sink, which writes the records of topics to files in S3.
 import { createHash } from "node:crypto";
+import { unescape as unescaped } from "node:querystring";
 import type { PutObjectCommandInput, S3Client } from "@aws-sdk/client-s3";
 import { type Sink, type SinkContext, sink } from "../../connector.ts";
 import { quoted } from "../../data/quoted.ts";
@@ -136,6 +137,8 @@ class S3Store implements FileStore {
   readonly #context: SinkContext<Options>;
   readonly #sdk: S3Sdk;
   readonly #client: S3Client;
+  #hasConditions = true;
+  #mayLookUp = true;
 
   constructor(context: SinkContext<Options>, sdk: S3Sdk, client: S3Client) {
     this.root = `s3://${context.options["s3.bucket.name"]}/`;
@@ -153,16 +156,14 @@ class S3Store implements FileStore {
     try {
       const command = new this.#sdk.HeadObjectCommand(this.#object(name));
       const found = await this.#client.send(command, { abortSignal: this.#context.signal });
-      return { size: found.ContentLength ?? 0, modifiedMs: found.LastModified?.getTime() ?? 0 };
+      return {
+        size: found.ContentLength ?? 0,
+        writer: found.Metadata?.connector && unescaped(found.Metadata.connector),
+      };
     } catch (error) {
       const status = statusOf(error);
       if (status !== 403 && status !== 404) throw s3Error(`look up ${this.root}${name}`, error);
-      if (status === 403) {
-        this.#context.warn(
-          "Existing files may be overwritten: the connector is not allowed to look for them. Grant " +
-            "s3:GetObject and s3:ListBucket, or set behavior.on.existing.files=overwrite.",
-        );
-      }
+      this.#mayLookUp = status === 404;
       return null;
     }
   }
@@ -177,23 +178,37 @@ class S3Store implements FileStore {
     }
   }
 
-  async write(file: OutputFile, content: Uint8Array): Promise<void> {
-    const { options: given, signal } = this.#context;
+  async write(file: OutputFile, content: Uint8Array, mayReplace: boolean): Promise<boolean> {
+    const { options: given, signal, connector } = this.#context;
     const { name, firstOffset: startOffset, lastOffset: endOffset, recordCount } = file;
     const tags = [...Object.entries({ startOffset, endOffset, recordCount }), ...extraTagsOf(given)];
     const Tagging = tags.map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
+    const isConditional = !mayReplace && this.#hasConditions;
+    if (!mayReplace && !isConditional && !this.#mayLookUp) {
+      throw new ConfigError(
+        `The connector cannot tell whether ${this.root}${name} exists. Grant s3:GetObject and ` +
+          "s3:ListBucket, or set behavior.on.existing.files=overwrite.",
+      );
+    }
     const command = new this.#sdk.PutObjectCommand({
       ...protectionOf(given),
       ...(given["s3.object.tagging"] ? { Tagging } : {}),
       ...this.#object(name),
+      ...(isConditional ? { IfNoneMatch: "*" } : {}),
+      Metadata: { connector: encodeURIComponent(connector) },
       Body: content,
       ContentType: file.contentType,
       ContentMD5: createHash("md5").update(content).digest("base64"),
     });
     try {
       await this.#client.send(command, { abortSignal: signal });
+      return true;
     } catch (error) {
-      throw s3Error(`write ${this.root}${name}`, error);
+      if (statusOf(error) === 412) return false;
+      const isUnknown = statusOf(error) === 501 || (error as Error).name === "NotImplemented";
+      if (!isConditional || !isUnknown) throw s3Error(`write ${this.root}${name}`, error);
+      this.#hasConditions = false;
+      return await this.write(file, content, false);
     }
   }
 

@@ -81,6 +81,13 @@ describe("s3-sink", suite, () => {
     expect(await bucket.text(first)).toBe('{"id":3}\n');
   });
 
+  it("lets only one of two sinks have a name that both want at once", async () => {
+    const bucket = await openBucket();
+    const results = await Promise.allSettled([bucket.write([0]), bucket.write([1])]);
+    const winners = results.flatMap(({ status }, at) => (status === "fulfilled" ? [`${at}\n`] : []));
+    expect(winners).toEqual([await bucket.text(first)]);
+  });
+
   it("keeps a field's value within one folder", async () => {
     const bucket = await openBucket();
     const names = { "../../x": ".._.._x", "5%2F +?#&": "5%2F +?#&", "a\nb": "a_b", "日本😀": "日本😀" };

@@ -32,6 +32,8 @@ class World {
   /** The number of uploads that succeed before one fails. */
   uploadsLeft = Number.POSITIVE_INFINITY;
   canCommit = true;
+  /** The connector that the store names as the writer of all files. */
+  writerOfFiles: string | undefined;
   writer!: StorageWriter;
   #finished = [0, 0];
 
@@ -43,6 +45,7 @@ class World {
     const options = needOptions(storageOptions, configTexts(config));
     const context: Partial<SinkContext<StorageOptions>> = {
       options,
+      connector: "lake",
       warn: (message) => void this.warnings.push(message),
       reject: async ({ offset }) => void this.rejected.push(offset),
       noteOf: (_topic, partition) => this.committed[partition]!.note,
@@ -51,12 +54,14 @@ class World {
     const store: FileStore = {
       root: "/",
       stat: async (name) =>
-        this.files.has(name) ? { size: this.files.get(name)!.length, modifiedMs: this.nowMs } : null,
+        this.files.has(name) ? { size: this.files.get(name)!.length, writer: this.writerOfFiles } : null,
       read: async (name) => Buffer.from(this.files.get(name)!),
-      write: async ({ name }, content) => {
+      write: async ({ name }, content, mayReplace) => {
+        if (!mayReplace && this.files.has(name)) return false;
         // The worse kind of failure: the file is stored, and the response is lost.
         this.files.set(name, `${content}`);
         if (this.uploadsLeft-- === 0) throw new RetriableError("the store is down");
+        return true;
       },
       [Symbol.dispose]() {},
     };
@@ -335,17 +340,45 @@ describe("a writer", () => {
   });
 });
 
-it("warns when it overwrites files after its offset was set by hand", async () => {
+it("keeps other files after its offset was reset to one above zero, unless told to overwrite", async () => {
   const world = new World();
   world.start({ "flush.size": 2 });
-  await world.write(range(0, 6));
+  await world.write(range(0, 4));
   world.committed[0] = { offset: 2, note: "" };
-  world.start({ "flush.size": 3 });
+  for (const _attempt of [1, 2]) {
+    world.start({ "flush.size": 3 });
+    await expect(world.write(range(2, 5))).rejects.toMatchObject({ name: "ConfigError" });
+    world.commit();
+  }
+  expect(Object.values(world.ids).flat()).toEqual([0, 1, 2, 3]);
+  world.start({ "flush.size": 3, "behavior.on.existing.files": "overwrite" });
   await world.write(range(2, 5));
-  expect(Object.values(world.ids)).toEqual([
-    [0, 1],
-    [2, 3, 4],
-    [4, 5],
-  ]);
-  expect(world.warnings).toEqual([expect.stringContaining("are overwritten")]);
+  expect(Object.values(world.ids).flat()).toEqual([0, 1, 2, 3, 4]);
+});
+
+it("keeps a file that appears between its claim and its upload, also after a restart", async () => {
+  const world = new World();
+  const commit = world.commit.bind(world);
+  world.commit = () => {
+    commit();
+    if (world.files.size === 0) world.files.set("topics/t/partition=0/t+0+0000000000.json", "other");
+  };
+  for (const _attempt of [1, 2]) {
+    world.start({ "flush.size": 2 });
+    await expect(world.write(range(0, 2))).rejects.toThrow("another connector");
+  }
+  expect([...world.files.values()]).toEqual(["other"]);
+});
+
+it.for([
+  ["lake", '{"id":0}\n'],
+  ["twin", "other"],
+])("finds a file of %s under a name that it claimed before a crash", async ([writer, expected]) => {
+  const world = new World();
+  world.committed[0] = { offset: 0, note: "cuts=1 from=0" };
+  world.files.set("topics/t/partition=0/t+0+0000000000.json", "other");
+  world.writerOfFiles = writer;
+  world.start({ "flush.size": 2 });
+  await world.write(range(0, 1)).catch(() => {});
+  expect([...world.files.values()]).toEqual([expected]);
 });

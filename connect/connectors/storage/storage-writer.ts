@@ -3,14 +3,15 @@
 // file-rounds.ts explains why that puts each record into exactly one file.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import type { SinkContext, SinkWriter } from "../../connector.ts";
-import { DataError, RetriableError } from "../../errors.ts";
+import { ConfigError, DataError, RetriableError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import type { FileLayout, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
 import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
 
 export interface StoredFile {
   readonly size: number;
-  readonly modifiedMs: number;
+  /** The connector that wrote it, if the store records that. */
+  readonly writer?: string | undefined;
 }
 
 /** Its methods throw RetriableError for a transient failure, and never DataError. */
@@ -20,8 +21,8 @@ export interface FileStore extends Disposable {
   /** Null if there is no such file. */
   stat(name: string): Promise<StoredFile | null>;
   read(name: string): Promise<Uint8Array>;
-  /** Creates or replaces a file. Readers never see a part of it. */
-  write(file: OutputFile, content: Uint8Array): Promise<void>;
+  /** Readers never see a part of the file. Returns false if it exists and may not be replaced. */
+  write(file: OutputFile, content: Uint8Array, mayReplace: boolean): Promise<boolean>;
 }
 
 interface Partition {
@@ -32,8 +33,6 @@ interface Partition {
 
 const partitionsAtOnce = 4;
 const filesAtOnce = 4;
-/** How far the clocks of a producer and the store may differ. */
-const clockSkewMs = 60_000;
 
 const keyOf = (topic: string, partition: number): string => `${topic}-${partition}`;
 
@@ -141,9 +140,7 @@ export class StorageWriter implements SinkWriter {
       if (due.every((owner) => writable(owner).length === 0)) return;
       await forEachAtOnce(due, partitionsAtOnce, async (owner) => {
         for (const round of writable(owner)) {
-          await this.#forEachFile(owner, round, async (file) =>
-            this.#store.write(file, await file.content()),
-          );
+          await this.#forEachFile(owner, round, (file) => this.#upload(round, file));
           owner.rounds.stored();
         }
       });
@@ -173,30 +170,42 @@ export class StorageWriter implements SinkWriter {
         const stored = isChecked ? await this.#store.stat(file.name) : null;
         if (stored === null) return;
         isAnyTaken = true;
-        // A recreated topic starts at zero, or with records that are newer than the file.
-        const isSameTopic =
-          round.firstOffset > 0 && stored.modifiedMs + clockSkewMs >= (round.firstTimeMs ?? 0);
-        if (!(rounds.followsUnnotedFiles && isSameTopic)) await this.#checkIdentical(file, stored);
-        else {
-          this.#context.warn(
-            `Existing files of ${keyOf(owner.topic, owner.partition)} are overwritten, because its offset ` +
-              "was set by hand or by another connector.",
-          );
-        }
+        // A recreated topic starts at zero.
+        if (rounds.followsUnnotedFiles && round.firstOffset > 0) round.isReplay = true;
+        else if (!(await this.#isIdentical(file, stored))) throw this.#conflict(file, stored);
       });
       round.isClaimed = true;
       rounds.followsUnnotedFiles &&= isAnyTaken && round.firstOffset > 0;
     }
   }
 
-  async #checkIdentical(file: OutputFile, stored: StoredFile): Promise<void> {
+  /** Another connector may have taken the name since it was claimed. */
+  async #upload(round: Round<Rows>, file: OutputFile): Promise<void> {
+    const { connector, options, commit } = this.#context;
+    const mayReplace =
+      options["behavior.on.existing.files"] === "overwrite" ||
+      (round.isReplay && ((await this.#store.stat(file.name))?.writer ?? connector) === connector);
+    if (await this.#store.write(file, await file.content(), mayReplace)) return;
+    const stored = await this.#store.stat(file.name);
+    if (stored !== null && (await this.#isIdentical(file, stored))) return;
+    // Withdraws the note, or the next task would take the file for its own unfinished work.
+    round.isClaimed = false;
+    await commit();
+    throw this.#conflict(file, stored);
+  }
+
+  async #isIdentical(file: OutputFile, { size }: StoredFile): Promise<boolean> {
     const content = await file.content();
-    if (content.length === stored.size && Buffer.compare(content, await this.#store.read(file.name)) === 0)
-      return;
-    throw new Error(
-      `${this.#store.root}${file.name} already exists with different content. ` +
-        "The topic may have been recreated, or the connector's offsets reset. Move the old files or " +
-        "change topics.dir to keep them, or set behavior.on.existing.files=overwrite.",
+    return content.length === size && Buffer.compare(content, await this.#store.read(file.name)) === 0;
+  }
+
+  #conflict({ name }: OutputFile, stored: StoredFile | null): ConfigError {
+    const how = stored === null ? "and the connector may not read it" : "with different content";
+    return new ConfigError(
+      `${this.#store.root}${name} already exists ${how}. The topic may have been recreated or the offsets ` +
+        "reset, or another connector writes there. Move the old files or change topics.dir to keep them, " +
+        "or set behavior.on.existing.files=overwrite.",
+      "behavior.on.existing.files",
     );
   }
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Connector } from "../../connector.ts";
 import { configTexts, readOptions } from "../../options.ts";
 import { tryOut } from "../../try-out.ts";
@@ -42,8 +42,8 @@ describe("WebHDFS", () => {
     status,
     JSON.stringify({ RemoteException: { exception, message: "no" } }),
   ];
-  const write = (urls: string) =>
-    tryOut(hdfsSink, { options: { "hdfs.url": urls, "flush.size": 1 }, records });
+  const write = (urls: string, more: object = {}) =>
+    tryOut(hdfsSink, { options: { "hdfs.url": urls, "flush.size": 1, ...more }, records });
 
   /** Answers renames as HttpFS does, and logs the operations on the final file. */
   const httpFs = (renames: boolean[], log: string[] = []) =>
@@ -59,10 +59,14 @@ describe("WebHDFS", () => {
 
   it("replaces the file if a rename answers false, and fails if it does so again", async () => {
     const log: string[] = [];
-    await using server = await httpFs([false, true, false, false], log);
-    await write(server.url);
-    expect(log).toEqual(["GETFILESTATUS", "RENAME", "DELETE", "RENAME"]);
+    await using server = await httpFs([false, true, false, false, false], log);
+    const overwrite = { "behavior.on.existing.files": "overwrite" };
+    await write(server.url, overwrite);
+    expect(log).toEqual(["RENAME", "DELETE", "RENAME"]);
+    await expect(write(server.url, overwrite)).rejects.toThrow("refused to rename");
+    log.length = 0;
     await expect(write(server.url)).rejects.toThrow("refused to rename");
+    expect(log).not.toContain("DELETE");
   });
 
   it("turns from a standby NameNode to the active one, and waits if there is none", async () => {
@@ -108,9 +112,18 @@ describe("S3", { timeout: 30_000 }, () => {
     await expect(write(server.url)).rejects.toMatchObject({ name, message: expect.stringContaining(code) });
   });
 
-  it("is written with s3:PutObject alone, with a warning", async () => {
-    await using server = await serve((method) => (method === "PUT" ? [200] : [403]));
-    expect((await write(server.url)).warnings).toEqual([expect.stringContaining("s3:GetObject")]);
+  it("is written with s3:PutObject alone, unless the file exists", async () => {
+    const statuses = [200, 412];
+    await using server = await serve((method) => [method === "PUT" ? statuses.shift()! : 403]);
+    await write(server.url);
+    await expect(write(server.url)).rejects.toThrow("may not read it");
+  });
+
+  it("is written without conditional writes only if the connector may look for the file", async () => {
+    const statuses = [404, 501, 200, 403, 501];
+    await using server = await serve(() => [statuses.shift()!]);
+    await write(server.url);
+    await expect(write(server.url)).rejects.toThrow("Grant s3:GetObject");
   });
 
   it("is read by its own clock, and without the right to list uploads", async () => {
@@ -131,6 +144,24 @@ describe("S3", { timeout: 30_000 }, () => {
       warnings: [expect.stringContaining("s3:ListBucketMultipartUploads")],
     });
   });
+});
+
+it.for([
+  ["https://s3.eu-west-1.amazonaws.com", true],
+  ["https://s3-accelerate.amazonaws.com", true],
+  ["https://bucket.vpce-1a2b.s3.us-gov-west-1.vpce.amazonaws.com", true],
+  ["http://127.0.0.1:2/", true],
+  ["http://127.0.0.1:1", false],
+  ["https://s3-shop.us-east-1.elb.amazonaws.com", false],
+  ["https://s3.amazonaws.com.example", false],
+] as const)("the offline check lets %s have the worker's credentials: %s", async ([url, isAllowed]) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:2");
+  for (const { options: table, definition } of [s3Sink, s3Source]) {
+    const { values } = readOptions(table, { "s3.bucket.name": "lake", "store.url": url, "flush.size": "1" });
+    const problems = await definition.check!({ options: values, signal: new AbortController().signal });
+    expect(Object.keys(problems)).toEqual(isAllowed ? [] : ["aws.access.key.id"]);
+  }
 });
 
 describe("a configuration is refused", () => {

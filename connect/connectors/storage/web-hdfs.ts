@@ -128,8 +128,8 @@ export class WebHdfsStore implements FileStore {
     const path = this.#pathOf(name);
     try {
       const { body } = await this.#call("GET", path, { op: "GETFILESTATUS" });
-      const found = jsonOf<{ FileStatus: { length: number; modificationTime: number } }>(body).FileStatus;
-      return found === undefined ? null : { size: found.length, modifiedMs: found.modificationTime };
+      const found = jsonOf<{ FileStatus: { length: number } }>(body).FileStatus;
+      return found === undefined ? null : { size: found.length };
     } catch (error) {
       if (error instanceof HdfsError && error.exception === "FileNotFoundException") return null;
       throw described(`look up ${path}`, error);
@@ -150,7 +150,7 @@ export class WebHdfsStore implements FileStore {
    * Each attempt has its own temporary file, so a task that has lost its partition cannot truncate its
    * successor's. They share a hidden folder, and deleting that also removes what a crash left behind.
    */
-  async write({ name }: OutputFile, content: Uint8Array): Promise<void> {
+  async write({ name }: OutputFile, content: Uint8Array, mayReplace: boolean): Promise<boolean> {
     const path = this.#pathOf(name);
     const folder = path.replace(/[^/]+$/, (last) => `_tmp_${last}`);
     const temporary = `${folder}/${randomUUID()}`;
@@ -162,8 +162,10 @@ export class WebHdfsStore implements FileStore {
         await clear();
         await this.#create(temporary, content);
       });
-      await this.#rename(temporary, path);
+      const isRenamed = await this.#rename(temporary, path, mayReplace);
       await clear();
+      if (isRenamed || (!mayReplace && (await this.stat(name)) !== null)) return isRenamed;
+      throw new Error(`the server refused to rename ${temporary}`);
     } catch (error) {
       // The next attempt clears the folder too, so a failure here is not worth reporting.
       if (error instanceof HdfsError) await clear().catch(() => {});
@@ -179,22 +181,20 @@ export class WebHdfsStore implements FileStore {
     if (response.status !== 201) throw new HdfsError(response);
   }
 
-  async #rename(path: string, destination: string): Promise<void> {
+  async #rename(path: string, destination: string, mayReplace: boolean): Promise<boolean> {
     // A NameNode replaces the destination atomically and sends no body. HttpFS ignores the option, and
     // reports any failure as 200 with false.
     const rename = async (): Promise<boolean> => {
-      const { body } = await this.#call("PUT", path, {
-        op: "RENAME",
-        destination,
-        renameoptions: "OVERWRITE",
-      });
+      const options = mayReplace ? { renameoptions: "OVERWRITE" } : {};
+      const { body } = await this.#call("PUT", path, { op: "RENAME", destination, ...options });
       return body.length === 0 || jsonOf<{ boolean: boolean }>(body).boolean === true;
     };
-    if (await rename()) return;
+    if (await rename()) return true;
+    if (!mayReplace) return false;
     // Throws if it is the source that is missing.
     await this.#call("GET", path, { op: "GETFILESTATUS" });
     await this.#call("DELETE", destination, { op: "DELETE" });
-    if (!(await rename())) throw new Error(`the server refused to rename ${path}`);
+    return await rename();
   }
 
   /** Sends an operation to the active NameNode. */
