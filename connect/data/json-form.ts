@@ -1,6 +1,6 @@
 // core: the JSON form in which all sinks and commands write values.
 import { DataError } from "../errors.ts";
-import { jsonNumber } from "./json-text.ts";
+import { jsonNumber, parseJson } from "./json-text.ts";
 import {
   decimalOf,
   epochMs,
@@ -55,6 +55,7 @@ function formOf(value: unknown, schema: Schema | null, times: TimeForm, depth: n
     const isText = schema !== null && (times === "text" || (times === "dates" && isHeldInDate(schema)));
     return (isText ? temporalText(value, schema) : null) ?? jsonNumber(value);
   }
+  if (typeof value === "string" && schema?.parameters?.["ottla.nested"]) return nestedForm(value, depth);
   if (typeof value !== "object") return value;
   if (value instanceof Uint8Array) return base64(value);
   const decimal = decimalOf(value, schema);
@@ -79,6 +80,16 @@ function formOf(value: unknown, schema: Schema | null, times: TimeForm, depth: n
     setField(form, name, formOf(fields[name], memberSchema(schema, name, index), times, depth + 1));
   }
   return form;
+}
+
+function nestedForm(text: string, depth: number): unknown {
+  try {
+    return formOf(parseJson(text), null, "dates", depth);
+  } catch (error) {
+    // A transform may have replaced the JSON with other text.
+    if (error instanceof SyntaxError) return text;
+    throw error;
+  }
 }
 
 /** Fields are usually in the order of their schema, so `index` is tried first. */

@@ -64,6 +64,9 @@ export const debezium = {
   } as NamedSchema,
 } as const;
 
+/** JSON text that stands for a value without a finite schema. The JSON form is that value, not a string. */
+export const nestedJson: Schema = { ...debezium.json, parameters: { "ottla.nested": "true" } };
+
 export function enumSchema(allowed: readonly string[]): Schema {
   return { ...debezium.enum, parameters: { allowed: allowed.join(",") } };
 }

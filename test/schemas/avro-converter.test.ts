@@ -137,9 +137,6 @@ it("names the field of a value that does not fit", async () => {
 
 it("refuses schemas that Connect cannot hold", async () => {
   const bytes = Buffer.of(0, 0, 0, 0, 1, 0);
-  await expect(setUp({}, record({ name: "next", type: ["null", "R"] })).read(bytes)).rejects.toThrow(
-    "recursive",
-  );
   let doubling: object = { ...record(), name: "T0" };
   for (let level = 1; level < 40; level++) {
     doubling = {

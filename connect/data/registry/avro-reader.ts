@@ -18,9 +18,8 @@ import {
 import type { Json } from "../../../registry/formats/json-text.ts";
 import { DataError } from "../../errors.ts";
 import { checkTime, FieldError } from "../json-payload.ts";
-import { dateOrCount, isHeldInDate } from "../logical-types.ts";
+import { dateOrCount, isHeldInDate, nestedJson } from "../logical-types.ts";
 import { fitInteger, roundToFloat32 } from "../numbers.ts";
-import { quoted } from "../quoted.ts";
 import {
   asOptional,
   Decimal,
@@ -33,6 +32,7 @@ import {
   timestampSchema,
 } from "../schema.ts";
 import { avroNames, defaultPrecision } from "./avro-names.ts";
+import { RecursiveTypes } from "./recursive-types.ts";
 
 export interface TypeReader {
   readonly schema: Schema;
@@ -97,10 +97,17 @@ function chosen<T>(choices: readonly T[], index: number, what: string): T {
   throw new DataError(`the payload selects ${what} ${index}, but there are ${choices.length}`);
 }
 
+function partsOf(type: AvroType): readonly AvroType[] {
+  if (type.kind === "record") return type.fields.map((field) => field.type);
+  if (type.kind === "union") return type.branches;
+  return type.kind === "array" ? [type.items] : type.kind === "map" ? [type.values] : [];
+}
+
 export class AvroReaders {
   readonly #hasMetadata: boolean;
   readonly #isEnhanced: boolean;
-  readonly #open = new Set<AvroRecord>();
+  readonly #open: AvroRecord[] = [];
+  readonly #recursive = new RecursiveTypes<AvroType, AvroInput>(partsOf);
   /** One for all defaults, so that they share its limits. */
   readonly #defaults = new AvroOutput();
   #count = 0;
@@ -111,7 +118,13 @@ export class AvroReaders {
   }
 
   /** Throws DataError. */
-  of(type: AvroType, depth = 0): TypeReader {
+  of(root: AvroType): TypeReader {
+    const reader = this.#of(root, 0);
+    this.#recursive.resolve((type) => this.#of(type, 0).read);
+    return reader;
+  }
+
+  #of(type: AvroType, depth: number): TypeReader {
     const symbols = type.kind === "enum" ? type.symbols.length : 0;
     this.#count +=
       1 + symbols + (type.kind === "union" ? 0 : textsOf(type.props.get("connect.parameters")).length);
@@ -119,6 +132,9 @@ export class AvroReaders {
       throw new DataError("the schema is too large or too deep once its named types are spelled out");
     }
     if (type.kind === "union") return this.#union(type, depth);
+    if (type.kind === "record" && this.#recursive.contains(type, this.#open.at(-1))) {
+      return { schema: nestedJson, read: this.#recursive.textOf(type, depth) };
+    }
     const base = this.#base(type, depth);
     const reader = { read: base.read, schema: this.#annotated(base.schema, type) };
     return this.#withDefault(reader, type, type.props.get("connect.default"));
@@ -129,7 +145,7 @@ export class AvroReaders {
     if (type.kind === "enum") return this.#enum(type);
     if (type.kind === "bytes" || type.kind === "fixed") return this.#binary(type);
     if (type.kind === "map") {
-      const values = this.of(type.values, depth + 1);
+      const values = this.#of(type.values, depth + 1);
       return {
         schema: { type: "map", keys: { type: "string" }, values: values.schema },
         read(input) {
@@ -182,7 +198,7 @@ export class AvroReaders {
 
   #array(type: AvroType, depth: number): TypeReader {
     if (!isMapEntry(type)) {
-      const items = this.of(type, depth + 1);
+      const items = this.#of(type, depth + 1);
       return {
         schema: { type: "array", items: items.schema },
         read(input) {
@@ -192,7 +208,7 @@ export class AvroReaders {
         },
       };
     }
-    const [keys, values] = type.fields.map((field) => this.of(field.type, depth + 1)) as [
+    const [keys, values] = type.fields.map((field) => this.#of(field.type, depth + 1)) as [
       TypeReader,
       TypeReader,
     ];
@@ -207,14 +223,11 @@ export class AvroReaders {
   }
 
   #record(type: AvroRecord, depth: number): TypeReader {
-    if (this.#open.has(type)) {
-      throw new DataError(`${quoted(type.name)} contains itself, and Connect schemas cannot be recursive`);
-    }
-    this.#open.add(type);
+    this.#open.push(type);
     const docs: [string, string][] = type.doc === null ? [] : [[avroNames.recordDoc, type.doc]];
     const members = type.fields.map(({ name: field, type: own, doc, default: fallback }) => {
       if (doc !== null) docs.push([avroNames.fieldDoc + field, doc]);
-      const plain = this.of(own, depth + 1);
+      const plain = this.#of(own, depth + 1);
       const { schema, read } = this.#withDefault(plain, own, fallback);
       const isOfField =
         this.#hasMetadata && schema.default !== undefined && plain.schema.default === undefined;
@@ -224,7 +237,7 @@ export class AvroReaders {
         schema: withParameters(schema, isOfField ? [[avroNames.fieldDefault, "true"]] : []),
       };
     });
-    this.#open.delete(type);
+    this.#open.pop();
     const fields = members.map(({ field, schema }) => ({ field, schema }));
     return {
       schema: withParameters({ type: "struct", fields }, this.#hasMetadata ? docs : []),
@@ -247,7 +260,7 @@ export class AvroReaders {
 
   #union({ branches }: AvroUnion, depth: number): TypeReader {
     const readers = branches.map((type) => {
-      const { schema, read } = this.of(type, depth + 1);
+      const { schema, read } = this.#of(type, depth + 1);
       const field = isNamed(type) ? (this.#isEnhanced ? type.name : type.shortName) : type.kind;
       return { field, schema, read, isNull: type.kind === "null" };
     });

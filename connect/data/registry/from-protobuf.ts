@@ -7,9 +7,11 @@ import { confluentOptions } from "../../../registry/formats/protobuf/protobuf-sc
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { defaultOf, type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
 import { DataError } from "../../errors.ts";
+import { jsonFormText } from "../json-form.ts";
 import { FieldError, scaleOf } from "../json-payload.ts";
+import { nestedJson } from "../logical-types.ts";
 import { roundToFloat32 } from "../numbers.ts";
-import { decimalName, exactNumber, type Schema, type SchemaType, setField } from "../schema.ts";
+import { type Data, decimalName, exactNumber, type Schema, type SchemaType, setField } from "../schema.ts";
 import { logicalMessages } from "./protobuf-logical-types.ts";
 import {
   enumParameter,
@@ -19,8 +21,9 @@ import {
   typeParameter,
   unionPrefix,
 } from "./protobuf-options.ts";
+import { RecursiveTypes } from "./recursive-types.ts";
 
-export interface Mapped {
+interface Mapped {
   readonly schema: Schema;
   /** Takes a value as `readFields` returns it. Throws DataError. */
   convert(value: unknown): unknown;
@@ -40,11 +43,26 @@ const connectTypes = new Map<string, SchemaType>([
   ["sfixed32", "int32"],
 ]);
 
-/** Throws DataError. */
-export function fromProtobuf(type: DescMessage, options: ProtobufOptions): Mapped {
-  const mapper = new Mapper(options);
-  const isRaw = isWrapper(type) && options["wrapper.for.raw.primitives"];
-  return isRaw ? mapper.wrapper(type, {}) : mapper.struct(type);
+const jsonTypes = /^google\.protobuf\.(Struct|Value|ListValue)$/;
+
+/** The JSON that a Struct, Value or ListValue stands for. Only a Struct and a ListValue have one field. */
+function jsonOf(fields: Fields, type: DescMessage): unknown {
+  const field = type.fields.length === 1 ? type.fields[0] : type.fields.find((one) => fields.has(one));
+  if (field === undefined || field.enum !== undefined) return null;
+  const value = fields.get(field);
+  const inner = (item: unknown): unknown => jsonOf((item ?? new Map()) as Fields, field.message!);
+  if (field.fieldKind === "list") return ((value ?? []) as unknown[]).map(inner);
+  if (field.fieldKind !== "map") return field.message === undefined ? value : inner(value);
+  return Object.fromEntries(
+    [...((value ?? []) as Map<string, unknown>)].map(([key, own]) => [key, inner(own)]),
+  );
+}
+
+/** A record that is only JSON has no schema. Throws DataError. */
+export function fromProtobuf(type: DescMessage, options: ProtobufOptions): (fields: Fields) => Data {
+  if (jsonTypes.test(type.typeName)) return (fields) => ({ schema: null, value: jsonOf(fields, type) });
+  const { schema, convert } = new Mapper(options).root(type);
+  return (fields) => ({ schema, value: convert(fields) });
 }
 
 type Parameters = Readonly<Record<string, string>>;
@@ -83,7 +101,10 @@ class Mapper {
   readonly #options: ProtobufOptions;
   /** Without either option, nothing says which fields can be null, so all are optional. */
   readonly #marksNull: boolean;
-  readonly #enclosing = new Set<DescMessage>();
+  readonly #recursive = new RecursiveTypes<DescMessage, unknown>(({ fields }) =>
+    fields.flatMap(({ message }) => message ?? []),
+  );
+  #depth = 0;
   #size = 0;
 
   constructor(options: ProtobufOptions) {
@@ -91,13 +112,15 @@ class Mapper {
     this.#marksNull = options["optional.for.nullables"] || options["wrapper.for.nullables"];
   }
 
-  struct(type: DescMessage): Mapped {
-    if (this.#enclosing.has(type)) {
-      throw new DataError(
-        `the message ${type.typeName} contains itself, which a Connect schema cannot express`,
-      );
-    }
-    if (this.#enclosing.add(type).size > limits.schemaDepthMax) {
+  root(type: DescMessage): Mapped {
+    const isRaw = isWrapper(type) && this.#options["wrapper.for.raw.primitives"];
+    const mapped = isRaw ? this.#wrapper(type, {}) : this.#struct(type);
+    this.#recursive.resolve((inner) => this.#struct(inner).convert);
+    return mapped;
+  }
+
+  #struct(type: DescMessage): Mapped {
+    if (++this.#depth > limits.schemaDepthMax) {
       throw new DataError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
     }
     const members = [
@@ -107,11 +130,11 @@ class Mapper {
     if (new Set(members.map(({ name }) => name)).size < members.length) {
       throw new DataError(`a field of ${type.typeName} has the name that the converter gives to a oneof`);
     }
-    this.#enclosing.delete(type);
+    this.#depth--;
     return structOf(type.name, members);
   }
 
-  wrapper(type: DescMessage, meta: Parameters): Mapped {
+  #wrapper(type: DescMessage, meta: Parameters): Mapped {
     const field = type.fields[0]!;
     const { schema, convert } = scalar(field.scalar!, meta);
     return { schema, convert: (fields) => convert((fields as Fields).get(field) ?? defaultOf(field)) };
@@ -170,9 +193,11 @@ class Mapper {
       value?.field === "value" &&
       others.length === 0
     ) {
-      return mapOf(schema.name, key.schema, value.schema, (entries) =>
-        (entries as unknown[]).map((entry) => Object.values(convert(entry) as object) as [unknown, unknown]),
-      );
+      return mapOf(schema.name, key.schema, value.schema, (entries) => {
+        const pairs = (entries as unknown[]).map((entry) => Object.values(convert(entry) as object));
+        if (new Set(pairs.map(([one]) => one)).size === pairs.length) return pairs as [unknown, unknown][];
+        throw new DataError(`a list of ${schema.name} is read as a map, which cannot hold a key twice`);
+      });
     }
     return {
       schema: { type: "array", items: schema },
@@ -189,9 +214,15 @@ class Mapper {
     const type = field.message;
     if (field.enum !== undefined) return this.#loose(this.#enum(field.enum));
     if (type === undefined) return this.#loose(scalar(field.scalar!, meta));
-    if (isWrapper(type)) return this.#loose(this.wrapper(type, meta));
+    if (isWrapper(type)) return this.#loose(this.#wrapper(type, meta));
+    if (jsonTypes.test(type.typeName)) {
+      return this.#loose({ schema: nestedJson, convert: (own) => jsonFormText(jsonOf(own as Fields, type)) });
+    }
+    if (this.#recursive.contains(type, field.parent)) {
+      return this.#loose({ schema: nestedJson, convert: this.#recursive.textOf(type, this.#depth) });
+    }
     const logical = logicalMessages.find(({ typeName }) => typeName === type.typeName);
-    if (logical === undefined) return this.#loose(this.struct(type));
+    if (logical === undefined) return this.#loose(this.#struct(type));
     let { schema } = logical;
     if (schema.name === decimalName) {
       const precision = meta.precision === undefined ? {} : { [precisionParameter]: meta.precision };

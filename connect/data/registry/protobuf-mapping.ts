@@ -3,7 +3,7 @@ import { protobufFormat } from "../../../registry/formats/protobuf/protobuf-form
 import { ProtobufSchema } from "../../../registry/formats/protobuf/protobuf-schema.ts";
 import { readFields, writeFields } from "../../../registry/formats/protobuf/wire.ts";
 import { DataError } from "../../errors.ts";
-import { fromProtobuf, type Mapped } from "./from-protobuf.ts";
+import { fromProtobuf } from "./from-protobuf.ts";
 import type { ProtobufOptions } from "./protobuf-options.ts";
 import type { Encode, SchemaMapping } from "./schema-mapping.ts";
 import { toProtobufSchema } from "./to-protobuf-schema.ts";
@@ -31,15 +31,14 @@ export function protobufMapping(options: ProtobufOptions): SchemaMapping {
     },
     reader(text) {
       const schema = new ProtobufSchema(text, false);
-      const byName = new Map<string, Mapped>();
+      const byName = new Map<string, ReturnType<typeof fromProtobuf>>();
       return {
         name: schema.name,
         decode(payload) {
           const { name, body } = schema.split(payload);
           const type = schema.message(name);
           if (!byName.has(name)) byName.set(name, fromProtobuf(type, options));
-          const mapped = byName.get(name)!;
-          return { schema: mapped.schema, value: mapped.convert(readFields(type, body)) };
+          return byName.get(name)!(readFields(type, body));
         },
       };
     },
