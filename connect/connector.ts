@@ -38,7 +38,7 @@ export interface ConnectorContext<Options = unknown> {
   readonly signal: AbortSignal;
   /** Writes a line to the worker's log. */
   readonly log: (message: string) => void;
-  /** Writes a warning to the worker's log. The same text is written only once per task. */
+  /** Shows a warning in the task's status until it restarts, and logs it. Repeats of a text are omitted. */
   readonly warn: (message: string) => void;
   /** Reports in the task's status why it is stalled. Call it with null to clear the reason. */
   readonly stalled: (reason: string | null) => void;

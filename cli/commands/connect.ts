@@ -56,7 +56,7 @@ export function addConnectCommands(program: Command): void {
   withUrl(connect.command("list")).description("list the connectors of a worker or its group").action(list);
   withUrl(connect.command("status"))
     .argument("[name]", "a connector (default: all)")
-    .description("show the state, progress and errors of connectors and tasks")
+    .description("show the state, progress, warnings and errors of connectors and tasks")
     .action(status);
   withUrl(connect.command("logs"))
     .argument("[name]", "a connector (default: all)")

@@ -11,7 +11,10 @@ const folder = mkdtempSync(join(tmpdir(), "ottla-commands-"));
 const pipelines = join(folder, "pipelines");
 const vault = source({
   options: { pin: secret("A secret.", null), url: text("A URL.", null) },
-  async *read() {},
+  async *read({ options, warn }) {
+    warn(`The PIN ${options.pin} is \u001b[2Jweak.`);
+    yield [];
+  },
 });
 let cluster: Cluster;
 let worker: ConnectWorker;
@@ -153,9 +156,23 @@ it("previews a sink of a missing topic without creating it", async () => {
   expect((await worker.herder.state.admin.listTopics()).map(({ name }) => name)).not.toContain("missing");
 });
 
+it("status shows the warnings of a task and of its configuration, without secrets", async () => {
+  await worker.put({
+    name: "weak",
+    config: { "connector.class": "vault", topic: "t", pin: "pin-1234", hue: "red" },
+  });
+  await expect
+    .poll(() => ask("status", "weak"))
+    .toMatch(/weak, task 0: warning: The PIN \[hidden\] is \S+weak/);
+  const text = await ask("status", "weak");
+  expect(text).toContain("weak: warning: hue has no effect");
+  expect(text).not.toContain("\u001b");
+  await ask("delete", "weak");
+});
+
 it("status and logs say what a connector does, and stop ends its tasks", async () => {
   writeFileSync(join(folder, "a.txt"), "one\ntwo\n");
-  await expect.poll(() => ask("status", "read-a")).toMatch(/task 0 +RUNNING .* 2 /);
+  await expect.poll(() => ask("status", "read-a")).toMatch(/task 0 +RUNNING .* 2 .* \d+ s ago/);
   expect(await ask("logs")).toContain("read-a");
   await ask("stop", "read-a");
   await expect.poll(() => ask("status", "read-a")).not.toContain("task 0");

@@ -13,6 +13,8 @@ interface WorkStatus {
   readonly state: string;
   readonly worker_id: string;
   readonly trace?: string;
+  readonly warnings?: readonly string[];
+  readonly last_progress?: string;
 }
 
 interface ConnectorStatus {
@@ -43,6 +45,27 @@ interface TaskReport {
   readonly lag: number | null;
   readonly trouble: string | null;
   readonly nextAttemptMs: number | null;
+  readonly skipped: number;
+  readonly lastProgressMs?: number | null;
+}
+
+function lastProgress(task: WorkStatus, report: TaskReport | undefined): string | null {
+  const timeMs = report?.lastProgressMs ?? Date.parse(task.last_progress ?? "");
+  if (Number.isNaN(timeMs)) return null;
+  const seconds = Math.max(0, Math.round((Date.now() - timeMs) / 1_000));
+  if (seconds < 120) return `${seconds} s ago`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min ago`;
+  return seconds < 172_800
+    ? `${Math.round(seconds / 3_600)} h ago`
+    : `${Math.round(seconds / 86_400)} days ago`;
+}
+
+/** Why the work has failed or stalled, and then its warnings. */
+function notesOf(work: WorkStatus, report: TaskReport | undefined): string[] {
+  const why = work.trace?.split("\n")[0] ?? report?.trouble ?? null;
+  const next = report?.nextAttemptMs ?? null;
+  const again = next === null ? "" : ` (next attempt in ${Math.ceil(next / 1_000)} s)`;
+  return [...(why === null ? [] : [why + again]), ...(work.warnings ?? []).map((text) => `warning: ${text}`)];
 }
 
 /** Kafka Connect's workers have no such reports. */
@@ -77,7 +100,7 @@ export async function status(name: string | undefined, options: UrlOptions): Pro
     );
   if (found.length === 0) return print("there are no connectors");
   const rows = found.flatMap((item): Cell[][] => [
-    [item.name, item.connector.state, item.connector.worker_id, null, null],
+    [item.name, item.connector.state, item.connector.worker_id, null, null, null, null],
     ...item.tasks.map((task): Cell[] => {
       const report = reports.get(`${item.name}-${task.id}`);
       return [
@@ -85,23 +108,22 @@ export async function status(name: string | undefined, options: UrlOptions): Pro
         task.state,
         task.worker_id,
         report?.recordsWritten ?? null,
+        report?.skipped ?? null,
         report?.lag ?? null,
+        lastProgress(task, report),
       ];
     }),
   ]);
-  const troubles = found.flatMap((item) =>
+  const notes = found.flatMap((item) =>
     [item.connector, ...item.tasks].flatMap((work) => {
       const task = "id" in work ? work.id : null;
       const report = task === null ? undefined : reports.get(`${item.name}-${task}`);
-      const why = work.trace?.split("\n")[0] ?? report?.trouble ?? null;
-      if (why === null) return [];
-      const next = report?.nextAttemptMs;
-      const again =
-        next === undefined || next === null ? "" : ` (next attempt in ${Math.ceil(next / 1_000)} s)`;
-      return [visible(`${item.name}${task === null ? "" : `, task ${task}`}: ${why}${again}`)];
+      const place = `${item.name}${task === null ? "" : `, task ${task}`}`;
+      return notesOf(work, report).map((note) => visible(`${place}: ${note}`));
     }),
   );
-  print([table(["connector", "state", "worker", "records", "lag"], rows), ...troubles].join("\n\n"));
+  const head = ["connector", "state", "worker", "records", "skipped", "lag", "last progress"];
+  print([table(head, rows), ...notes].join("\n\n"));
 }
 
 interface LogLine {

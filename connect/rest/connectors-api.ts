@@ -13,7 +13,7 @@ import type { Config } from "../options.ts";
 import type { Herder } from "../runtime/herder.ts";
 import type { WorkerFacts } from "../runtime/start-task.ts";
 import { type ConnectorEntry, configRecords, type TargetState } from "../state/config-state.ts";
-import type { WorkStatus } from "../state/status-table.ts";
+import { statusFields } from "../state/status-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, flagOf, notFound, ok } from "./api-error.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
 
@@ -69,20 +69,21 @@ export class ConnectorsApi {
     return { name, config: this.#shownConfig(entry, isReader), tasks, type: this.#typeOf(entry) };
   }
 
-  #statusFields({ state, workerId, trace, version }: WorkStatus): object {
-    const known = { state, worker_id: workerId, ...(version === null ? {} : { version }) };
-    return trace === null ? known : { ...known, trace };
+  /** For its own tasks, this worker has a newer time of progress than the status topic. */
+  #taskStatus(connector: string, id: number): object | null {
+    const { state, jobs } = this.#deps.herder;
+    const status = state.statuses.get({ connector, task: id });
+    if (status === null) return null;
+    const lastProgressMs = jobs.get(`${connector}-${id}`)?.metrics?.lastProgressMs ?? status.lastProgressMs;
+    return { id, ...statusFields({ ...status, lastProgressMs }) };
   }
 
   #status(entry: ConnectorEntry): object {
     const { statuses } = this.#deps.herder.state;
     const own = statuses.get({ connector: entry.name, task: null });
     if (own === null) throw notFound(`No status found for connector ${entry.name}`);
-    const tasks = entry.tasks.flatMap((_task, id) => {
-      const status = statuses.get({ connector: entry.name, task: id });
-      return status === null ? [] : [{ id, ...this.#statusFields(status) }];
-    });
-    return { name: entry.name, connector: this.#statusFields(own), tasks, type: this.#typeOf(entry) };
+    const tasks = entry.tasks.flatMap((_task, id) => this.#taskStatus(entry.name, id) ?? []);
+    return { name: entry.name, connector: statusFields(own), tasks, type: this.#typeOf(entry) };
   }
 
   /** Runs `change` if this worker is the leader, and otherwise forwards the request. */
@@ -165,10 +166,9 @@ export class ConnectorsApi {
   };
 
   taskStatus = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const task = Number(params.task);
-    const status = this.#deps.herder.state.statuses.get({ connector: params.name!, task });
+    const status = this.#taskStatus(params.name!, Number(params.task));
     if (status === null) throw notFound(`No status found for task ${params.name}-${params.task}`);
-    return ok({ id: task, ...this.#statusFields(status) });
+    return ok(status);
   };
 
   topics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {

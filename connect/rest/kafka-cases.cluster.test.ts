@@ -18,9 +18,9 @@ let own: string;
 
 const withFile = (value: unknown): unknown => JSON.parse(JSON.stringify(value).replaceAll("/a.txt", file));
 
-/** Besides Kafka's `position`, file-source stores these in its offset to follow a rotated log. */
-const withoutFileIdentity = (key: string, value: unknown): unknown =>
-  key === "inode" || key === "checksum" ? undefined : value;
+/** Ottla adds the file's identity to the offset of file-source, and the time of progress to a status. */
+const withoutAdditions = (key: string, value: unknown): unknown =>
+  ["inode", "checksum", "last_progress"].includes(key) ? undefined : value;
 
 async function call(method: string, path: string, body?: unknown): Promise<Response> {
   const headers = { "content-type": "application/json" };
@@ -102,7 +102,7 @@ describe("REST", () => {
       expect(response.status, text).toBe(status);
       for (const [name, value] of Object.entries(headers)) expectLike(response.headers.get(name), value);
       if (expected === undefined) expect(text).toBe("");
-      else expectLike(JSON.parse(text, withoutFileIdentity), withFile(expected));
+      else expectLike(JSON.parse(text, withoutAdditions), withFile(expected));
     } finally {
       await clear();
     }

@@ -41,7 +41,8 @@ export class ConnectorJob {
   #timer: Timer | null = null;
   #planning: Promise<void> = Promise.resolve();
   #failure: ConnectorTaskFailure | null = null;
-  #hasWarned = false;
+  /** About the configuration. Null until it has been read. */
+  #warnings: readonly string[] | null = null;
 
   constructor(deps: JobDeps, name: string) {
     this.#deps = deps;
@@ -74,7 +75,9 @@ export class ConnectorJob {
       this.#rules.started(clock.monotonicMs());
       delayMs = await this.#plan(entry);
       this.#failure = null;
-      report(entry.target === "STARTED" ? "RUNNING" : entry.target, null);
+      report(entry.target === "STARTED" ? "RUNNING" : entry.target, null, {
+        warnings: this.#warnings ?? [],
+      });
     } catch (error) {
       if (signal.aborted) return;
       this.#failure = failureOf(error, redactorOf(facts, entry.config));
@@ -98,11 +101,11 @@ export class ConnectorJob {
       return null;
     }
     if (entry.target === "PAUSED") return null;
-    const { config, settings, problems, warnings } = resolveConnector(facts, entry.config);
+    const { config, settings, problems, warnings, redact } = resolveConnector(facts, entry.config);
     throwFirstProblem(problems);
-    if (!this.#hasWarned) {
-      this.#hasWarned = true;
-      for (const warning of warnings.values()) env.log.warn({ connector: entry.name }, warning);
+    if (this.#warnings === null) {
+      this.#warnings = [...warnings.values()].map(redact);
+      for (const warning of this.#warnings) env.log.warn({ connector: entry.name }, warning);
     }
     const { type, tasksMax } = settings;
     const { connector } = type;

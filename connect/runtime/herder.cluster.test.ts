@@ -30,6 +30,37 @@ function member(group: string, connectors: Readonly<Record<string, Connector>>, 
 }
 
 describe("a group of workers", () => {
+  it("shows a task's warnings and last progress on every worker, and keeps the time through failures", async () => {
+    let isBroken = false;
+    const leaky = source({
+      start: { isDone: false },
+      async *read({ offset, warn }) {
+        if (isBroken) throw new Error("broken");
+        for (let n = 1; n <= 12; n++) warn(`leak ${n}`);
+        if (!offset.isDone) yield { value: 1, offset: { isDone: true } };
+      },
+    });
+    await using first = await member("notes", { leaky });
+    await using second = await member("notes", { leaky });
+    const startMs = Date.now();
+    await first.put("leaky", { topic: "notes" });
+    const warnings = Array.from({ length: 10 }, (_, n) => `leak ${n + 3}`);
+    for (const worker of [first, second]) {
+      await expect
+        .poll(() => worker.tasks("leaky"))
+        .toMatchObject([{ state: "RUNNING", warnings, last_progress: expect.any(String) }]);
+    }
+    const { last_progress } = (await first.tasks("leaky"))[0]!;
+    expect(Date.parse(last_progress!)).toBeGreaterThanOrEqual(startMs);
+    isBroken = true;
+    await first.ask("POST", "/connectors/leaky/restart?includeTasks=true");
+    await expect
+      .poll(async () =>
+        (await second.tasks("leaky")).map((task) => [task.state, task.warnings, task.last_progress]),
+      )
+      .toEqual([["FAILED", undefined, last_progress]]);
+  });
+
   it("starts the new tasks of a source only after the old ones have stored their offsets", async () => {
     const events: string[] = [];
     const mayEnd = Promise.withResolvers<void>();
@@ -141,6 +172,8 @@ describe("a group of workers", () => {
       workerId: "gone:1",
       generation: 0,
       version: null,
+      warnings: [],
+      lastProgressMs: null,
     } as const;
     await first.worker.herder.state.writeStatuses([statusRecord({ connector: "down", task: 0 }, late)]);
     await expect.poll(() => first.state("down")).toBe(stalled);

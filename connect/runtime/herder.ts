@@ -202,7 +202,7 @@ export class Herder {
     for (let round = 1; ; round++) {
       await this.#maintenance.waitAtMost(clock, maintenanceMs);
       if (this.#isStopping) return;
-      for (const job of this.jobs.values()) job.reportStall();
+      for (const job of this.jobs.values()) job.updateStatus();
       this.#statuses.repair();
       if ((round * maintenanceMs) % reloadMs === 0) this.#reloadVariables();
       if (this.isLeader)

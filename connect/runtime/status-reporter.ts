@@ -6,6 +6,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { asError } from "../../client/core.ts";
 import type { ConfigTopicRecord } from "../state/config-state.ts";
 import {
+  statusFields,
   statusRecord,
   type WorkName,
   type WorkState,
@@ -15,10 +16,13 @@ import {
 import type { ConnectState } from "./connect-state.ts";
 
 const traceLengthMax = 20_000;
+const warningLengthMax = 1_000;
 const lastWriteMs = 1_000;
 
+export type StatusNotes = Partial<Pick<WorkStatus, "warnings" | "lastProgressMs">>;
+
 /** `trace` says why the work has failed or makes no progress. */
-export type ReportStatus = (state: WorkState, trace: string | null) => void;
+export type ReportStatus = (state: WorkState, trace: string | null, notes?: StatusNotes) => void;
 
 export interface StatusReporterDeps {
   readonly env: ClientEnv;
@@ -42,10 +46,19 @@ export class StatusReporter {
     const work = { connector, task };
     const owned = { work, status: null as WorkStatus | null };
     this.#owned.set(workKey(work), owned);
-    return (state, trace) => {
+    return (state, trace, { warnings = [], lastProgressMs } = {}) => {
       if (this.#owned.get(workKey(work)) !== owned) return;
-      const shown = trace?.slice(0, traceLengthMax) ?? null;
-      owned.status = { state, trace: shown, workerId, generation: generation(), version };
+      const before = owned.status ?? this.#deps.state.statuses.get(work);
+      owned.status = {
+        state,
+        trace: trace?.slice(0, traceLengthMax) ?? null,
+        workerId,
+        generation: generation(),
+        version,
+        warnings: warnings.map((warning) => warning.slice(0, warningLengthMax)),
+        // It outlasts restarts and moves, so that a task that keeps failing does not look new.
+        lastProgressMs: lastProgressMs ?? before?.lastProgressMs ?? null,
+      };
       void this.#write([statusRecord(work, owned.status)]);
     };
   }
@@ -71,8 +84,8 @@ export class StatusReporter {
     const records = [...this.#owned.values()].flatMap(({ work, status }) => {
       const stored = this.#deps.state.statuses.get(work);
       if (status === null || !this.#isConfigured(work)) return [];
-      const isSame = stored?.state === status.state && stored.workerId === status.workerId;
-      return isSame && stored.trace === status.trace ? [] : [statusRecord(work, status)];
+      const isSame = JSON.stringify(stored && statusFields(stored)) === JSON.stringify(statusFields(status));
+      return isSame ? [] : [statusRecord(work, status)];
     });
     void this.#write(records);
   }

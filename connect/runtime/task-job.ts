@@ -4,10 +4,13 @@ import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 import type { JobDeps } from "./connector-job.ts";
 import { RestartRules } from "./restart-rules.ts";
+import type { StatusNotes } from "./status-reporter.ts";
 import type { ConnectorTaskFailure, HostedTask, TaskHost, TaskSpec } from "./task-host.ts";
 
-/** A reason whose wording keeps changing is written to the status topic no more often than this. */
+/** Warnings, and a reason whose wording keeps changing, are written to the status topic at most this often. */
 const rewordMs = 3_000;
+/** The same for the time of progress. Every worker reads the whole topic when it starts. */
+const progressMs = 60_000;
 
 export interface TaskJobDeps extends JobDeps {
   readonly host: TaskHost;
@@ -15,6 +18,12 @@ export interface TaskJobDeps extends JobDeps {
   /** Rejects if the task belongs to an earlier configuration. */
   readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
   readonly restartsFailed: boolean;
+}
+
+interface Reported extends StatusNotes {
+  /** Why the task makes no progress. */
+  readonly reason: string | null;
+  readonly atMs: number;
 }
 
 export class TaskJob {
@@ -29,7 +38,7 @@ export class TaskJob {
   #isStopped = false;
   /** True from a start until the task ends. */
   #isAlive = false;
-  #stall: { readonly reason: string | null; readonly atMs: number } = { reason: null, atMs: 0 };
+  #reported: Reported = { reason: null, atMs: 0 };
   #restarting: Promise<void> | null = null;
 
   constructor(deps: TaskJobDeps, spec: TaskSpec, isPaused: boolean) {
@@ -57,7 +66,7 @@ export class TaskJob {
     const { env, host, loadOffsets, onTopic } = this.#deps;
     this.#timer = null;
     this.#nextAttemptMs = null;
-    this.#stall = { reason: null, atMs: 0 };
+    this.#reported = { reason: null, atMs: 0 };
     this.#rules.started(env.clock.monotonicMs());
     this.#isAlive = true;
     let hosted: HostedTask | null = null;
@@ -87,7 +96,7 @@ export class TaskJob {
     const next =
       delayMs === null ? "the task stays failed until you restart it" : `restarting in ${delayMs} ms`;
     env.log.error({ connector, task }, `${failure.message}; ${next}`);
-    report("FAILED", `${failure.message}\n${failure.stack}`);
+    report("FAILED", `${failure.message}\n${failure.stack}`, this.metrics ?? {});
     if (delayMs === null) return;
     this.#nextAttemptMs = nowMs + delayMs;
     this.#timer = env.clock.after(delayMs, () => this.#start());
@@ -103,18 +112,26 @@ export class TaskJob {
 
   #reportAlive(reason: string | null): void {
     this.#failure = null;
-    this.#stall = { reason, atMs: this.#deps.env.clock.monotonicMs() };
-    this.#deps.report(this.#isPaused ? "PAUSED" : "RUNNING", reason);
+    const { warnings = [], lastProgressMs = null } = this.metrics ?? {};
+    this.#reported = { reason, warnings, lastProgressMs, atMs: this.#deps.env.clock.monotonicMs() };
+    this.#deps.report(this.#isPaused ? "PAUSED" : "RUNNING", reason, this.#reported);
   }
 
-  /** Puts the reason why the task makes no progress into its status, or removes it. Call it periodically. */
-  reportStall(): void {
-    if (!this.#isAlive || this.#isStopped) return;
-    const reason = this.#isPaused ? null : (this.metrics?.trouble ?? null);
-    const { reason: reported, atMs } = this.#stall;
-    if (reason === reported || (reason === null && this.#failure !== null)) return;
-    const isReworded = reason !== null && reported !== null;
-    if (!isReworded || this.#deps.env.clock.monotonicMs() - atMs >= rewordMs) this.#reportAlive(reason);
+  /** Updates the stall, the warnings and the time of progress in the task's status. Call it periodically. */
+  updateStatus(): void {
+    const { metrics } = this;
+    if (!this.#isAlive || this.#isStopped || metrics === null) return;
+    const reason = this.#isPaused ? null : metrics.trouble;
+    if (reason === null && this.#failure !== null) return;
+    const { reason: reported, warnings = [], lastProgressMs = null, atMs } = this.#reported;
+    const ageMs = this.#deps.env.clock.monotonicMs() - atMs;
+    const isReworded = reason !== reported || metrics.warnings.at(-1) !== warnings.at(-1);
+    const hasProgress = metrics.lastProgressMs !== lastProgressMs;
+    const isDue =
+      (reason === null) !== (reported === null) ||
+      (isReworded && ageMs >= rewordMs) ||
+      (hasProgress && (lastProgressMs === null || ageMs >= progressMs));
+    if (isDue) this.#reportAlive(reason);
   }
 
   /** A call during a restart joins it, because two restarts would start the task twice. */

@@ -11,6 +11,8 @@ export interface WorkStatus {
   readonly workerId: string;
   readonly generation: number;
   readonly version: string | null;
+  readonly warnings: readonly string[];
+  readonly lastProgressMs: number | null;
 }
 
 /** A connector, or one of its tasks. */
@@ -48,6 +50,8 @@ export class StatusTable {
       workerId: String(value.worker_id),
       generation: Number(value.generation ?? 0),
       version: typeof value.version === "string" ? value.version : null,
+      warnings: Array.isArray(value.warnings) ? value.warnings.map(String) : [],
+      lastProgressMs: Date.parse(String(value.last_progress)) || null,
     });
   }
 
@@ -73,12 +77,22 @@ export class StatusTable {
   }
 }
 
-export function statusRecord(work: WorkName, status: WorkStatus): ConfigTopicRecord {
-  const { state, trace, workerId, generation, version } = status;
+/** As the REST API shows it. Kafka Connect has neither `warnings` nor `last_progress`. */
+export function statusFields(status: WorkStatus): object {
+  const { state, workerId, version, trace, warnings, lastProgressMs } = status;
   return {
-    key: workKey(work),
-    value: { state, trace, worker_id: workerId, generation, ...(version === null ? {} : { version }) },
+    state,
+    worker_id: workerId,
+    ...(version !== null && { version }),
+    ...(trace !== null && { trace }),
+    ...(warnings.length > 0 && { warnings }),
+    ...(lastProgressMs !== null && { last_progress: new Date(lastProgressMs).toISOString() }),
   };
+}
+
+export function statusRecord(work: WorkName, status: WorkStatus): ConfigTopicRecord {
+  const { trace, generation } = status;
+  return { key: workKey(work), value: { ...statusFields(status), trace, generation } };
 }
 
 export function topicRecord(

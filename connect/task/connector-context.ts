@@ -4,9 +4,10 @@ import type { TaskDeps } from "./task.ts";
 
 /** How many warnings are remembered in order to log each only once. */
 const warningsMax = 1_000;
+const shownMax = 10;
 
 export function connectorContext(deps: TaskDeps, signal: AbortSignal): Omit<ConnectorContext, "stalled"> {
-  const { settings, connector, task, env, checkPath } = deps;
+  const { settings, connector, task, env, checkPath, metrics, redact } = deps;
   const warned = new Set<string>();
   return {
     options: settings.options,
@@ -17,6 +18,7 @@ export function connectorContext(deps: TaskDeps, signal: AbortSignal): Omit<Conn
       if (warned.size >= warningsMax) warned.clear();
       warned.add(message);
       env.log.warn({ connector, task }, message);
+      metrics.warnings = [...metrics.warnings, redact(message)].slice(-shownMax);
     },
     checkPath,
   };

@@ -379,6 +379,7 @@ export class SinkTask implements RunningTask {
           this.#input.consumer.commit(commits),
         );
         metrics.commits++;
+        metrics.lastProgressMs = env.clock.wallMs();
       }
     } catch (error) {
       if (!hasClientCode(error, "COMMIT_FENCED") && !isTransient(error)) throw error;

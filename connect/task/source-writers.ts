@@ -89,6 +89,7 @@ export class PlainSourceWriter implements SourceWriter {
           if (--this.#inFlight > 0) stalls.set(unacknowledged, unacknowledged, patienceMs);
           if (error !== null) return this.#fail(error);
           task.metrics.recordsWritten += group.length;
+          task.metrics.lastProgressMs = task.env.clock.wallMs();
           if (--left === 0) this.#offsets.written(submission);
         });
         this.#inFlight++;
@@ -211,6 +212,7 @@ export class TransactionalSourceWriter implements SourceWriter {
       if (offsets.size > 0) await transaction.enqueueAll(offsetsTopic, offsetRecords(offsets));
     });
     task.metrics.recordsWritten += records.length;
+    if (records.length > 0) task.metrics.lastProgressMs = task.env.clock.wallMs();
     task.metrics.commits++;
     onStored(offsets);
   }

@@ -21,6 +21,10 @@ export interface TaskMetrics {
   partitions: number;
   /** Why the task makes no progress, or null. */
   trouble: string | null;
+  /** When Kafka last acknowledged a source's records or a sink's offsets. */
+  lastProgressMs: number | null;
+  /** The connector's most recent warnings, oldest first. */
+  warnings: readonly string[];
 }
 
 export function newMetrics(): TaskMetrics {
@@ -40,5 +44,7 @@ export function newMetrics(): TaskMetrics {
     lag: null,
     partitions: 0,
     trouble: null,
+    lastProgressMs: null,
+    warnings: [],
   };
 }

@@ -11,6 +11,8 @@ export interface ShownStatus {
   readonly state: string;
   readonly worker_id: string;
   readonly trace?: string;
+  readonly warnings?: readonly string[];
+  readonly last_progress?: string;
 }
 
 export class TestWorker implements AsyncDisposable {

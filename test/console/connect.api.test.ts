@@ -126,7 +126,7 @@ describe("with another server", { timeout: 30_000 }, () => {
       await using worker = await fakeWorker((path) => answers.get(path));
       await using shown = await consoleFor(worker.url);
       const text = await everything(shown, "a");
-      expect(text).toContain('"trace":"Bad [hidden]","records":null,"lag":null');
+      expect(text).toContain('"trace":"Bad [hidden]","warnings":[],"records":null,"lag":null');
       expect(text).toContain("http://h/[hidden]");
       expect(text).not.toContain(password);
       expect((await (await shown.api.connect.logs.$get({ query: { name: "a" } })).json()).data).toBeNull();

@@ -48,6 +48,9 @@ it("creates, edits, pauses and deletes a connector", {
   await field("address").fill("db");
   await press("Create");
   await page.getByRole("link", { name: "orders" }).waitFor();
+  await page.getByText("The PIN [hidden] is about to <b>expire</b>.").waitFor();
+  await page.getByRole("cell", { name: /^\d{4}-\d\d-\d\d [\d:]{8}$/ }).waitFor();
+  await look("tasks");
   for (const name of ["Settings", "Offsets", "Log"]) {
     await page.getByRole("link", { name, exact: true }).click();
     await page.getByRole("table", { name }).waitFor();

@@ -6,14 +6,22 @@ import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { count } from "../ui/amounts.ts";
 import { Filter } from "../ui/controls.tsx";
-import { Card, Empty, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
+import { Badge, Card, Empty, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { NamedLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { EditButton } from "./editor.tsx";
-import { firstError, hasFailed, overallState, runningTasks, shortClass, WorkBadge } from "./work.tsx";
+import {
+  firstError,
+  hasFailed,
+  overallState,
+  runningTasks,
+  shortClass,
+  WorkBadge,
+  warningsOf,
+} from "./work.tsx";
 
 const tabs = { connectors: "Connectors", workers: "Workers" };
 
@@ -38,6 +46,14 @@ const columns: readonly Column<ConnectorRow>[] = [
   },
   { title: "Plugin", isMinor: true, cell: ({ className }) => <Text>{shortClass(className)}</Text> },
   { title: "Tasks running", width: 120, cell: runningTasks },
+  {
+    title: "Warnings",
+    width: 100,
+    isNumber: true,
+    cell: (row) =>
+      warningsOf(row).length > 0 && <Badge tone="warning">{count(warningsOf(row).length)}</Badge>,
+    sortBy: (row) => warningsOf(row).length,
+  },
   { title: "Error", wraps: true, cell: (row) => <Text>{firstError(row) ?? ""}</Text> },
 ];
 

@@ -7,14 +7,14 @@ import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { TopicLinks } from "../streams/topic-links.tsx";
 import { ActionButton, ActionDialog, DialogButton } from "../ui/action.tsx";
-import { clock, count, counted } from "../ui/amounts.ts";
+import { clock, count, counted, moment } from "../ui/amounts.ts";
 import { Badge, Card, Empty, Facts, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { navigate, useParameter } from "../ui/view.ts";
 import { EditButton } from "./editor.tsx";
-import { firstError, hasFailed, overallState, WorkBadge } from "./work.tsx";
+import { firstError, hasFailed, overallState, WorkBadge, warningsOf } from "./work.tsx";
 
 const tabs = { tasks: "Tasks", settings: "Settings", offsets: "Offsets", log: "Log" };
 
@@ -31,6 +31,7 @@ const taskColumns: readonly Column<TaskRow>[] = [
   { title: "Records written", width: 130, isNumber: true, cell: ({ records }) => count(records) },
   { title: "Skipped", width: 100, isNumber: true, isMinor: true, cell: ({ skipped }) => count(skipped) },
   { title: "Lag", width: 100, isNumber: true, cell: ({ lag }) => count(lag) },
+  { title: "Last progress", width: 170, cell: ({ lastProgressMs }) => moment(lastProgressMs).slice(0, 19) },
 ];
 
 const settingColumns: readonly Column<Setting>[] = [
@@ -134,6 +135,13 @@ function Connector({ view }: { view: ConnectorView }): ReactNode {
           <Text>{error}</Text>
         </Notice>
       )}
+      {warningsOf(view)
+        .slice(0, 20)
+        .map((warning) => (
+          <Notice key={warning} tone="warning">
+            <Text>{warning}</Text>
+          </Notice>
+        ))}
       <Card>
         <Facts
           facts={{

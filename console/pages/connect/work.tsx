@@ -34,6 +34,11 @@ export function firstError({ trace, tasks }: ConnectorRow): string | undefined {
   return [trace, ...tasks.map((task) => task.trace ?? task.trouble)].find(Boolean)?.split("\n", 1)[0];
 }
 
+/** Those of the connector and of its tasks, each once. */
+export const warningsOf = (row: ConnectorRow): string[] => [
+  ...new Set([row, ...row.tasks].flatMap(({ warnings }) => warnings)),
+];
+
 export const runningTasks = ({ tasks }: Pick<ConnectorRow, "tasks">): string =>
   `${tasks.filter(({ state }) => state === "RUNNING").length} of ${tasks.length}`;
 

@@ -22,6 +22,7 @@ export interface Work {
   readonly state: string | null;
   readonly worker: string | null;
   readonly trace: string | null;
+  readonly warnings: readonly string[];
 }
 
 /** The figures are known only for tasks on the Ottla worker that the console calls. */
@@ -32,6 +33,8 @@ export interface TaskRow extends Work {
   readonly skipped: number | null;
   /** Why a running task makes no progress. */
   readonly trouble: string | null;
+  /** Known for the tasks of every Ottla worker. */
+  readonly lastProgressMs: number | null;
 }
 
 export interface ConnectorRow extends Work {
@@ -95,10 +98,11 @@ type Reports = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 function rowOf(name: string, config: Config, status: unknown, reports: Reports, shown: Redact): ConnectorRow {
   const safe = (value: unknown): string | null => (typeof value === "string" ? shown(value) : null);
-  const workOf = ({ state, worker_id, trace }: Readonly<Record<string, unknown>>): Work => ({
+  const workOf = ({ state, worker_id, trace, warnings }: Readonly<Record<string, unknown>>): Work => ({
     state: textOf(state),
     worker: textOf(worker_id),
     trace: safe(trace),
+    warnings: textsOf(warnings).map(shown),
   });
   const { type, connector, tasks } = fieldsOf(status);
   return {
@@ -112,7 +116,8 @@ function rowOf(name: string, config: Config, status: unknown, reports: Reports, 
         const id = numberOf(task.id) ?? at;
         const { recordsWritten, lag, skipped, trouble } = reports.get(`${name}-${id}`) ?? {};
         const figures = { records: numberOf(recordsWritten), lag: numberOf(lag), skipped: numberOf(skipped) };
-        return { id, ...workOf(task), ...figures, trouble: safe(trouble) };
+        const lastProgressMs = Date.parse(textOf(task.last_progress) ?? "") || null;
+        return { id, ...workOf(task), ...figures, trouble: safe(trouble), lastProgressMs };
       }),
   };
 }
