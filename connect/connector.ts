@@ -103,6 +103,16 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   readonly read: (
     context: SourceContext<OptionsOf<T>, Offset>,
   ) => AsyncIterable<SourceRecord<Offset> | readonly SourceRecord<Offset>[]>;
+  /**
+   * For `ottla connect snapshot`, in a source with one partition: returns the offset from which `read` emits
+   * the table again, as well as what follows `offset`. Offsets have a field `backfill` until it has done so.
+   */
+  readonly backfill?: (context: {
+    readonly options: OptionsOf<T>;
+    readonly signal: AbortSignal;
+    readonly offset: Offset;
+    readonly table: string;
+  }) => Promise<Offset>;
   /** Replaces `read` in `ottla connect preview`. Define it if `read` has side effects. */
   readonly sample?: (
     context: SourceContext<OptionsOf<T>, Offset>,

@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import type { Config } from "../../connect/options.ts";
 import type { WorkerConnectionOptions } from "../../connect/worker.ts";
 import type { ConnectorFiles } from "../connect/connector-files.ts";
+import { snapshot } from "../connect/snapshot.ts";
 import { list, logs, status } from "../connect/status.ts";
 import { askWorker, connectorPath, type UrlOptions, workerOf } from "../connect/worker-client.ts";
 import { EndSignals } from "../launch/end-signals.ts";
@@ -76,6 +77,12 @@ export function addConnectCommands(program: Command): void {
   control("resume", "PUT", "/resume", "resume a paused or stopped connector");
   control("stop", "PUT", "/stop", "stop a connector's tasks, and keep its configuration and offsets");
   control("delete", "DELETE", "", "delete a connector, but keep its topics and offsets");
+  withUrl(connect.command("snapshot"))
+    .argument("<name>", "a postgres-changes connector")
+    .argument("<table>", "a captured table, as schema.table")
+    .description("backfill one table while change capture continues")
+    .option("--no-wait", "return as soon as the backfill is scheduled")
+    .action(snapshot);
   withUrl(connect.command("plan"))
     .argument("<files...>", "connector configurations, or folders of them")
     .description("compare files with the running connectors")

@@ -15,8 +15,8 @@ import {
   ownOffsetsTopic,
   withOwnOffsets,
 } from "../runtime/own-offsets.ts";
-import type { ConnectorEntry } from "../state/config-state.ts";
-import type { OffsetTable } from "../state/offset-table.ts";
+import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
+import { canonicalText, type OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
 import {
   type ApiAnswer,
   ApiError,
@@ -123,7 +123,6 @@ export class OffsetsApi {
   }
 
   get = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const { state, env } = this.#deps.herder;
     const entry = this.#entry(params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
@@ -136,12 +135,17 @@ export class OffsetsApi {
       }));
       return ok({ offsets });
     }
-    const shared = await state.reportedOffsetsOf(entry.name);
-    const own = this.#ownTopic(settings);
-    const ofOwn =
-      own === null ? [] : await withOwnOffsets(env, own, async ({ table }) => table.of(entry.name));
-    return ok({ offsets: mergeOffsets(shared, ofOwn).map(({ key: _key, ...shown }) => shown) });
+    const stored = await this.#sourceOffsets(entry.name, settings);
+    return ok({ offsets: stored.map(({ key: _key, ...shown }) => shown) });
   };
+
+  async #sourceOffsets(name: string, settings: ConnectorSettings | null): Promise<StoredSourceOffset[]> {
+    const { state, env } = this.#deps.herder;
+    const shared = await state.reportedOffsetsOf(name);
+    const own = this.#ownTopic(settings);
+    const ofOwn = own === null ? [] : await withOwnOffsets(env, own, async ({ table }) => table.of(name));
+    return mergeOffsets(shared, ofOwn);
+  }
 
   /** Waits for the tasks, because their last commit would overwrite the change. */
   async #needStopped(name: string): Promise<ConnectorEntry> {
@@ -193,6 +197,42 @@ export class OffsetsApi {
       await this.#changeSource(entry.name, settings, () => offsets);
     }
     return ok({ message: "The offsets for this connector have been altered successfully" });
+  };
+
+  /** The request is kept in the offset, where it survives restarts, so the connector stops for a moment. */
+  backfill = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
+    const { state } = this.#deps.herder;
+    const entry = this.#entry(params.name!);
+    const { name, target } = entry;
+    const table = isObject(body) ? body.table : undefined;
+    if (typeof table !== "string") throw new ApiError(400, 'the body should be {"table": "SCHEMA.TABLE"}');
+    const settings = this.#settings(entry);
+    const source = settings?.type.connector.kind === "source" ? settings.type.connector.definition : null;
+    if (source?.backfill === undefined) {
+      throw new ApiError(
+        400,
+        `${entry.config["connector.class"]} cannot backfill a table; alter its offsets`,
+      );
+    }
+    const requested = async (): Promise<GivenOffset> => {
+      const context = { options: settings!.options, signal: AbortSignal.timeout(stopWaitMs) };
+      const [partition = {}] = (await source.partitions?.(context)) ?? [];
+      const stored = await this.#sourceOffsets(name, settings);
+      const own = stored.find((each) => canonicalText(each.partition) === canonicalText(partition));
+      return { partition, offset: await source.backfill!({ ...context, table, offset: own?.offset ?? {} }) };
+    };
+    // A request that cannot work leaves the connector alone.
+    await requested();
+    await state.writeConfigs([configRecords.target(name, "STOPPED")]);
+    try {
+      await this.#needStopped(name);
+      await state.offsetsOf(name);
+      const change = await requested();
+      await this.#changeSource(name, settings, () => [change]);
+    } finally {
+      await state.writeConfigs([configRecords.target(name, target)]);
+    }
+    return { status: 202 };
   };
 
   reset = async ({ params }: ApiRequest): Promise<ApiAnswer> => {

@@ -181,7 +181,7 @@ const events = {
   ),
 };
 
-const noSignals = "Signals and incremental snapshots are not supported.";
+const noSignals = "Use ottla connect snapshot, which needs no signal.";
 const noRetryLimit = "The connector retries with backoff until it succeeds.";
 const noHistory = "PostgreSQL sends each table's schema with its changes, so no history is kept.";
 const noHeartbeats = "The slot advances without heartbeat records or queries.";

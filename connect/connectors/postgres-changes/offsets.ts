@@ -123,6 +123,15 @@ export class StreamProgress {
     return this.#lsn;
   }
 
+  /** Whether a transaction that was emitted in part before the restart is still to come, or in progress. */
+  get isResuming(): boolean {
+    return this.#partial !== null;
+  }
+
+  get isInTransaction(): boolean {
+    return this.#transaction !== null;
+  }
+
   get transaction(): Begin {
     if (this.#transaction === null) throw new Error("the server sent a change outside a transaction");
     return this.#transaction;

@@ -11,6 +11,7 @@ import {
   source,
 } from "../../connector.ts";
 import { ConfigError, fullMessage } from "../../errors.ts";
+import { requestBackfill } from "./backfill.ts";
 import { Capture } from "./capture.ts";
 import { type ChangeOptions, changeOptions } from "./change-options.ts";
 import { readOffset, type StoredState, streamOffset } from "./offsets.ts";
@@ -137,6 +138,11 @@ export const postgresChanges: Source = source({
       // Stopping closes the connections under the queries in flight.
       if (!context.signal.aborted) throw error;
     }
+  },
+  async backfill({ table, offset, ...rest }) {
+    const context = { ...rest, offset, warn: () => {} };
+    await using session = await Session.open(context, "sql");
+    return await requestBackfill(await Capture.open(session, context), table, offset);
   },
   async *sample(context) {
     await using session = await Session.open(context, "sql");

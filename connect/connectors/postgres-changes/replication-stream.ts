@@ -123,6 +123,11 @@ export class ReplicationStream implements Disposable {
     this.#connection.sendCopyFromChunk(encodeStatus(this.#confirmed, Date.now(), wantsReply));
   }
 
+  /** Makes an idle server send a keepalive. */
+  ping(): void {
+    if (this.#failure === null) this.#sendStatus(true);
+  }
+
   /** Lets the server discard the transactions that committed before `lsn`. */
   confirm(lsn: bigint): void {
     if (lsn <= this.#confirmed) return;

@@ -111,9 +111,9 @@ export class Session implements AsyncDisposable {
   }
 
   /** Returns the rows in the form that the replication stream has. */
-  async tuples(text: string): Promise<Tuple[]> {
+  async tuples(text: string, values: string[] = []): Promise<Tuple[]> {
     try {
-      return (await this.client.query({ text, rowMode: "array", types: unparsed as never })).rows;
+      return (await this.client.query({ text, values, rowMode: "array", types: unparsed as never })).rows;
     } catch (error) {
       throw this.classify(error);
     }

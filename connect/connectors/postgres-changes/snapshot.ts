@@ -8,11 +8,13 @@ import type { Tuple } from "./pgoutput.ts";
 import { type Session, sqlStateOf } from "./session.ts";
 import { fullName, NameList, sqlIdentifier, sqlName } from "./table-selection.ts";
 
-interface TableQuery {
+export interface TableQuery {
   readonly target: Target;
   readonly select: string;
-  /** The positions of the primary key's columns. Empty if the table cannot be resumed. */
+  /** The positions of the key's columns. Empty if there is no key, or it is not read. */
   readonly order: readonly number[];
+  /** Whether an offset may have the key. A masked value must not appear there. */
+  readonly isResumable: boolean;
 }
 
 function overrideOf({ options }: Capture, table: string): string | null {
@@ -41,20 +43,22 @@ function rowsOf({ table, members }: Target, { publication }: Survey): string {
   return `${table.isPartitioned ? "" : "ONLY "}${sqlName(table)} WHERE (${conditions.join(" OR ")})`;
 }
 
-function queryOf(capture: Capture, survey: Survey, target: Target): TableQuery {
+export function queryOf(capture: Capture, survey: Survey, target: Target): TableQuery {
   const { table, relation, definition, format } = target;
   const override = overrideOf(capture, fullName(table));
   // Columns that no event has are not read, so they need no privilege.
   const columns = relation.columns.map(({ name }, index) =>
     format.uses(index) ? sqlIdentifier(name) : "NULL",
   );
-  const from = override === null ? rowsOf(target, survey) : `(${override}\n) AS custom`;
-  const order = definition.primaryKey.map((name) =>
-    relation.columns.findIndex((column) => column.name === name),
-  );
-  // The key becomes part of the offset, where a masked value must not appear.
-  const isResumable = override === null && order.every((index) => format.reveals(index));
-  return { target, select: `SELECT ${columns.join(", ")} FROM ${from}`, order: isResumable ? order : [] };
+  const from = override === null ? rowsOf(target, survey) : `(${override}\n) AS custom WHERE true`;
+  const key = definition.primaryKey.length > 0 ? definition.primaryKey : definition.uniqueKey;
+  const order = key.map((name) => relation.columns.findIndex((column) => column.name === name));
+  return {
+    target,
+    select: `SELECT ${columns.join(", ")} FROM ${from}`,
+    order: order.every((index) => format.uses(index)) ? order : [],
+    isResumable: override === null && order.every((index) => format.reveals(index)),
+  };
 }
 
 function queriesOf(capture: Capture, survey: Survey, targets: readonly Target[]): TableQuery[] {
@@ -70,7 +74,8 @@ function queriesOf(capture: Capture, survey: Survey, targets: readonly Target[])
   }
   return targets
     .filter(({ table }) => listed.isEmpty || listed.matches(fullName(table)))
-    .map((target) => queryOf(capture, survey, target));
+    .map((target) => queryOf(capture, survey, target))
+    .map((query) => (query.isResumable ? query : { ...query, order: [] }));
 }
 
 /** Fails unless the role can see every row. In a transaction, it also locks the table. */
@@ -104,7 +109,7 @@ export async function beginSnapshot(session: Session, exported: string | null): 
 }
 
 /** To a transaction that began before TRUNCATE or a rewriting ALTER TABLE, the table looks empty. */
-async function lockTables(capture: Capture, queries: readonly TableQuery[]): Promise<void> {
+export async function lockTables(capture: Capture, queries: readonly TableQuery[]): Promise<void> {
   for (const query of queries) await select(capture, query, 0);
   const [rewritten] = await capture.session.query<{ name: string }>(
     `SELECT relname AS name FROM pg_class
@@ -115,7 +120,7 @@ async function lockTables(capture: Capture, queries: readonly TableQuery[]): Pro
 }
 
 /** The type and collation of each key column, which decide the order of the rows. */
-async function sortingOf(session: Session, { target, order }: TableQuery): Promise<string[]> {
+export async function sortingOf(session: Session, { target, order }: TableQuery): Promise<string[]> {
   const columns = await session.query<{ name: string; sorting: string }>(
     `SELECT attname AS name, concat_ws('/', atttypid, atttypmod, attcollation) AS sorting
      FROM pg_attribute WHERE attrelid = $1::oid`,
@@ -125,18 +130,23 @@ async function sortingOf(session: Session, { target, order }: TableQuery): Promi
   return order.map((index) => byName.get(target.relation.columns[index]!.name) ?? "");
 }
 
-function keyText({ target, order }: TableQuery, sorting: readonly string[], row: Tuple): string | null {
+export function keyText(
+  { target, order }: TableQuery,
+  sorting: readonly string[],
+  row: Tuple,
+): string | null {
   if (order.length === 0) return null;
   const { columns } = target.relation;
   return JSON.stringify(order.map((index, at) => [columns[index]!.name, row[index], sorting[at]]));
 }
 
-async function* pagesOf(
-  { session, options, warn }: Capture,
+/** The statement, with its values, for the rows that follow the key `after`. */
+export function rowsAfter(
+  { warn }: Capture,
   query: TableQuery,
   sorting: readonly string[],
   after: string | null,
-): AsyncGenerator<Tuple[]> {
+): [text: string, values: string[]] {
   const names = query.order.map((index) => query.target.relation.columns[index]!.name);
   const key = names.map(sqlIdentifier).join(", ");
   const stored: [name: string, value: string, sorting?: string][] = JSON.parse(after ?? "[]");
@@ -149,10 +159,16 @@ async function* pagesOf(
   const condition = resumes
     ? ` AND (${key}) > (${names.map((_name, index) => `$${index + 1}`).join(", ")})`
     : "";
-  await session.query(
-    `DECLARE snapshot_rows NO SCROLL CURSOR FOR ${query.select}${condition}${key && ` ORDER BY ${key}`}`,
-    resumes ? stored.map(([, value]) => value) : [],
-  );
+  const values = resumes ? stored.map(([, value]) => value) : [];
+  return [`${query.select}${condition}${key && ` ORDER BY ${key}`}`, values];
+}
+
+async function* pagesOf(
+  { session, options }: Capture,
+  text: string,
+  values: string[],
+): AsyncGenerator<Tuple[]> {
+  await session.query(`DECLARE snapshot_rows NO SCROLL CURSOR FOR ${text}`, values);
   for (;;) {
     const page = await session.tuples(`FETCH ${options["snapshot.fetch.size"]} FROM snapshot_rows`);
     if (page.length === 0) break;
@@ -161,7 +177,7 @@ async function* pagesOf(
   await session.query("CLOSE snapshot_rows");
 }
 
-function originAt(position: Position | null): Origin {
+export function originAt(position: Position | null): Origin {
   const nowMs = Date.now();
   const commitMicros = BigInt(nowMs) * 1_000n;
   return { snapshot: "true", lsn: position?.lsn ?? null, previousLsn: null, xid: null, commitMicros, nowMs };
@@ -201,7 +217,7 @@ export async function* readSnapshot(
     const after = table.oid === progress?.table ? progress.key : null;
     log(`${after === null ? "starting" : "resuming"} the snapshot of ${fullName(table)}`);
     const sorting = await sortingOf(capture.session, query);
-    for await (const page of pagesOf(capture, query, sorting, after)) {
+    for await (const page of pagesOf(capture, ...rowsAfter(capture, query, sorting, after))) {
       const records: SourceRecord[] = [];
       for (const row of page) {
         const continues: boolean = held?.query === query;

@@ -1,6 +1,7 @@
 // adapter: streams the slot's transactions as change events, each with the offset that follows it.
-import type { SourceContext, SourceRecord } from "../../connector.ts";
+import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { retriable } from "../../errors.ts";
+import { Backfill } from "./backfill.ts";
 import type { Capture } from "./capture.ts";
 import type { Origin } from "./change-events.ts";
 import { type ChangeOptions, heartbeatMs } from "./change-options.ts";
@@ -16,29 +17,44 @@ import { fullName } from "./table-selection.ts";
 class ChangeReader {
   readonly #capture: Capture;
   readonly #progress: StreamProgress;
+  readonly #backfill: Backfill;
   readonly #relations = new Map<number, Relation>();
   /** Null for a table that is not captured. */
   readonly #formats = new Map<number, TableFormat | null>();
 
-  constructor(capture: Capture, progress: StreamProgress) {
+  constructor(capture: Capture, progress: StreamProgress, backfill: Backfill) {
     this.#capture = capture;
     this.#progress = progress;
+    this.#backfill = backfill;
+  }
+
+  get #offset(): SourceOffset {
+    return { ...this.#progress.offset, ...this.#backfill.fields };
+  }
+
+  #addBackfill(records: SourceRecord[], nextXid: number | null): void {
+    const events = this.#backfill.take(this.#progress.lsn, nextXid);
+    if (events === null) return;
+    for (const event of events) records.push(event);
+    records.push({ offset: this.#offset });
   }
 
   /** Appends to `records`, so that the caller keeps those before a failure. */
   async read(messages: readonly Message[], records: SourceRecord[]): Promise<void> {
     const progress = this.#progress;
     for (const message of messages) {
-      if (message.tag === "begin") progress.begin(message);
-      else if (message.tag === "relation") {
+      if (message.tag === "begin") {
+        this.#addBackfill(records, message.xid);
+        progress.begin(message);
+      } else if (message.tag === "relation") {
         this.#relations.set(message.relation.oid, message.relation);
         this.#formats.delete(message.relation.oid);
       } else if (message.tag === "commit") {
         progress.commit(message.endLsn);
-        records.push({ offset: progress.offset });
+        records.push({ offset: this.#offset });
       } else if (message.tag === "keepalive") {
         // This is what releases WAL while the captured tables are idle.
-        if (progress.keepalive(message.lsn)) records.push({ offset: progress.offset });
+        if (progress.keepalive(message.lsn)) records.push({ offset: this.#offset });
       } else if (progress.change(message.lsn, message.tag === "truncate")) {
         let events: SourceRecord[];
         if (message.tag === "truncate") events = await this.#truncates(message.oids, message.lsn);
@@ -48,9 +64,10 @@ class ChangeReader {
           events = format ? this.#capture.events.change(format, message, this.#origin(message.lsn)) : [];
         }
         const last = events.pop();
-        if (last !== undefined) records.push(...events, { ...last, offset: progress.offset });
+        if (last !== undefined) records.push(...events, { ...last, offset: this.#offset });
       }
     }
+    if (!progress.isInTransaction) this.#addBackfill(records, null);
   }
 
   async #formatOf(oid: number): Promise<TableFormat | null> {
@@ -94,9 +111,12 @@ export async function* streamChanges(
   if (slot === null || isAhead(slot, position.lsn))
     throw retriable("the slot has moved since it was checked");
   context.onStored((offset) => stream.confirm(readOffset(offset).position?.lsn ?? 0n));
-  const reader = new ChangeReader(capture, new StreamProgress(position, slot.walEnd));
+  const progress = new StreamProgress(position, slot.walEnd);
+  const backfill = new Backfill(capture, context);
+  const reader = new ChangeReader(capture, progress, backfill);
   let reviewedMs = performance.now();
   for (;;) {
+    if (!progress.isResuming && (await backfill.readAhead())) stream.ping();
     const messages = await stream.next();
     const records: SourceRecord[] = [];
     const failure = await reader.read(messages, records).catch((error: unknown) => ({ error }));

@@ -1,0 +1,54 @@
+// adapter: `ottla connect snapshot`: asks for the backfill of a table, and follows it in the source's offset.
+
+import { pause } from "../../base/real/pause.ts";
+import { EndSignals } from "../launch/end-signals.ts";
+import { print, printJson, progress } from "../output/print.ts";
+import { visible } from "../output/visible.ts";
+import { ClusterFailure } from "../usage-error.ts";
+import { askWorker, connectorPath, type UrlOptions, workerOf } from "./worker-client.ts";
+
+const pollMs = 500;
+
+interface Offsets {
+  readonly offsets: readonly { readonly offset: { backfill?: unknown; backfill_rows?: unknown } }[];
+}
+
+interface Status {
+  readonly connector: { readonly state: string };
+  readonly tasks: readonly { readonly state: string; readonly trace?: string }[];
+}
+
+export async function snapshot(
+  name: string,
+  table: string,
+  options: UrlOptions & { wait: boolean },
+): Promise<void> {
+  const worker = await workerOf(options);
+  const path = connectorPath(name);
+  const status = () => askWorker<Status>(worker, "GET", `${path}/status`);
+  const { state } = (await status()).connector;
+  await askWorker(worker, "POST", `/ottla${path}/snapshot`, { table });
+  const report = (isFinished: boolean, text: string): void =>
+    options.json
+      ? printJson({ table, finished: isFinished })
+      : print(visible(`the backfill of ${table} ${text}`));
+  if (state === "PAUSED" || state === "STOPPED") return report(false, `starts when ${name} is resumed`);
+  if (!options.wait) return report(false, "is scheduled");
+  using signals = new EndSignals();
+  const ending = new AbortController();
+  void signals.asked.then(() => ending.abort());
+  for (let shown = ""; !ending.signal.aborted; await pause(pollMs, ending.signal)) {
+    const { offsets } = await askWorker<Offsets>(worker, "GET", `${path}/offsets`);
+    const running = offsets.find(({ offset }) => offset.backfill !== undefined)?.offset;
+    if (running === undefined) return report(true, "has finished");
+    const [task] = (await status()).tasks;
+    const reason = task?.trace?.split("\n")[0];
+    if (task?.state === "FAILED") {
+      throw new ClusterFailure(`${reason}; the backfill continues when the task runs again`);
+    }
+    const line = `${running.backfill_rows ?? 0} rows${reason === undefined ? "" : `; ${reason}`}`;
+    if (line !== shown) progress(visible(line));
+    shown = line;
+  }
+  report(false, "continues in the worker");
+}

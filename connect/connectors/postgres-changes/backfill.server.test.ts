@@ -1,0 +1,157 @@
+// test: a backfill emits every row of one table between the stream's changes, and never an outdated one.
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
+import { ChangeFixture, envelopeOf, type Options, summary } from "../../../test/connect/change-reader.ts";
+import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
+import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
+import { TestWorker, valuesOf } from "../../../test/connect/test-worker.ts";
+import { skipWhen } from "../../../test/parts/missing.ts";
+import { runMain } from "../../../test/support/commands/run-main.ts";
+import { Cluster } from "../../../testing/index.ts";
+import type { SourceOffset, SourceRecord } from "../../connector.ts";
+import { configTexts, needOptions } from "../../options.ts";
+import { postgresChanges } from "./postgres-changes.ts";
+
+const tables = (rows: number): string => `
+  CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT generate_series(1, ${rows}), 0;
+  CREATE TABLE other (id int PRIMARY KEY)`;
+const chunksOf = (size: number): Options => ({ "snapshot.mode": "no_data", "snapshot.fetch.size": size });
+
+function request(shop: ChangeFixture, table: string, offset: SourceOffset, more: Options = {}) {
+  const options = needOptions(postgresChanges.options, configTexts({ ...shop.options, ...more }));
+  const { signal } = new AbortController();
+  return postgresChanges.definition.backfill!({ options, signal, table, offset });
+}
+
+const started = async (shop: ChangeFixture, options: Options): Promise<SourceOffset> =>
+  await request(shop, "public.t", (await shop.run(options)).offset, options);
+
+describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
+  let server: DatabaseServer;
+
+  beforeAll(async () => {
+    server = await startPostgres();
+  }, 200_000);
+
+  afterAll(() => server?.[Symbol.asyncDispose]());
+
+  it("converges under concurrent writes and restarts, and no row goes back in time", async () => {
+    await using shop = await ChangeFixture.create(server, tables(400));
+    const options = chunksOf(7);
+    let offset = await started(shop, options);
+    let isDone = false;
+    const write = async (seed: number): Promise<void> => {
+      await using session = await shop.db.session("writer");
+      const random = new SeededRandom(seed);
+      for (let count = 0; !isDone && count < 5_000; count++) {
+        // Just ahead of the backfill, where a chunk and a change can cross.
+        const at = Number(JSON.parse(String(offset.backfill_key ?? "[[0,0]]"))[0][1]) + random.below(15);
+        const change = random.below(20) === 0 ? "DELETE FROM t" : "UPDATE t SET n = n + 1";
+        await session.sql(`${change} WHERE id = ${at}; SELECT pg_sleep(${random.below(3) / 1_000})`);
+      }
+    };
+    const writers = Promise.all([write(1), write(2)]);
+    const records: SourceRecord[] = [];
+    while (offset.backfill !== undefined) {
+      await using reader = shop.start(options, offset);
+      const stopAt = Number(offset.backfill_rows ?? 0) + 100;
+      const isOver = (): boolean => {
+        offset = reader.offset;
+        return !(Number(offset.backfill_rows ?? (offset.backfill && 0)) < stopAt);
+      };
+      records.push(...(await reader.until(isOver)));
+    }
+    isDone = true;
+    await writers;
+    records.push(...(await shop.run(options, offset)).records);
+    const copy = new Map<unknown, number>();
+    const reads = new Set<unknown>();
+    for (const record of records.filter(({ value }) => value !== null)) {
+      const { op, before, after } = envelopeOf(record);
+      const { id, n } = after ?? before!;
+      if (op === "r") expect(reads.size).toBeLessThan(reads.add(id).size);
+      if (copy.has(id) && op !== "d") expect(n, `${op} ${id}`).toBe(copy.get(id)! + (op === "u" ? 1 : 0));
+      if (op === "d") copy.delete(id);
+      else copy.set(id, n as number);
+    }
+    const rows = await shop.db.sql("SELECT id, n FROM t");
+    expect(copy).toEqual(new Map(rows.map(({ id, n }) => [id, n])));
+    expect(records.map((record) => summary(record)[0]).join("")).toMatch(/ru+r/);
+  });
+
+  it("waits for a commit that has been streamed but is not visible yet, also after a restart", async () => {
+    await using own = await startPostgres({
+      settings: ["synchronous_standby_names=absent", "synchronous_commit=local"],
+    });
+    await using shop = await ChangeFixture.create(own, tables(1));
+    const options = chunksOf(5);
+    const before = (await shop.run(options)).offset;
+    await using writer = await shop.db.session("writer");
+    await writer.sql("SET synchronous_commit = on");
+    const committed = writer.sql("UPDATE t SET n = 1");
+    const waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+    await expect.poll(() => shop.db.sql(`SELECT ${waiting}`)).toHaveLength(1);
+    const { summaries, offset } = await shop.run(options, before);
+    expect(summaries).toEqual(["u t 1"]);
+    await using reader = shop.start(options, await request(shop, "t", offset));
+    await shop.db.sql("INSERT INTO other VALUES (1)");
+    expect(await reader.summaries()).toEqual(["c other 1"]);
+    expect(reader.stalled).toBe("the backfill waits for a transaction that uses public.t");
+    await shop.db.sql(`SELECT pg_cancel_backend(pid) ${waiting}`);
+    await committed;
+    const { after, source } = envelopeOf((await reader.take(1))[0]);
+    expect([after, source.snapshot, reader.stalled]).toEqual([{ id: 1, n: 1 }, "incremental", null]);
+  });
+
+  it("lets other tables' changes pass while its table is locked", async () => {
+    await using shop = await ChangeFixture.create(server, tables(1));
+    await using reader = shop.start(chunksOf(5), await started(shop, chunksOf(5)));
+    await using admin = await shop.db.session("admin");
+    await admin.sql("BEGIN; LOCK t");
+    await shop.db.sql("INSERT INTO other VALUES (1)");
+    expect((await reader.take(1)).map(summary)).toEqual(["c other 1"]);
+    await admin.sql("COMMIT");
+    expect((await reader.take(1)).map(summary)).toEqual(["r t 1"]);
+  });
+
+  it("keeps a masked key out of its offsets", async () => {
+    const setup =
+      "CREATE TABLE t (mail text NOT NULL UNIQUE); INSERT INTO t VALUES ('ada@x'), ('bob@x'), ('cy@x')";
+    await using shop = await ChangeFixture.create(server, setup);
+    const options = { ...chunksOf(1), "column.mask.hash.v2.SHA-256.with.salt.pepper": "public.t.mail" };
+    await using reader = shop.start(options, await started(shop, options));
+    const offsets: SourceOffset[] = [];
+    const records = await reader.until(() => offsets.push(reader.offset) && !("backfill" in reader.offset));
+    expect(records).toHaveLength(3);
+    expect(JSON.stringify([offsets, records.map(summary)])).not.toContain("@x");
+  });
+
+  it("is refused if the table is unclear, not captured, or has no key", async () => {
+    const setup = `${tables(1)}; CREATE SCHEMA s; CREATE TABLE s.t (id int PRIMARY KEY);
+      CREATE TABLE notes (text text); ALTER TABLE notes REPLICA IDENTITY FULL`;
+    await using shop = await ChangeFixture.create(server, setup);
+    await expect(request(shop, "other", {})).rejects.toThrow("not streaming yet");
+    const { offset } = await shop.run(chunksOf(5));
+    await expect(request(shop, "t", offset)).rejects.toThrow("several tables; name one of public.t, s.t");
+    await expect(request(shop, "public.u", offset)).rejects.toThrow("is not a captured table");
+    await expect(request(shop, "notes", offset)).rejects.toThrow("has no key");
+  });
+
+  it.each([false, true])("runs from the command line (exactly once: %s)", async (isExactlyOnce) => {
+    await using shop = await ChangeFixture.create(server, tables(25));
+    await using cluster = await Cluster.start({ brokers: 1 });
+    const support = isExactlyOnce ? "enabled" : "disabled";
+    await using worker = await TestWorker.start(cluster, {}, { "exactly.once.source.support": support });
+    const config = configTexts({ ...shop.options, ...chunksOf(10) });
+    await worker.put("shop", { ...config, "connector.class": "postgres-changes" });
+    await expect.poll(() => worker.offsets("shop")).toHaveLength(1);
+    const run = (table: string) =>
+      runMain(["connect", "snapshot", "shop", table, "--url", worker.worker.localUrl]);
+    expect((await run("absent")).err).toContain("absent is not a captured table");
+    expect((await run("public.t")).out).toBe("the backfill of public.t has finished\n");
+    await shop.db.sql("INSERT INTO t VALUES (26, 0)");
+    const ids = async () =>
+      (await valuesOf(cluster, "shop.public.t")).map((value) => envelopeOf({ value }).after!.id);
+    await expect.poll(ids).toEqual(Array.from({ length: 26 }, (_, at) => at + 1));
+  });
+});
