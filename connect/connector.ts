@@ -119,6 +119,13 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   ) => AsyncIterable<SourceRecord<Offset> | readonly SourceRecord<Offset>[]>;
 }
 
+/** All tasks of the connector have been given the records that its topics had `ageMs` ago. */
+export interface CaughtUp {
+  readonly ageMs: number;
+  /** False if that leaves out a partition that is paused, because its sink `isFull`. */
+  readonly isComplete: boolean;
+}
+
 export interface SinkContext<Options = unknown> extends ConnectorContext<Options> {
   /**
    * Reports a record that can never be stored. It is skipped, and goes to the dead-letter topic if there is
@@ -135,6 +142,8 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * commit fails transiently or is fenced, so check `noteOf` afterwards.
    */
   readonly commit: () => Promise<void>;
+  /** For a sink with `isFull`. Call it repeatedly: each call checks the end offsets noted by an earlier one. */
+  readonly caughtUp: () => Promise<CaughtUp>;
 }
 
 /**
@@ -152,6 +161,11 @@ export interface SinkWriter {
   safe?(topic: string, partition: number): number | null;
   /** Returns a string to commit with the offset. The partition's next owner reads it with `noteOf`. */
   note?(topic: string, partition: number): string;
+  /**
+   * For a sink that holds records back until others arrive, and may `reject` them later. While this returns
+   * true, the partition is paused and the others continue. Such a sink has `safe`, and no `note`.
+   */
+  isFull?(topic: string, partition: number): boolean;
   /** Called after each `write`, and about once a second when no records arrive. */
   tick?(): void | Promise<void>;
   /** For destinations that store offsets themselves: where to resume. Null means the committed offset. */

@@ -4,6 +4,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { asError, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import { adminOptions, sinkSessionTimeoutMs } from "../config/client-settings.ts";
+import type { CaughtUp } from "../connector.ts";
 import type { ReadBytes } from "./record-path.ts";
 import { patienceMs, type Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
@@ -12,6 +13,10 @@ import type { TaskDeps } from "./task.ts";
 const backlogMax = { records: 5_000, bytes: 16 * 1024 * 1024 };
 const topicCheckMs = 1_500;
 
+/** Committed with an offset that held records keep back: how far the task has read, or `held:full`. */
+export const heldNote = ({ isFull, finished }: OwnedPartition): string =>
+  `held:${isFull ? "full" : finished}`;
+
 /** One assignment of a partition. If it is revoked and assigned again, it gets a new object. */
 export interface OwnedPartition extends TopicPartition {
   isOwned: boolean;
@@ -19,6 +24,8 @@ export interface OwnedPartition extends TopicPartition {
   isAnnounced: boolean;
   /** False until the task has determined where to resume. */
   isStarted: boolean;
+  /** True while the sink takes no more of its records. */
+  isFull: boolean;
   /** The offset after the records that were passed to `write`, and after those that it has finished. */
   delivered: number;
   finished: number;
@@ -54,6 +61,10 @@ export class SinkInput {
   #size = { records: 0, bytes: 0 };
   #isPaused = false;
   #subscribed: readonly string[] = [];
+  /** The end offsets that the group has yet to reach, and when the last ones that it reached were noted. */
+  #goal: { readonly atMs: number; readonly ends: readonly (TopicPartition & { offset: number })[] } | null =
+    null;
+  #reached = { atMs: Number.NEGATIVE_INFINITY, isComplete: true };
 
   constructor(deps: SinkInputDeps) {
     const { env, connection, settings, connector, task, groupId } = deps.task;
@@ -158,6 +169,7 @@ export class SinkInput {
         isOwned: true,
         isAnnounced: false,
         isStarted: false,
+        isFull: false,
         delivered: -1,
         finished: -1,
         failedAt: Number.POSITIVE_INFINITY,
@@ -185,6 +197,34 @@ export class SinkInput {
     return ends.find((end) => end.partition === partition)?.offset ?? 0;
   }
 
+  async caughtUp(): Promise<CaughtUp> {
+    const { clock } = this.#deps.task.env;
+    const topics = this.#subscribed.filter((topic) => !this.consumer.isTopicMissing(topic));
+    const list = async (at: "earliest" | "latest") =>
+      (await Promise.all(topics.map((topic) => this.#admin.listOffsets({ topic, at })))).flat();
+    this.#goal ??= { atMs: clock.monotonicMs(), ends: await list("latest") };
+    const starts = new Map((await list("earliest")).map((it) => [topicPartitionKey(it), it.offset]));
+    const ends = this.#goal.ends.filter(
+      (end) => end.offset > (starts.get(topicPartitionKey(end)) ?? end.offset),
+    );
+    const unread = (await this.consumer.committed(ends)).filter((found, at) => {
+      const read = /^held:(\d+)$/.exec(found?.metadata ?? "")?.[1] ?? found?.offset ?? -1;
+      return Number(read) < ends[at]!.offset;
+    });
+    if (unread.every((found) => found?.metadata === "held:full")) {
+      this.#reached = { atMs: this.#goal.atMs, isComplete: unread.length === 0 };
+      this.#goal = null;
+    }
+    return { ageMs: clock.monotonicMs() - this.#reached.atMs, isComplete: this.#reached.isComplete };
+  }
+
+  setFull(owner: OwnedPartition, isFull: boolean): void {
+    if (isFull === owner.isFull) return;
+    owner.isFull = isFull;
+    if (isFull) this.consumer.pause(this.consumer.assignment().filter((it) => this.find(it) === owner));
+    else if (!this.#isPaused) this.#resume();
+  }
+
   /** Lets the records of a newly assigned partition through. */
   begin(owner: OwnedPartition): void {
     owner.isStarted = true;
@@ -193,7 +233,8 @@ export class SinkInput {
 
   #resume(): void {
     this.#isPaused = false;
-    this.consumer.resume(this.consumer.assignment().filter((partition) => this.find(partition)?.isStarted));
+    const isOpen = (owner: OwnedPartition | null): boolean => owner?.isStarted === true && !owner.isFull;
+    this.consumer.resume(this.consumer.assignment().filter((partition) => isOpen(this.find(partition))));
   }
 
   get #isFull(): boolean {

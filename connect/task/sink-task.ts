@@ -11,7 +11,7 @@ import { ErrorPolicy } from "./error-policy.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { type ReadBytes, RecordPath } from "./record-path.ts";
 import { SchemaWaits } from "./schema-waits.ts";
-import { type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
+import { heldNote, type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
 import { patienceMs, Stalls } from "./stalls.ts";
 import type { RunningTask, TaskDeps } from "./task.ts";
@@ -40,6 +40,8 @@ export class SinkTask implements RunningTask {
   #lastCall: Promise<unknown> = Promise.resolve();
   /** The batches that are being written. */
   #batches: readonly InputBatch[] = [];
+  /** For the dead letters of records that the sink holds back. */
+  readonly #originals = new WeakMap<SinkRecord["origin"], ReadBytes>();
   #lastCommitMs = 0;
   #isClosing = false;
   #failure: Error | null = null;
@@ -130,6 +132,9 @@ export class SinkTask implements RunningTask {
       const batches = this.#input.take();
       if (batches.length > 0) await this.#deliver(writer, batches);
       if (writer.tick !== undefined) await this.#call("flush the sink", () => writer.tick?.());
+      for (const owner of writer.isFull === undefined ? [] : this.#input.partitions) {
+        this.#input.setFull(owner, writer.isFull!(owner.topic, owner.partition));
+      }
       if (this.#deadLetters.hasPending)
         await this.#call("write dead letters", () => this.#deadLetters.flush());
       metrics.lag = this.#input.lag;
@@ -189,6 +194,7 @@ export class SinkTask implements RunningTask {
       reject: (record, reason) => this.#reject(record, reason),
       noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
       commit: () => this.#commit(this.#input.partitions),
+      caughtUp: () => this.#input.caughtUp(),
     };
   }
 
@@ -296,7 +302,9 @@ export class SinkTask implements RunningTask {
             return records;
           }
         }
-        if (record !== null) records.push(record);
+        if (record === null) continue;
+        records.push(record);
+        if (this.#writer?.isFull !== undefined) this.#originals.set(record.origin, read);
       }
     }
     return records;
@@ -330,7 +338,8 @@ export class SinkTask implements RunningTask {
       content: value,
     });
     const batch = this.#batches.find((item) => item.owner === owner && item.nextOffset > origin.offset);
-    const original = batch?.records.find(({ offset }) => offset === origin.offset) ?? null;
+    const original =
+      batch?.records.find(({ offset }) => offset === origin.offset) ?? this.#originals.get(origin) ?? null;
     if (!this.#skip(owner, error, original)) throw error;
     if (this.#writer?.startOf !== undefined) await this.#deadLetters.flush();
   }
@@ -366,7 +375,8 @@ export class SinkTask implements RunningTask {
       const { topic, partition } = owner;
       if (!owner.isOwned || owner.delivered < 0) continue;
       const offset = this.#storedOffset(owner);
-      const metadata = this.#writer?.note?.(topic, partition) ?? "";
+      const isHeld = this.#writer?.isFull !== undefined && offset < owner.finished && this.#failure === null;
+      const metadata = isHeld ? heldNote(owner) : (this.#writer?.note?.(topic, partition) ?? "");
       const isNew = offset !== owner.committed || metadata !== owner.note;
       if (offset >= 0 && isNew) due.set(owner, { topic, partition, offset, metadata });
     }

@@ -62,13 +62,19 @@ export class SinkFixture {
     afterAll(async () => await this.server?.[Symbol.asyncDispose]());
   }
 
-  /** Opens the sink as an unprivileged user. `onReject` runs while the sink waits for the dead letter. */
+  /** Opens the sink as an unprivileged user. By default no row waits for others.
+   * `onReject` runs while the sink waits for the dead letter. */
   async open(options: Options = {}, onReject?: () => Promise<void>): Promise<OpenSink> {
     const rejected: Record<number, string> = {};
     const warnings: string[] = [];
     const writer = await jdbcSink.definition.open!({
-      options: needOptions(jdbcSink.options, configTexts({ ...this.db.configFor("writer"), ...options })),
+      options: needOptions(
+        jdbcSink.options,
+        configTexts({ ...this.db.configFor("writer"), "constraint.wait.ms": 0, ...options }),
+      ),
       connector: "sink",
+      stalled: () => {},
+      caughtUp: async () => ({ ageMs: 0, isComplete: true }),
       warn: (message: string) => void warnings.push(message),
       async reject({ offset }: SinkRecord, reason: string) {
         rejected[offset] = offset in rejected ? "rejected twice" : reason;

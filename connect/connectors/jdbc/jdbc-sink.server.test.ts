@@ -146,7 +146,8 @@ function keys(sink: SinkFixture): void {
       { key: 2, value: { n: 2 } },
       { key: 1, value: {} },
     ];
-    const { rejected, warnings } = await sink.write(update, records);
+    await expect(sink.write(update, records)).rejects.toMatchObject({ option: "update.missing.row" });
+    const { rejected, warnings } = await sink.write({ ...update, "update.missing.row": "warn" }, records);
     expect([rejected, warnings]).toEqual([{}, [containing("match no row of t")]]);
     const strict = await sink.write({ ...update, "update.missing.row": "reject" }, records);
     expect(strict.rejected).toEqual({ 1: containing("t has no row") });
@@ -394,11 +395,31 @@ function tables(sink: SinkFixture): void {
     expect(await sink.rows("SELECT count(*) AS a, count(b) AS b FROM t")).toEqual(["8|4"]);
   });
 
-  it("warns that the first of three parts of a name does not select a database", async () => {
+  it("drops the first of three parts of a name only if it comes from the topic", async () => {
     const schema = { postgresql: "public", sqlite: "main" }[sink.db.url.split(":")[1]!] ?? sink.db.name;
-    const { warnings } = await sink.write(creating, [{ topic: `other.${schema}.t`, value: { n: 1 } }]);
-    expect([warnings, await sink.rows()]).toEqual([[containing("avoid a loop")], ["1"]]);
+    const records = [{ topic: `other.${schema}.t`, value: { n: 1 } }];
+    const prefixed = { ...creating, "table.name.format": "copy_${topic}" };
+    await sink.write(creating, records);
+    await expect(sink.write(prefixed, records)).rejects.toMatchObject({ option: "table.name.format" });
+    await sink.write({ ...prefixed, "table.name.normalize": true }, records);
+    expect(await sink.rows(`SELECT n FROM t UNION ALL SELECT n FROM copy_other_${schema}_t`)).toEqual([
+      "1",
+      "1",
+    ]);
   });
+
+  if (dialect === "postgresql") {
+    it("stops for a name that matches two tables", async () => {
+      await sink.db.sql(`CREATE SCHEMA writer AUTHORIZATION writer; CREATE TABLE writer.t (n INT);
+        CREATE TABLE t (n INT); CREATE TABLE "T" (n INT); GRANT ALL ON writer.t TO writer`);
+      const write = (options: object) => sink.write({ ...options }, valuesOf({ n: 1 }));
+      await expect(write({})).rejects.toThrow("matches public.t and writer.t");
+      const upper = { "table.name.format": "public.T" };
+      await expect(write({ ...upper, "quote.sql.identifiers": "never" })).rejects.toThrow("matches public.");
+      await write(upper);
+      expect(await sink.rows('SELECT n FROM "T"')).toEqual(["1"]);
+    });
+  }
 
   it("treats names as text", async () => {
     const value = { a$5: 1, $1: 2, "q\"`'": 3, "a.b": 4, "why?": 5, "back\\": 6, ["__proto__"]: 7 };
@@ -470,10 +491,13 @@ function changeEvents(sink: SinkFixture): void {
     expect([rejected, await sink.rows("SELECT id, Note FROM shop_public_Orders")]).toEqual([{}, ["2|c"]]);
   });
 
-  it("warns about deletes and truncations that are not enabled", async () => {
+  it("skips deletes and truncations only if told to", async () => {
     const named = { ...options, "collection.name.format": "${source.table}" };
-    const { warnings } = await sink.write(named, [event("c", 1, {}), event("d", 1), event("t", null)]);
-    expect(warnings).toEqual([containing("delete.enabled"), containing("truncate.enabled")]);
+    const events = [event("c", 1, {}), event("d", 1), event("t", null)];
+    const keeping = { ...named, "delete.enabled": false };
+    await expect(sink.write(named, events)).rejects.toMatchObject({ option: "delete.enabled" });
+    await expect(sink.write(keeping, events)).rejects.toMatchObject({ option: "truncate.enabled" });
+    await sink.write({ ...keeping, "truncate.enabled": false }, events);
     expect(await sink.rows()).toEqual(["1"]);
   });
 
@@ -503,10 +527,9 @@ function changeEvents(sink: SinkFixture): void {
     async (mode) => {
       await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, body TEXT, title TEXT NOT NULL)");
       const plain = { ...upsert, "insert.mode": mode };
-      const strict = mode === "upsert" ? plain : { ...plain, "unavailable.value.on.insert": "fail" };
-      const lenient = mode === "insert" ? plain : { ...plain, "unavailable.value.on.insert": "omit" };
+      const lenient = { ...plain, "unavailable.value.on.insert": "omit" };
       const records = [{ key: 1, value: { body: placeholder, title: "a" } }];
-      await expect(sink.write(strict, records)).rejects.toThrow(/"body".*REPLICA IDENTITY FULL.*=omit/);
+      await expect(sink.write(plain, records)).rejects.toThrow(/"body".*REPLICA IDENTITY FULL.*=omit/);
       await expect(sink.write(lenient, [{ key: 1, value: { title: placeholder } }])).rejects.toThrow(
         "nullable",
       );

@@ -41,6 +41,7 @@ function explanation(record: SinkRecord, settings: SinkSettings): string {
     );
     return `${verbs[change.operation]} ${change.table}${fields.length > 0 ? ": " : ""}${fields.join(", ")}`;
   } catch (error) {
+    if (error instanceof ConfigError) return `stop: ${error.message}`;
     if (!(error instanceof DataError)) throw error;
     return `reject ${record.id}: ${error.message}`;
   }

@@ -51,10 +51,12 @@ function checkDatabase(target: SampleDatabase, creates: boolean): Promise<void> 
     async options(flow) {
       const { database } = flow.source;
       if (!creates) await target.createTable(tableOf(flow), database);
-      // Without a schema, the user has to say which numbers are microseconds.
+      // Without a schema, the user has to say what the numbers count.
       const micros = flow.converter.hasSchema
         ? []
         : samples[database].filter((it) => countsMicros(it, database));
+      const days = samples[database].filter(({ kind }) => kind === "date").map(({ name }) => `${name}:days`);
+      const units = [...days, "*:milliseconds"];
       return {
         ...target.db.configFor("writer"),
         "table.name.format": tableOf(flow),
@@ -64,6 +66,7 @@ function checkDatabase(target: SampleDatabase, creates: boolean): Promise<void> 
         "auto.create": creates,
         "unwrap.change.events": true,
         "timestamp.fields.list": creates ? [] : micros.map(({ name }) => name),
+        ...(flow.converter.hasSchema ? {} : { "time.units": units, "binary.text.encoding": "base64" }),
       };
     },
     read: (flow) => target.read(tableOf(flow)),

@@ -1,6 +1,5 @@
 // core: encodes values for date, time, timestamp and interval columns.
 import {
-  dayMs,
   dayNanos,
   formatDate,
   formatTime,
@@ -18,7 +17,7 @@ import {
 } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
 import { type Data, kindOf } from "../../../data/schema.ts";
-import { DataError } from "../../../errors.ts";
+import { ConfigError, DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import type { TimeZone } from "../time-zone.ts";
 import type { TemporalColumnType } from "./column-type.ts";
@@ -27,8 +26,9 @@ export interface Encoding {
   readonly dialect: Dialect;
   /** The zone of columns that have none. Null means UTC. */
   readonly zone: TimeZone | null;
-  /** Nanoseconds per unit of a plain number, if `timestamp.fields.list` names the field. */
+  /** Nanoseconds per unit of a plain number, if the options name one. */
   readonly unit: bigint | null;
+  readonly binaryText: "auto" | "base64" | "utf8";
 }
 
 /** Nanoseconds since 1970, either in UTC or on a wall clock of no particular zone. */
@@ -37,12 +37,10 @@ interface Moment {
   readonly isInstant: boolean;
 }
 
-const milli = 1_000_000n;
 const yearOne = parseTimestamp("0001-01-01");
 const yearTenThousand = parseTimestamp("+10000-01-01");
 const mysqlTimeMax = parseTime("838:59:59.999999");
 const offsetAfterTime = /(?<=:\d\d(?:[.,]\d+)?) ?(Z|[+-]\d\d(?::?\d\d){0,2})(?: BC)?$/i;
-const unitAdvice = "if it counts microseconds or nanoseconds, add the field to timestamp.fields.list";
 
 export function encodeTemporal(given: Data, type: TemporalColumnType, encoding: Encoding): string {
   // Debezium's IsoDate, IsoTime and IsoTimestamp end in Z although they have no zone.
@@ -50,7 +48,7 @@ export function encodeTemporal(given: Data, type: TemporalColumnType, encoding: 
   const data = isIso ? { value: String(given.value).replace(/Z$/, ""), schema: null } : given;
   if (type.kind === "time") return encodeTime(data, type, encoding);
   if (type.kind === "interval") return encodeInterval(data, type, encoding);
-  const special = specialText(data, type, encoding.dialect);
+  const special = specialText(data, type, encoding);
   if (special !== null) return special;
   const { nanos, isInstant } = momentOf(data, type, encoding);
   const { dialect, zone } = encoding;
@@ -80,9 +78,13 @@ function toInstant(nanos: bigint, zone: TimeZone | null): bigint {
 }
 
 /** Values that are not on the calendar: PostgreSQL's infinities, and MySQL's dates with zeros. */
-function specialText({ value, schema }: Data, { kind }: TemporalColumnType, dialect: Dialect): string | null {
-  // Debezium's sentinel values for infinity are not plausible times, so they are recognized without a schema.
-  const counted = schema ?? (kind === "date" ? debezium.date : debezium.microTimestamp);
+function specialText(
+  { value, schema }: Data,
+  { kind }: TemporalColumnType,
+  { dialect, unit }: Encoding,
+): string | null {
+  // Debezium's sentinel values for infinity are the extremes of its counts of days and of smaller units.
+  const counted = schema ?? (kind === "date" && unit === dayNanos ? debezium.date : debezium.microTimestamp);
   const isLarge = typeof value === "bigint" || (Number.isInteger(value) && Math.abs(value as number) > 2e9);
   const text = typeof value === "string" ? value : isLarge ? temporalText(value, counted) : null;
   if (text === null) return null;
@@ -94,9 +96,17 @@ function specialText({ value, schema }: Data, { kind }: TemporalColumnType, dial
   return text;
 }
 
-function countOf(value: unknown, expected: string): bigint {
-  if (typeof value === "bigint" || Number.isSafeInteger(value)) return BigInt(value as number);
-  throw new DataError(`expected ${expected}, found ${typeof value === "number" ? value : kindOf(value)}`);
+/** Nanoseconds of a number that has no logical type. */
+function plainNanos(value: unknown, expected: string, unit: bigint | null): bigint {
+  if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
+    throw new DataError(`expected ${expected}, found ${typeof value === "number" ? value : kindOf(value)}`);
+  }
+  if (unit !== null) return BigInt(value as number) * unit;
+  const units = "days, seconds, milliseconds, microseconds or nanoseconds";
+  throw new ConfigError(
+    `is a number without a unit; add FIELD:UNIT to time.units, with ${units}`,
+    "time.units",
+  );
 }
 
 function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: Encoding): Moment {
@@ -108,16 +118,7 @@ function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: E
   if (nanos !== null) {
     return { nanos, isInstant: kind === undefined || (kind === "timestamp" && isHeldInDate(schema!)) };
   }
-  const count = countOf(value, `a ${type.kind}`);
-  if (unit !== null) return { nanos: count * unit, isInstant: true };
-  // JSON encodes dates as days. A number this small cannot be a whole day in milliseconds, except for day 0.
-  if (type.kind === "date" && count > -dayMs && count < dayMs) {
-    return { nanos: count * dayNanos, isInstant: false };
-  }
-  if (count * milli < yearOne || count * milli >= yearTenThousand) {
-    throw new DataError(`${count} milliseconds is outside the years 1 to 9999; ${unitAdvice}`);
-  }
-  return { nanos: count * milli, isInstant: true };
+  return { nanos: plainNanos(value, `a ${type.kind}`, unit), isInstant: unit !== dayNanos };
 }
 
 function checkDigits(text: string, { digits }: TemporalColumnType): string {
@@ -130,7 +131,7 @@ function checkDigits(text: string, { digits }: TemporalColumnType): string {
 function elapsedOf({ value, schema }: Data, unit: bigint | null): bigint {
   const kind = temporalType(schema)?.kind;
   if (kind === "date" || kind === "timestamp") throw new DataError(`expected a time, found a ${kind}`);
-  const nanos = temporalNanos(value, schema) ?? countOf(value, "a time") * (unit ?? milli);
+  const nanos = temporalNanos(value, schema) ?? plainNanos(value, "a time", unit);
   if (value instanceof Date && (nanos < 0n || nanos > dayNanos)) {
     throw new DataError(`${value.toISOString()} would lose its date`);
   }
@@ -138,7 +139,7 @@ function elapsedOf({ value, schema }: Data, unit: bigint | null): bigint {
 }
 
 function encodeTime(data: Data, type: TemporalColumnType, { dialect, zone, unit }: Encoding): string {
-  const { value, schema } = data;
+  const { value } = data;
   const isText = typeof value === "string";
   const offset = isText ? (offsetAfterTime.exec(value)?.[1] ?? "") : "";
   const nanos = isText ? parseTime(value.replace(offsetAfterTime, "")) : elapsedOf(data, unit);
@@ -146,12 +147,8 @@ function encodeTime(data: Data, type: TemporalColumnType, { dialect, zone, unit 
   if (!type.isZoned && offset !== "" && (/[1-9]/.test(offset) || toWallClock(0n, zone) !== 0n)) {
     throw new DataError(`${text}${offset} would lose its time zone`);
   }
-  // A plain number is taken as Kafka's Time, which is a time of day.
-  const isGuess = !isText && unit === null && temporalType(schema) === null;
-  const [min, max] = dialect === "postgresql" || isGuess ? [0n, dayNanos] : [-mysqlTimeMax, mysqlTimeMax];
-  if (nanos < min || nanos > max) {
-    throw new DataError(`${text} is out of range${isGuess ? `; ${unitAdvice}` : ""}`);
-  }
+  const [min, max] = dialect === "postgresql" ? [0n, dayNanos] : [-mysqlTimeMax, mysqlTimeMax];
+  if (nanos < min || nanos > max) throw new DataError(`${text} is out of range`);
   return checkDigits(text, type) + (type.isZoned ? offset : "");
 }
 
@@ -162,11 +159,7 @@ const sqlInterval =
   /^(?:([+-]?\d+) years? ?)?(?:([+-]?\d+) mons? ?)?(?:([+-]?\d+) days? ?)?(?:[+-]?(\d+):(\d\d):([\d.]+))?$/;
 
 function encodeInterval(data: Data, type: TemporalColumnType, { unit }: Encoding): string {
-  const { value, schema } = data;
-  if (typeof value === "number" || typeof value === "bigint") {
-    if (unit === null && temporalType(schema) === null)
-      throw new DataError(`${value} has no unit; ${unitAdvice}`);
-  }
+  const { value } = data;
   const text = typeof value === "string" ? value : formatTime(elapsedOf(data, unit));
   const kept = intervalFields.indexOf(type.lastField ?? "second") + 1;
   if (kept < intervalFields.length) {

@@ -7,6 +7,7 @@ import { debezium } from "../../../data/logical-types.ts";
 import { Decimal, dateSchema, type Schema, timeSchema } from "../../../data/schema.ts";
 
 const containing = (text: string): string => expect.stringContaining(text);
+const plain = { "time.units": "day:days,*:milliseconds", "binary.text.encoding": "base64" };
 
 function values(sink: SinkFixture): void {
   const { dialect } = sink.kind;
@@ -20,7 +21,7 @@ function values(sink: SinkFixture): void {
       .map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`)
       .join(", ");
 
-  it("reads the plain JSON of a topic without schemas by the types of the columns", async () => {
+  it("reads the plain JSON of a topic without schemas in the units and encoding that the options name", async () => {
     await sink.db.sql(`CREATE TABLE t (${types}, amount DECIMAL(10, 2))`);
     const value = {
       day: 19_787,
@@ -30,7 +31,11 @@ function values(sink: SinkFixture): void {
       doc: '{"a": 1}',
       amount: 1.25,
     };
-    expect((await sink.write({}, valuesOf(value))).rejected).toEqual({});
+    for (const field of ["day", "at", "clock", "raw"] as const) {
+      const stop = { name: "ConfigError", message: containing(`the field "${field}"`) };
+      await expect(sink.write({}, valuesOf({ [field]: value[field] }))).rejects.toMatchObject(stop);
+    }
+    expect((await sink.write(plain, valuesOf(value))).rejected).toEqual({});
     const hex = dialect === "postgresql" ? "upper(encode(raw, 'hex'))" : "hex(raw)";
     expect(await sink.rows(`SELECT ${texts("day", "at", "clock", hex, "doc", "amount")} FROM t`)).toEqual([
       '2024-03-05|2024-03-05 12:00:00.123|12:30:00.001|00FF|{"a": 1}|1.25',
@@ -62,7 +67,7 @@ function values(sink: SinkFixture): void {
       value: { id: 3, at: 1 },
     };
     const instants = valuesOf({ id: 1, at: new Date("2024-07-01T00:00:00.001Z") }, { id: 2, at: 1, day: 0 });
-    await sink.write({ "db.timezone": "America/New_York" }, [...instants, wallClock]);
+    await sink.write({ ...plain, "db.timezone": "America/New_York" }, [...instants, wallClock]);
     expect(await sink.rows(`SELECT ${texts("at", "day")} FROM t ORDER BY id`)).toEqual([
       "2024-06-30 20:00:00.001|null",
       "1969-12-31 19:00:00.001|1970-01-01",
@@ -84,13 +89,7 @@ const commonCases: readonly Case[] = [
 ];
 const postgresCases: readonly Case[] = [
   ["REAL", 0.1, "0.1", 0.123456789012, 16_777_217, 1e39, 1e-50],
-  [
-    "TIMESTAMP(3)",
-    "2024-01-01T01:00:00.12+01:00",
-    "2024-01-01 00:00:00.12",
-    "2024-01-01 00:00:00.0001",
-    1.7e15,
-  ],
+  ["TIMESTAMP(3)", "2024-01-01T01:00:00.12+01:00", "2024-01-01 00:00:00.12", "2024-01-01 00:00:00.0001"],
   ["TEXT", true, "true", "a\0b"],
   ["NAME", "a", "a", "x".repeat(64)],
   ["BOOLEAN", 1, "true", 2, "maybe"],
@@ -128,7 +127,7 @@ function serverValues(sink: SinkFixture): void {
     await sink.db.sql(`CREATE TABLE t (${cases.map(([type], at) => `c${at} ${type}`).join(", ")})`);
     const fitting = Object.fromEntries(cases.map(([, fits], at) => [`c${at}`, fits]));
     const changed = cases.flatMap(([, , , ...all], at) => all.map((value) => ({ [`c${at}`]: value })));
-    const { rejected } = await sink.write({}, valuesOf(...changed, fitting));
+    const { rejected } = await sink.write(plain, valuesOf(...changed, fitting));
     expect(rejected).toEqual({ ...changed.map((value) => containing(`the column "${Object.keys(value)}"`)) });
     const texts = cases.map((_, at) => `CAST(c${at} AS ${isPostgres ? "TEXT" : "CHAR"}) AS c${at}`);
     expect(await sink.rows(`SELECT ${texts} FROM t`)).toEqual([

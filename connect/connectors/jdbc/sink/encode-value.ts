@@ -4,7 +4,7 @@ import { parseJson } from "../../../data/json-text.ts";
 import { bitsText, debezium, decimalOf, temporalType } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
 import { base64, type Data, Decimal, isObject, kindOf, type Schema } from "../../../data/schema.ts";
-import { DataError } from "../../../errors.ts";
+import { ConfigError, DataError } from "../../../errors.ts";
 import { type ColumnType, type DynamicType, integerType, type TemporalColumnType } from "./column-type.ts";
 import { encodeDecimal, encodeFloat, encodeInteger, encodeSqliteNumber } from "./encode-number.ts";
 import { type Encoding, encodeTemporal, temporalAsText } from "./encode-time.ts";
@@ -41,7 +41,7 @@ export function encodeValue(data: Data, type: ColumnType, encoding: Encoding): P
     case "hstore":
       return encodeHstore(data, encoding);
     case "bytes":
-      return encodeBytes(data, type);
+      return encodeBytes(data, type, encoding);
     case "bits":
       return dialect === "mysql" ? BigInt(`0b0${encodeBits(data, type)}`) : encodeBits(data, type);
     case "array":
@@ -160,20 +160,28 @@ function encodeHstore(data: Data, encoding: Encoding): string {
 
 // ---- Bytes and bits ----
 
-function bytesOf({ value, schema }: Data): Uint8Array {
+function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value !== "string") throw new DataError(`expected bytes, found ${kindOf(value)}`);
-  if (value.startsWith("\\x") && value.length % 2 === 0 && !/[^\da-f]/i.test(value.slice(2))) {
-    return Buffer.from(value.slice(2), "hex");
+  // PostgreSQL's own literal for bytes.
+  const isLiteral = value.startsWith("\\x") && value.length % 2 === 0 && !/[^\da-f]/i.test(value.slice(2));
+  if (isLiteral && encoding !== "utf8") return Buffer.from(value.slice(2), "hex");
+  if (encoding === "auto" && schema === null && value !== "") {
+    const option = "binary.text.encoding";
+    throw new ConfigError(`is text without a schema; set ${option} to base64 or utf8`, option);
   }
-  if (schema !== null && value.isWellFormed()) return Buffer.from(value);
+  if (encoding !== "base64" && value.isWellFormed()) return Buffer.from(value);
   const bytes = Buffer.from(value, "base64");
   if (base64(bytes) !== value) throw new DataError(`${quoted(value)} is not base64`);
   return bytes;
 }
 
-function encodeBytes(data: Data, { length, isFixed }: TypeOf<"bytes" | "bits">): Uint8Array {
-  const bytes = bytesOf(data);
+function encodeBytes(
+  data: Data,
+  { length, isFixed }: TypeOf<"bytes" | "bits">,
+  { binaryText }: Encoding,
+): Uint8Array {
+  const bytes = bytesOf(data, binaryText);
   // MySQL would pad a short value with zeros.
   if (length !== null && (isFixed ? bytes.length !== length : bytes.length > length)) {
     throw new DataError(`the value has ${bytes.length} bytes`);
@@ -190,7 +198,7 @@ function digitsOf(data: Data): string {
     return encodeInteger(data, integerType(64, true)).toString(2);
   }
   if (typeof value === "string" && !/[^01]/.test(value)) return value;
-  const bytes = bytesOf({ value, schema: null });
+  const bytes = bytesOf(data, "base64");
   if (schema?.name === debezium.bits.name) {
     const length = Number(schema.parameters?.length ?? unlimitedBits);
     return bitsText(bytes, length < unlimitedBits ? length : Math.min(bytes.length, 1));
@@ -263,7 +271,7 @@ function encodeDynamic(data: Data, { affinity }: DynamicType, encoding: Encoding
 /** SQLite has no date types. Only a number without a schema needs the declared type to be understood. */
 function encodeSqliteTime(data: Data, type: TemporalColumnType, encoding: Encoding): Parameter {
   const isCount = typeof data.value === "bigint" || Number.isInteger(data.value);
-  return isCount && (data.schema === null || encoding.unit !== null)
+  return isCount && (data.schema === null || (encoding.unit !== null && temporalType(data.schema) === null))
     ? encodeTemporal(data, type, encoding)
     : encodeDynamic(data, { kind: "dynamic", affinity: "numeric" }, encoding);
 }

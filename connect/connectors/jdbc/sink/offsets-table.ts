@@ -2,12 +2,11 @@
 import { ConfigError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database, TableName } from "../database.ts";
+import { partitionLane as keyOf } from "./held-rows.ts";
 import { checkTransactional, ensureTable, exactCollation } from "./table-setup.ts";
 
 const name: TableName = { catalog: null, schema: null, table: "ottla_offsets" };
 const ofPartition = "connector = $1 AND topic = $2 AND part = $3";
-
-const keyOf = ({ topic, partition }: { topic: string; partition: number }): string => `${topic}:${partition}`;
 
 export class OffsetsTable {
   readonly #connector: string;

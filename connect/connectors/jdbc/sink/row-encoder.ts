@@ -2,7 +2,7 @@
 import { debezium } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
 import type { Data } from "../../../data/schema.ts";
-import { DataError } from "../../../errors.ts";
+import { ConfigError, DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { tableText } from "../sql.ts";
 import { encodeValue, type Parameter } from "./encode-value.ts";
@@ -15,7 +15,8 @@ export interface Row {
   readonly change: RowChange;
   readonly table: TargetTable;
   readonly keys: readonly TargetColumn[];
-  readonly cells: ReadonlyMap<TargetColumn, Parameter>;
+  /** Undefined stands for DEFAULT. */
+  readonly cells: ReadonlyMap<TargetColumn, Parameter | undefined>;
   /** Columns that are not written, because the record has only a placeholder for them. */
   readonly unavailable: readonly TargetColumn[] | null;
 }
@@ -95,7 +96,7 @@ export class RowEncoder {
 
   #encodeCell(field: string, data: Data, column: TargetColumn): Parameter {
     const dialect = this.#dialect;
-    const { zone, unitOf, isPlaceholder } = this.#settings;
+    const { zone, unitOf, binaryText, isPlaceholder } = this.#settings;
     try {
       // MySQL can store the current time in place of null.
       if (
@@ -107,8 +108,12 @@ export class RowEncoder {
         throw new DataError("it cannot be null");
       }
       const given = isPlaceholder(data.value) ? storablePlaceholder(data, column, dialect) : data;
-      return encodeValue(given, column.type, { dialect, zone, unit: unitOf(field) });
+      return encodeValue(given, column.type, { dialect, zone, unit: unitOf(field), binaryText });
     } catch (error) {
+      if (error instanceof ConfigError) {
+        const subject = `the field ${quoted(field)} for ${columnText(column, this.table)}`;
+        throw new ConfigError(`${subject} ${error.message.replace("FIELD", () => field)}`, error.option);
+      }
       if (!(error instanceof DataError)) throw error;
       throw new DataError(`${columnText(column, this.table)} cannot hold the value: ${error.message}`);
     }

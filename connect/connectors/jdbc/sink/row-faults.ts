@@ -19,6 +19,8 @@ interface DriverError {
 export interface RowFault {
   /** Undefined for a constraint that the server's message names. */
   readonly column?: TargetColumn | undefined;
+  /** The kind of key, if the fault depends on other rows. */
+  readonly key?: "foreign" | "unique";
 }
 
 export function rowFaultOf(
@@ -55,15 +57,18 @@ function postgresFault(error: DriverError, row: Row, statement: Statement): RowF
   if (code === "23502") return { column: columnNamed(row, column) };
   if (code === "54000") return message.startsWith("index row") ? {} : null;
   // Without a constraint, 23514 reports a missing partition.
-  if (!["23503", "23505", "23514", "23P01"].includes(code) || constraint === undefined) return null;
+  if (constraint === undefined) return null;
+  if (code === "23514") return {};
+  if (code === "23503") return { key: "foreign" };
+  if (code !== "23505" && code !== "23P01") return null;
   const key = row.table.uniqueKeys.find(({ name }) => name === constraint);
-  return key === undefined || suppliesAny(row, key.columns) ? {} : null;
+  return key === undefined || suppliesAny(row, key.columns) ? { key: "unique" } : null;
 }
 
 /** Null, out of range, truncated, incorrect value, no default, and too long. The message names the column. */
 const mysqlColumnErrors = [1048, 1263, 1264, 1265, 1292, 1364, 1366, 1406];
-/** Foreign keys, an invalid geometry or vector, invalid or too deep JSON, and CHECK constraints. */
-const mysqlRowErrors = [1216, 1217, 1451, 1452, 1416, 3643, 6136, 3140, 3157, 3819, 4025];
+/** An invalid geometry or vector, invalid or too deep JSON, and CHECK constraints. */
+const mysqlRowErrors = [1416, 3643, 6136, 3140, 3157, 3819, 4025];
 
 function mysqlFault({ errno = 0, message }: DriverError, row: Row): RowFault | null {
   const { table } = row;
@@ -71,11 +76,12 @@ function mysqlFault({ errno = 0, message }: DriverError, row: Row): RowFault | n
     const key = table.uniqueKeys.find(
       ({ name }) => message.endsWith(` '${name}'`) || message.endsWith(` '${table.name.table}.${name}'`),
     );
-    return key !== undefined && suppliesAny(row, key.columns) ? {} : null;
+    return key !== undefined && suppliesAny(row, key.columns) ? { key: "unique" } : null;
   }
-  if (mysqlRowErrors.includes(errno)) {
+  if (mysqlRowErrors.includes(errno)) return {};
+  if ([1216, 1217, 1451, 1452].includes(errno)) {
     // The child table of a missing parent is named first. If it is another table, a trigger wrote to it.
-    return errno === 1452 && !message.includes(`\`${table.name.table}\``) ? null : {};
+    return errno === 1452 && !message.includes(`\`${table.name.table}\``) ? null : { key: "foreign" };
   }
   if (!mysqlColumnErrors.includes(errno)) return null;
   const column = table.columns.find(
@@ -84,14 +90,19 @@ function mysqlFault({ errno = 0, message }: DriverError, row: Row): RowFault | n
   return column !== undefined && (errno === 1364 || row.cells.has(column)) ? { column } : null;
 }
 
-/** Too big, CHECK and FOREIGN KEY, in https://www.sqlite.org/rescode.html. */
-const sqliteRowErrors = [18, 275, 787];
+/** Too big and CHECK, in https://www.sqlite.org/rescode.html. */
+const sqliteRowErrors = [18, 275];
 /** NOT NULL, PRIMARY KEY, UNIQUE, and the type of a STRICT table. The message names table and column. */
 const sqliteColumnErrors = [1299, 1555, 2067, 3091];
 
+/** Its code is that of a trigger if the key says RESTRICT. */
+export const sqliteForeignKey = "FOREIGN KEY constraint failed";
+
 function sqliteFault({ errcode = 0, message }: DriverError, row: Row): RowFault | null {
+  if (message === sqliteForeignKey) return { key: "foreign" };
   if (sqliteRowErrors.includes(errcode)) return {};
   if (!sqliteColumnErrors.includes(errcode)) return null;
   const isOwn = message.toLowerCase().includes(` ${row.table.name.table.toLowerCase()}.`);
-  return isOwn || message.includes("index '") ? {} : null;
+  if (!isOwn && !message.includes("index '")) return null;
+  return message.startsWith("UNIQUE") ? { key: "unique" } : {};
 }

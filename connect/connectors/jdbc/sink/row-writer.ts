@@ -1,8 +1,9 @@
 // shell: writes encoded rows through one connection, and finds the ones that the database refuses.
 import { quoted } from "../../../data/quoted.ts";
-import { DataError, fullMessage, isTransient } from "../../../errors.ts";
+import { ConfigError, DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, tableText } from "../sql.ts";
+import { type Blocked, Conflict, supersede } from "./held-rows.ts";
 import { columnText, type Row, unavailableText } from "./row-encoder.ts";
 import { rowFaultOf } from "./row-faults.ts";
 import type { SinkSettings } from "./sink-options.ts";
@@ -11,7 +12,6 @@ import {
   groupRows,
   hasUniqueIndex,
   insertStatement,
-  keyText,
   type Statement,
   updateStatement,
   upsertStatement,
@@ -28,14 +28,19 @@ const mysqlSession = `SET SESSION lock_wait_timeout = 50, SESSION sql_mode =
 const postgresSession = `SELECT set_config(name, '50s', false) FROM pg_settings
   WHERE name IN ('lock_timeout', 'idle_in_transaction_session_timeout') AND setting = '0'`;
 
-export type RejectRow = (row: Row, reason: string) => Promise<void>;
+/** How to treat the rows that the database refuses. */
+export interface Sorting {
+  readonly laneOf: (row: Row) => string;
+  /** Whether a row has waited long enough for its conflict to end. */
+  readonly isExpired: (row: Row) => boolean;
+  readonly reject: (row: Row, reason: string) => Promise<void>;
+}
 
-function isDeletedLater(row: Row, batch: readonly Row[]): boolean {
-  return batch.slice(batch.indexOf(row) + 1).some((later) => {
-    const { operation, table } = later.change;
-    if (table !== row.change.table) return false;
-    return operation === "truncate" || (operation === "delete" && keyText(later) === keyText(row));
-  });
+/** Blocked rows, and one row with the effect of them all, if there is one. */
+interface Lane {
+  readonly rows: Row[];
+  readonly merged: Row | null;
+  readonly conflict: Conflict;
 }
 
 export class RowWriter {
@@ -58,8 +63,8 @@ export class RowWriter {
     this.#packetMax = Number((await database.query("SELECT @@max_allowed_packet AS size"))[0]!.size);
   }
 
-  /** Throws DataError only if a statement with a single row fails through that row's fault. */
-  async write(rows: readonly Row[], batch = rows): Promise<void> {
+  /** Throws DataError or Conflict only for a statement with a single row. */
+  async write(rows: readonly Row[]): Promise<void> {
     const { dialect } = this.database;
     const limits = {
       rows: this.#settings.batchSize,
@@ -73,11 +78,11 @@ export class RowWriter {
         await this.#run(group, deleteStatement(group, dialect));
       } else if (operation === "upsert" && upsertsNatively(first, dialect)) {
         await this.#run(group, upsertStatement(group, dialect));
-      } else for (const row of group) await this.#update(row, batch);
+      } else for (const row of group) await this.#update(row);
     }
   }
 
-  async #update(row: Row, batch: readonly Row[]): Promise<void> {
+  async #update(row: Row): Promise<void> {
     const { dialect } = this.database;
     const table = tableText(row.table.name);
     const key = row.keys.map(({ name }) => quoted(name)).join(", ");
@@ -88,17 +93,20 @@ export class RowWriter {
       );
     }
     if ((await this.#run([row], updateStatement(row, dialect))) > 0) return;
-    if (!isUpsert) {
-      const { onMissingRow } = this.#settings;
-      if (onMissingRow === "warn") {
-        this.#warn(`Records that match no row of ${table} are skipped. insert.mode=upsert would add them.`);
-      }
-      if (onMissingRow !== "reject") return;
-      const advice = "use insert.mode=upsert to add it, or update.missing.row=warn to skip it";
-      throw new DataError(`${table} has no row with this record's ${key}; ${advice}`);
-    }
-    // An update that is repeated after a crash finds no row if the delete that follows it was written too.
-    if (row.unavailable === null || !isDeletedLater(row, batch)) await this.#insert([row]);
+    if (isUpsert) return await this.#insert([row]);
+    const { onMissingRow } = this.#settings;
+    if (onMissingRow === "warn") this.#warn(`Records that match no row of ${table} are skipped.`);
+    if (onMissingRow === "warn" || onMissingRow === "ignore") return;
+    const advice = "use insert.mode=upsert to add it, or update.missing.row=ignore to skip it";
+    const message = `${table} has no row with the ${key} of the record ${row.change.record.id}; ${advice}`;
+    throw this.#ifNotDeleted(
+      onMissingRow === "reject" ? new DataError(message) : new ConfigError(message, "update.missing.row"),
+    );
+  }
+
+  /** A replayed update finds no row if the delete that follows it was written too. */
+  #ifNotDeleted(error: Error): Error {
+    return this.#settings.deletes || this.#settings.truncates ? new Conflict(error) : error;
   }
 
   async #insert(rows: readonly Row[]): Promise<void> {
@@ -110,9 +118,8 @@ export class RowWriter {
             ...(change.operation === "upsert" ? ["copy the row from the source"] : []),
             `${mayOmit ? "" : "make the column nullable and "}set unavailable.value.on.insert=omit`,
           ];
-          throw new Error(
-            `${unavailableText(change, column, table)}. To continue, ${remedies.join(", or ")}`,
-          );
+          const problem = unavailableText(change, column, table);
+          throw this.#ifNotDeleted(new Error(`${problem}. To continue, ${remedies.join(", or ")}`));
         }
         this.#warn(
           `New rows lack a value in ${columnText(column, table)}, because their records have only a ` +
@@ -138,7 +145,10 @@ export class RowWriter {
       const reason = JSON.stringify(fullMessage(cause).slice(0, 400)).slice(1, -1).replaceAll('\\"', '"');
       if (fault === null) throw new Error(`cannot write to the table ${table}: ${reason}`, { cause });
       const subject = fault.column === undefined ? `the table ${table}` : columnText(fault.column, row.table);
-      throw new DataError(`${subject} refuses the record: ${reason}`, { cause });
+      const error = new DataError(`${subject} refuses the record: ${reason}`, { cause });
+      // If rows are only added, a duplicate stays one.
+      const mayFree = this.#settings.mode !== "insert" || this.#settings.deletes;
+      throw fault.key === "foreign" || (fault.key === "unique" && mayFree) ? new Conflict(error) : error;
     }
   }
 
@@ -158,38 +168,65 @@ export class RowWriter {
     return isTransient(error) || this.database.isTransient(error);
   }
 
-  /**
-   * Within a transaction, writes the good rows and rejects the others, by bisecting each group that fails.
-   */
-  async writeOrReject(rows: readonly Row[], reject: RejectRow, batch = rows): Promise<void> {
+  /** Within a transaction, writes the good rows, rejects the bad ones, and returns those that have to wait. */
+  async sortOut(rows: readonly Row[], sorting: Sorting): Promise<Blocked> {
+    const pass = async (due: readonly Row[], isExpired: Sorting["isExpired"]): Promise<Blocked> => {
+      const lanes = new Map<string, Lane>();
+      await this.#bisect(due, lanes, { ...sorting, isExpired });
+      const left = new Map([...lanes.values()].flatMap((it) => it.rows.map((row) => [row, it.conflict])));
+      return new Map(due.flatMap((row) => (left.has(row) ? [[row, left.get(row)!]] : [])));
+    };
+    for (let due = rows; ; ) {
+      const blocked = await pass(due, () => false);
+      const left = [...blocked.keys()];
+      // A row that was written may have made room for an earlier one.
+      if (left.length > 0 && left.length < due.length) due = left;
+      else return left.some(sorting.isExpired) ? await pass(left, sorting.isExpired) : blocked;
+    }
+  }
+
+  async #bisect(rows: readonly Row[], lanes: Map<string, Lane>, sorting: Sorting): Promise<void> {
+    const { laneOf, isExpired, reject } = sorting;
+    if (rows.length > 1) {
+      // In a table without transactions, a failed statement keeps its earlier rows.
+      const isFree = rows.every((row) => row.table.isTransactional && !lanes.has(laneOf(row)));
+      if (isFree && (await this.#attempt(rows)) === null) return;
+      const half = Math.ceil(rows.length / 2);
+      await this.#bisect(rows.slice(0, half), lanes, sorting);
+      return await this.#bisect(rows.slice(half), lanes, sorting);
+    }
+    const row = rows[0]!;
+    const lane = lanes.get(laneOf(row));
+    const isWhole =
+      row.change.operation === "truncate" && lane?.rows.every(({ table }) => table === row.table);
+    const merged = lane === undefined || isWhole ? row : supersede(lane.merged, row, this.database.dialect);
+    const error = merged === null ? lane!.conflict : await this.#attempt([merged]);
+    if (error === null) return void lanes.delete(laneOf(row));
+    if (error instanceof Conflict && (lane !== undefined || !isExpired(row))) {
+      lane?.rows.push(row);
+      return void lanes.set(laneOf(row), { rows: lane?.rows ?? [row], merged, conflict: error });
+    }
+    const outcome = error instanceof Conflict ? error.cause : error;
+    if (!(outcome instanceof DataError)) throw outcome;
+    await reject(row, outcome.message);
+  }
+
+  /** Writes all of the rows, or none and returns why. */
+  async #attempt(rows: readonly Row[]): Promise<unknown> {
     const { database } = this;
+    let failure: unknown = null;
     await database.query("SAVEPOINT ottla_rows");
     try {
-      await this.write(rows, batch);
+      await this.write(rows);
     } catch (error) {
-      if (this.isTransient(error) || (rows.length === 1 && !(error instanceof DataError))) throw error;
+      if (this.isTransient(error)) throw error;
+      failure = error;
       // Some errors, such as SQLite's full disk, end the whole transaction.
       await database.query("ROLLBACK TO SAVEPOINT ottla_rows").catch((lost: unknown) => {
         throw this.isTransient(lost) ? lost : new Error(fullMessage(error), { cause: error });
       });
-      await database.query("RELEASE SAVEPOINT ottla_rows");
-      if (rows.length === 1) return await reject(rows[0]!, (error as DataError).message);
-      const half = Math.ceil(rows.length / 2);
-      await this.writeOrReject(rows.slice(0, half), reject, batch);
-      return await this.writeOrReject(rows.slice(half), reject, batch);
     }
     await database.query("RELEASE SAVEPOINT ottla_rows");
-  }
-
-  /** For MySQL's tables without transactions, in which a failed statement keeps its earlier rows. */
-  async writeEachOrReject(rows: readonly Row[], reject: RejectRow): Promise<void> {
-    for (const row of rows) {
-      try {
-        await this.write([row], rows);
-      } catch (error) {
-        if (!(error instanceof DataError)) throw error;
-        await reject(row, error.message);
-      }
-    }
+    return failure;
   }
 }

@@ -2,10 +2,12 @@
 import { ConfigError } from "../../../errors.ts";
 import {
   type Config,
+  duration,
   flag,
   ignored,
   integer,
   list,
+  type Option,
   type OptionsOf,
   oneOf,
   text,
@@ -23,6 +25,17 @@ const dotsKept = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy";
 const retries = "Transient errors are retried indefinitely, with delays of up to 30 seconds.";
 const oneConnection = "Each task has one connection.";
 
+/** A flag that has no default, because either value could lose data. */
+const choice = (help: string): Option<boolean | null> => flag(help, null as never);
+
+const unitNanos = new Map([
+  ["days", 86_400_000_000_000n],
+  ["seconds", 1_000_000_000n],
+  ["milliseconds", 1_000_000n],
+  ["microseconds", 1_000n],
+  ["nanoseconds", 1n],
+]);
+
 export const sinkOptions = {
   "insert.mode": oneOf(
     "The statement for each record. Aiven's multi is the same as insert.",
@@ -35,12 +48,21 @@ export const sinkOptions = {
     "The key's fields; by default all of them. For a primitive key, the name of its column.",
     [],
   ),
-  "delete.enabled": flag("Delete the row when a record's value is null. Needs pk.mode=record_key.", false),
+  "delete.enabled": choice(
+    "Delete the row when a record's value is null. Needs pk.mode=record_key. If unset, a delete event stops the task.",
+  ),
   "update.missing.row": oneOf(
     "With insert.mode=update, what to do with a record that matches no row. warn and ignore skip it.",
-    ["warn", "reject", "ignore"],
-    "warn",
+    ["fail", "warn", "reject", "ignore"],
+    "fail",
   ),
+  "constraint.wait.ms": duration(
+    "How long a row that violates a foreign or unique key waits for other rows, once all tasks have caught up.",
+    60_000,
+  ),
+  "constraint.wait.records": integer("Pause a partition that has this many waiting records.", 10_000, {
+    min: 1,
+  }),
   "table.name.format": text(
     "The table's name, in which ${topic} stands for the topic. A dot separates schema and table.",
     "${topic}",
@@ -63,6 +85,15 @@ export const sinkOptions = {
     false,
   ),
   "db.timezone": timeZone("The time zone of timestamp columns that have none. The default is UTC."),
+  "time.units": list(
+    `Pairs of field:unit for plain numbers in date and time columns. The field * stands for all others. Units: ${[...unitNanos.keys()].join(", ")}.`,
+    [],
+  ),
+  "binary.text.encoding": oneOf(
+    "How text becomes bytes for a binary column. With auto, text that has no schema stops the task.",
+    ["auto", "base64", "utf8"],
+    "auto",
+  ),
   "timestamp.fields.list": list(
     "Numeric fields that hold times, in the unit of timestamp.precision.mode.",
     [],
@@ -78,14 +109,16 @@ export const sinkOptions = {
     "always",
   ),
   "unwrap.change.events": flag("Apply Debezium change events to the table, rather than storing them.", false),
-  "truncate.enabled": flag("Empty the table when a change event reports a TRUNCATE.", false),
+  "truncate.enabled": choice(
+    "Empty the table when a change event reports a TRUNCATE. If unset, that stops the task.",
+  ),
   "unavailable.value.placeholder": text(
     "Debezium's marker for an unchanged TOAST value. Updates leave such a column alone.",
     "__debezium_unavailable_value",
     low,
   ),
   "unavailable.value.on.insert": oneOf(
-    "If a new row has that marker: fail the task, or omit the column and warn. auto fails only upserts.",
+    "If a new row has that marker: fail the task, or omit the column and warn. auto is the same as fail.",
     ["auto", "fail", "omit"],
     "auto",
     low,
@@ -172,10 +205,14 @@ export interface SinkSettings {
   readonly mode: "insert" | "upsert" | "update";
   readonly keyMode: (typeof keyModes)[number];
   readonly keyFields: readonly string[];
-  readonly deletes: boolean;
-  readonly truncates: boolean;
+  /** Null if the user has not chosen. */
+  readonly deletes: boolean | null;
+  readonly truncates: boolean | null;
   readonly unwraps: boolean;
-  readonly onMissingRow: "warn" | "reject" | "ignore";
+  readonly onMissingRow: Options["update.missing.row"];
+  readonly waitMs: number;
+  readonly heldMax: number;
+  readonly binaryText: Options["binary.text.encoding"];
   readonly omitsUnavailable: boolean;
   readonly creates: boolean;
   readonly evolves: boolean;
@@ -188,7 +225,8 @@ export interface SinkSettings {
   /** May still contain `${source.*}`. */
   readonly tableOf: (topic: string) => string;
   readonly includes: (topic: string, field: string) => boolean;
-  /** Nanoseconds per unit, for the fields in `timestamp.fields.list`. */
+  readonly timeFields: readonly string[];
+  /** Nanoseconds per unit of a field's plain numbers. */
   readonly unitOf: (field: string) => bigint | null;
 }
 
@@ -197,10 +235,18 @@ type Options = OptionsOf<typeof sinkOptions>;
 /** Throws ConfigError. */
 export function sinkSettings(options: Options, md5: Md5): SinkSettings {
   const mode = options["insert.mode"];
-  const onUnavailable = options["unavailable.value.on.insert"];
   const evolves = options["schema.evolution"] === "basic";
   const timeFields = options["timestamp.fields.list"];
-  const unit = options["timestamp.precision.mode"] === "microseconds" ? 1_000n : 1n;
+  const units = new Map(
+    timeFields.map((field) => [field, unitNanos.get(options["timestamp.precision.mode"])]),
+  );
+  for (const pair of options["time.units"]) {
+    const [, field, unit = ""] = /^(.+):(\w+)$/.exec(pair) ?? [];
+    if (!unitNanos.has(unit)) {
+      throw new ConfigError(`time.units expects field:unit, such as at:seconds, not ${pair}`, "time.units");
+    }
+    units.set(field!, unitNanos.get(unit));
+  }
   const settings: SinkSettings = {
     mode: mode === "multi" ? "insert" : mode,
     keyMode: options["primary.key.mode"] === "none" ? options["pk.mode"] : options["primary.key.mode"],
@@ -209,7 +255,10 @@ export function sinkSettings(options: Options, md5: Md5): SinkSettings {
     truncates: options["truncate.enabled"],
     unwraps: options["unwrap.change.events"],
     onMissingRow: options["update.missing.row"],
-    omitsUnavailable: onUnavailable === "auto" ? mode !== "upsert" : onUnavailable === "omit",
+    waitMs: options["constraint.wait.ms"],
+    heldMax: options["constraint.wait.records"],
+    binaryText: options["binary.text.encoding"],
+    omitsUnavailable: options["unavailable.value.on.insert"] === "omit",
     creates: options["auto.create"] || evolves,
     evolves: options["auto.evolve"] || evolves,
     foldsNames:
@@ -223,7 +272,8 @@ export function sinkSettings(options: Options, md5: Md5): SinkSettings {
     valueColumn: options["string.output.value.column.name"],
     tableOf: tableNaming(options),
     includes: fieldFilter(options),
-    unitOf: (field) => (timeFields.includes(field) ? unit : null),
+    timeFields,
+    unitOf: (field) => units.get(field) ?? units.get("*") ?? null,
   };
   checkSettings(settings);
   return settings;

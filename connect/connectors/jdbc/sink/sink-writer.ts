@@ -2,23 +2,27 @@
 //
 // A record becomes a change (row-change.ts), whose fields are encoded for the table's columns
 // (row-encoder.ts) and written with few statements (statements.ts). If that fails, a second transaction looks
-// for the rows at fault (row-writer.ts, row-faults.ts).
+// for the rows at fault (row-writer.ts, row-faults.ts). Those that only conflict with other rows are held
+// back and tried again (held-rows.ts).
 import type { SinkContext, SinkWriter } from "../../../connector.ts";
-import { quoted } from "../../../data/quoted.ts";
 import { DataError, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { databaseError } from "../open-database.ts";
-import { parseTable } from "../sql.ts";
+import { type Blocked, Conflict, HeldRows, keyLane, partitionLane, tableLane } from "./held-rows.ts";
 import { OffsetsTable } from "./offsets-table.ts";
 import { changeOf, type RowChange } from "./row-change.ts";
 import type { Row, RowEncoder } from "./row-encoder.ts";
-import { RowWriter } from "./row-writer.ts";
+import { sqliteForeignKey } from "./row-faults.ts";
+import { RowWriter, type Sorting } from "./row-writer.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { missingFields, setUpTable } from "./table-setup.ts";
 
 /** How long a table's description is trusted, as long as all records fit it. */
 const descriptionMs = 1_000;
+const retryMs = 500;
+
+const partitionOf = ({ change }: Row): string => partitionLane(change.record.origin);
 
 export class JdbcSinkWriter implements SinkWriter {
   readonly #context: SinkContext;
@@ -28,6 +32,14 @@ export class JdbcSinkWriter implements SinkWriter {
   readonly #tables = new Map<string, { readonly encoder: RowEncoder; readonly expiresMs: number }>();
   /** A record that became a dead letter must not be written when its batch is retried. */
   readonly #rejected = new WeakSet<SinkRecord>();
+  readonly #held = new HeldRows();
+  /**
+   * Whether no record may be stored ahead of a held one of its partition. A restart would write it again,
+   * which is harmless only for upserts, updates and deletes.
+   */
+  readonly #keepsOrder: boolean;
+  readonly #laneOf: (row: Row) => string;
+  #retryAtMs = 0;
   #writer: RowWriter | null = null;
   readonly startOf?: (topic: string, partition: number) => Promise<number | null>;
 
@@ -35,6 +47,8 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context = context;
     this.#settings = settings;
     this.#connect = connect;
+    this.#keepsOrder = settings.isExactlyOnce || settings.mode === "insert" || settings.truncates === true;
+    this.#laneOf = this.#keepsOrder ? partitionOf : keyLane;
     const offsets = settings.isExactlyOnce ? new OffsetsTable(context.connector) : null;
     this.#offsets = offsets;
     if (offsets === null) return;
@@ -69,19 +83,73 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
+    await this.#apply(records, null);
+  }
+
+  async tick(): Promise<void> {
+    if (this.#held.reason === null || performance.now() < this.#retryAtMs) return;
+    const caughtUp = await this.#context.caughtUp();
+    const startMs = performance.now();
+    await this.#apply(this.#held.records, this.#held.expired(caughtUp, this.#settings.waitMs, startMs));
+    // Most of the time is left to the records that the held ones wait for.
+    this.#retryAtMs = performance.now() + Math.max(retryMs, 4 * (performance.now() - startMs));
+  }
+
+  safe(topic: string, partition: number): number {
+    return this.#held.of(topic, partition)[0]?.origin.offset ?? Number.POSITIVE_INFINITY;
+  }
+
+  isFull(topic: string, partition: number): boolean {
+    return this.#held.of(topic, partition).length >= this.#settings.heldMax;
+  }
+
+  release(topic: string, partition: number): void {
+    this.#hold(this.#held.of(topic, partition), new Map());
+  }
+
+  #hold(records: readonly SinkRecord[], blocked: Blocked): void {
+    this.#held.update(records, blocked, this.#laneOf, performance.now());
+    this.#context.stalled(this.#held.reason);
+  }
+
+  /** Writes new records, or with `expired` the held ones. */
+  async #apply(records: readonly SinkRecord[], expired: ReadonlySet<SinkRecord> | null): Promise<void> {
     await this.#connected(async (writer) => {
       const changes = await this.#changesOf(records);
       const encoded = new Map<RowChange, Row>();
       for (const own of Map.groupBy(changes, ({ table }) => table).values()) {
         for (const row of await this.#rowsOf(writer.database, own)) encoded.set(row.change, row);
       }
-      await this.#commit(
-        writer,
-        records,
-        changes.flatMap((change) => encoded.get(change) ?? []),
-      );
-      this.#offsets?.noteWritten(records);
+      const rows = changes.flatMap((change) => encoded.get(change) ?? []);
+      const blocked = new Map(expired === null ? this.#held.behind(rows, this.#laneOf) : []);
+      const isExpired = ({ change }: Row): boolean =>
+        this.#settings.waitMs === 0 || expired?.has(change.record) === true;
+      let due = records;
+      if (expired === null && this.#keepsOrder) {
+        due = records.filter(({ origin }) => this.#held.of(origin.topic, origin.partition).length === 0);
+      }
+      // Later records can end a conflict, so all are tried before a partition is cut at its first held one.
+      for (let isFirst = true; ; isFirst = false) {
+        const free = rows.filter((row) => !blocked.has(row));
+        const found = await this.#commit(writer, due, free, isFirst ? isExpired : () => false);
+        for (const [row, conflict] of found) blocked.set(row, conflict);
+        if (found.size === 0 || !this.#rollsBack(free)) break;
+        const cuts = new Map([...found.keys()].toReversed().map((row) => [partitionOf(row), row]));
+        const isBefore = ({ origin }: SinkRecord): boolean =>
+          origin.offset < (cuts.get(partitionLane(origin))?.change.record.origin.offset ?? Infinity);
+        due = due.filter(isBefore);
+        for (const row of free) {
+          if (!isBefore(row.change.record)) blocked.set(row, found.get(cuts.get(partitionOf(row))!)!);
+        }
+      }
+      this.#offsets?.noteWritten(due);
+      this.#hold(records, blocked);
     });
+  }
+
+  /** Whether a transaction that leaves some of these rows blocked is rolled back. */
+  #rollsBack(rows: readonly Row[]): boolean {
+    return this.#keepsOrder && rows.every(({ table }) => table.isTransactional);
   }
 
   async #reject(record: SinkRecord, reason: string): Promise<void> {
@@ -96,7 +164,6 @@ export class JdbcSinkWriter implements SinkWriter {
       try {
         const change = changeOf(record, this.#settings);
         if (change.operation !== "skip") changes.push(change);
-        else if (change.warning !== undefined) this.#context.warn(change.warning);
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
         await this.#reject(record, error.message);
@@ -118,13 +185,6 @@ export class JdbcSinkWriter implements SinkWriter {
         if (!(error instanceof DataError)) throw error;
       }
     }
-    const name = parseTable(table);
-    if (name.catalog !== null) {
-      this.#context.warn(
-        `Records for ${quoted(table)} go to ${quoted(`${name.schema}.${name.table}`)} in the database of ` +
-          "connection.url. If they were captured from that table, set table.name.format to avoid a loop.",
-      );
-    }
     const encoder = await setUpTable(database, this.#settings, changes);
     if (encoder === null) return [];
     this.#tables.set(table, { encoder, expiresMs: performance.now() + descriptionMs });
@@ -140,39 +200,55 @@ export class JdbcSinkWriter implements SinkWriter {
     return rows;
   }
 
-  async #commit(writer: RowWriter, records: readonly SinkRecord[], rows: readonly Row[]): Promise<void> {
+  /** Returns the rows that have to wait. */
+  async #commit(
+    writer: RowWriter,
+    records: readonly SinkRecord[],
+    rows: readonly Row[],
+    isExpired: Sorting["isExpired"],
+  ): Promise<Blocked> {
     const { database } = writer;
-    const reject = (row: Row, reason: string): Promise<void> => this.#reject(row.change.record, reason);
+    const rollsBack = this.#rollsBack(rows);
+    const truncated = new Set(rows.filter(({ change }) => change.operation === "truncate").map(tableLane));
+    const laneInBatch = (row: Row): string => (truncated.has(tableLane(row)) ? tableLane(row) : keyLane(row));
+    const sorting: Sorting = {
+      laneOf: rollsBack ? laneInBatch : this.#laneOf,
+      isExpired,
+      reject: (row, reason) => this.#reject(row.change.record, reason),
+    };
+    const undo = new Error("rows are blocked");
     let hasReachedCommit = false;
-    const transaction = (write: (due: readonly Row[]) => Promise<void>): Promise<void> =>
-      database.transaction(async () => {
+    const transaction = async (how: "plain" | "sorted" | "immediate"): Promise<Blocked> => {
+      let blocked: Blocked = new Map();
+      const work = async (): Promise<void> => {
         hasReachedCommit = false;
         const isNew = (await this.#offsets?.claim(database, records)) ?? (() => true);
         const due = rows.filter(({ change }) => isNew(change.record) && !this.#rejected.has(change.record));
-        if (due.length > 0) await write(due);
+        if (how === "immediate") await database.query("SET CONSTRAINTS ALL IMMEDIATE");
+        if (how === "plain") await writer.write(due);
+        else if (due.length > 0) blocked = await writer.sortOut(due, sorting);
+        if (rollsBack && blocked.size > 0) throw undo;
         hasReachedCommit = true;
+      };
+      await database.transaction(work).catch((error: unknown) => {
+        if (error !== undo) throw error;
       });
-    if (rows.some(({ table }) => !table.isTransactional)) {
-      return await transaction((due) => writer.writeEachOrReject(due, reject));
-    }
+      return blocked;
+    };
     try {
-      return await transaction((due) => writer.write(due));
+      if (rows.every(({ table }) => table.isTransactional)) return await transaction("plain");
     } catch (error) {
       if (writer.isTransient(error)) throw error;
     }
-    const isDeferredFailure = (): boolean => hasReachedCommit && database.dialect === "postgresql";
-    if (!isDeferredFailure()) {
-      try {
-        return await transaction((due) => writer.writeOrReject(due, reject));
-      } catch (error) {
-        if (writer.isTransient(error) || !isDeferredFailure()) throw error;
-      }
+    try {
+      return await transaction("sorted");
+    } catch (error) {
+      if (writer.isTransient(error) || !hasReachedCommit) throw error;
+      // A deferred constraint has failed the commit without naming a row. Only PostgreSQL can check earlier.
+      if (database.dialect === "postgresql") return await transaction("immediate");
+      if ((error as Error).message !== sqliteForeignKey || rows.some(isExpired)) throw error;
+      return new Map(rows.map((row) => [row, new Conflict(error as Error)]));
     }
-    // A deferred constraint has failed the commit without naming a row.
-    await transaction(async (due) => {
-      await database.query("SET CONSTRAINTS ALL IMMEDIATE");
-      await writer.writeOrReject(due, reject);
-    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

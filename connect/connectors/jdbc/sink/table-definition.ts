@@ -152,14 +152,16 @@ export class TableDefinition {
         if (isUntyped(data) && canWait && !keys.includes(field)) continue;
         const name = nameOf(field);
         if (!this.#columns.has(name)) this.#columns.set(name, []);
-        this.#columns.get(name)!.push(context.settings.unitOf(field) === null ? data : this.#asTime(field));
+        this.#columns
+          .get(name)!
+          .push(context.settings.timeFields.includes(field) ? this.#asTime(field) : data);
       }
     }
     this.#keys = [...new Set(changes[0]?.keys.map(nameOf))];
   }
 
   #asTime(field: string): Data {
-    const isMicro = this.#context.settings.unitOf(field) === 1_000n;
+    const isMicro = this.#context.settings.unitOf(field) !== 1n;
     return { value: null, schema: isMicro ? debezium.microTimestamp : debezium.nanoTimestamp };
   }
 

@@ -3,7 +3,7 @@
 // A missing table or column fails the task with a plain Error. The task then restarts by itself, and
 // continues as soon as someone has changed the database.
 import { quoted } from "../../../data/quoted.ts";
-import { fullMessage } from "../../../errors.ts";
+import { ConfigError, fullMessage } from "../../../errors.ts";
 import type { Database, TableName } from "../database.ts";
 import { parseTable, tableText } from "../sql.ts";
 import { describeTable } from "./describe-table.ts";
@@ -63,6 +63,44 @@ function lowerCase({ catalog, schema, table }: TableName): TableName {
   return { catalog, schema: schema?.toLowerCase() ?? null, table: table.toLowerCase() };
 }
 
+/** Drops the first of three parts if the topic or the change event supplied it, or it names this database. */
+async function nameOf(
+  database: Database,
+  settings: SinkSettings,
+  { table, record }: RowChange,
+): Promise<TableName> {
+  const name = parseTable(table);
+  const isSupplied =
+    record.topic.startsWith(`${name.catalog}.`) ||
+    /^\$\{source\.\w+\}\./.test(settings.tableOf(record.topic));
+  const here = { ...name, catalog: null };
+  if (name.catalog === null || isSupplied) return here;
+  const sql = database.dialect === "postgresql" ? "SELECT current_database()::text AS name" : null;
+  if (sql !== null && (await database.query(sql))[0]!.name === name.catalog) return here;
+  throw new ConfigError(
+    `the table name ${quoted(table)} has three parts, and ${quoted(name.catalog)} is not the database of ` +
+      "connection.url; set table.name.normalize=true, or name the table in topics.to.tables.mapping",
+    "table.name.format",
+  );
+}
+
+/** In PostgreSQL, a name can match tables in several schemas of the search path, and in two spellings. */
+async function checkUnambiguous(database: Database, given: TableName, folded: TableName): Promise<void> {
+  const found = await database.query(
+    `SELECT nspname || '.' || relname AS name FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+     WHERE relname IN ($1, $2) AND relkind IN ('r', 'p', 'v', 'f')
+       AND has_table_privilege(pg_class.oid, 'INSERT, UPDATE, DELETE')
+       AND (nspname IN ($3, $4) OR $3 IS NULL AND nspname = ANY (current_schemas(false))) ORDER BY 1`,
+    [given.table, folded.table, given.schema, folded.schema],
+  );
+  if (found.length < 2) return;
+  throw new ConfigError(
+    `the table name ${tableText(given)} matches ${found.map(({ name }) => name).join(" and ")}; write the ` +
+      "schema and the exact spelling in table.name.format, with quote.sql.identifiers=always",
+    "table.name.format",
+  );
+}
+
 /** Returns null if the table does not exist yet and the changes only delete rows. */
 export async function setUpTable(
   database: Database,
@@ -70,8 +108,9 @@ export async function setUpTable(
   changes: readonly RowChange[],
 ): Promise<RowEncoder | null> {
   const { dialect } = database;
-  const given = parseTable(changes[0]!.table);
+  const given = await nameOf(database, settings, changes[0]!);
   const name = settings.foldsNames && dialect === "postgresql" ? lowerCase(given) : given;
+  if (dialect === "postgresql") await checkUnambiguous(database, given, name);
   const writes = changes.filter(({ operation }) => operation !== "delete" && operation !== "truncate");
   const definitionOf = async (
     of: TableName,
@@ -94,7 +133,7 @@ export async function setUpTable(
   if (missing.length === 0) return before;
   // A new key column would be null in the existing rows, so none of them would ever match.
   const keys = missing.filter((field) => changes.some((change) => change.keys.includes(field)));
-  const needsKey = keys.length > 0 && (settings.mode !== "insert" || settings.deletes);
+  const needsKey = keys.length > 0 && (settings.mode !== "insert" || settings.deletes === true);
   if (!settings.evolves || needsKey) throw missingColumns(table, needsKey ? keys : missing, needsKey);
   const definition = await definitionOf(table.name, (field) => before.columnOf(field) === undefined);
   for (const column of definition.columns) {

@@ -1,0 +1,152 @@
+// test: rows that conflict with other rows wait for them, and only true orphans and duplicates are rejected.
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { type OpenSink, recordsOf, SinkFixture } from "../../../../test/connect/jdbc-sink-fixture.ts";
+import { databaseKinds } from "../../../../test/connect/servers/databases.ts";
+import { TestWorker, recordsOf as topicRecords } from "../../../../test/connect/test-worker.ts";
+import { skipWhen } from "../../../../test/parts/missing.ts";
+import { Cluster } from "../../../../testing/index.ts";
+
+const upsert = {
+  "insert.mode": "upsert",
+  "pk.mode": "record_key",
+  "pk.fields": "id",
+  "delete.enabled": true,
+  "constraint.wait.ms": 60_000,
+};
+const family = (how = ""): string => `CREATE TABLE p (id INT PRIMARY KEY, n INT);
+  CREATE TABLE t (id INT PRIMARY KEY, p INT, n INT, FOREIGN KEY (p) REFERENCES p (id) ${how})`;
+const parent = (key: number, value: object | null = {}) => ({ topic: "p", key, value });
+const child = (key: number, value: object | null) => ({ key, value });
+const soon = { timeout: 30_000 };
+
+async function settled({ writer }: OpenSink): Promise<void> {
+  const firstHeld = async (): Promise<number> => {
+    await writer.tick!();
+    return Math.min(writer.safe!("t", 0)!, writer.safe!("p", 0)!);
+  };
+  await expect.poll(firstHeld, soon).toBe(Number.POSITIVE_INFINITY);
+}
+
+function conflicts(sink: SinkFixture): void {
+  it("replays a unique value that has passed to other rows, in batches of any size", async () => {
+    await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, mail VARCHAR(9) UNIQUE, n INT)");
+    const history = recordsOf([
+      child(1, { mail: "a" }),
+      child(1, null),
+      child(2, { mail: "a", n: 2 }),
+      child(2, { mail: "b" }),
+      child(3, { mail: "a" }),
+    ]);
+    await using open = await sink.open(upsert);
+    for (const _ of [1, 2]) await open.writer.write(history);
+    await sink.db.sql("UPDATE t SET n = NULL");
+    for (const record of history) await open.writer.write([record]);
+    await settled(open);
+    expect([open.rejected, await sink.rows()]).toEqual([{}, ["2|b|2", "3|a|null"]]);
+  });
+
+  for (const [name, options, first] of [
+    ["writes other keys", {}, ["1|null|null", "3|null|null"]],
+    ["nothing behind it with exactly.once", { "exactly.once": true }, ["1|null|null"]],
+    ["nothing behind an insert", { "insert.mode": "insert" }, ["1|null|null"]],
+  ] as const) {
+    it(`holds a child until its parent arrives, and ${name}`, async () => {
+      await sink.db.sql(family());
+      await using open = await sink.open({ ...upsert, ...options });
+      await open.writer.write(recordsOf([child(1, {}), child(2, { p: 7, n: 1 }), child(3, {})]));
+      await open.writer.write(recordsOf([child(2, null), child(2, { p: 7, n: 2 })], 3));
+      expect([open.writer.safe!("t", 0), await sink.rows()]).toEqual([1, first]);
+      if ("exactly.once" in options)
+        expect(await sink.rows("SELECT next_offset FROM ottla_offsets")).toEqual(["1"]);
+      await open.writer.write(recordsOf([parent(7)]));
+      await settled(open);
+      expect([open.rejected, await sink.rows()]).toEqual([{}, ["1|null|null", "2|7|2", "3|null|null"]]);
+    });
+  }
+
+  it("deletes a parent after its children, and replays one that was deleted and added again", async () => {
+    await sink.db.sql(`${family("ON DELETE RESTRICT")};
+      INSERT INTO p VALUES (1, 1), (2, 2); INSERT INTO t VALUES (1, 1, 0), (2, 2, 0)`);
+    await using open = await sink.open(upsert);
+    await open.writer.write(recordsOf([parent(1, null), parent(2, null), parent(2)]));
+    await open.writer.write(recordsOf([child(1, null)]));
+    await settled(open);
+    expect([open.rejected, await sink.rows("SELECT * FROM p")]).toEqual([{}, ["2|null"]]);
+  });
+
+  if (sink.kind.dialect === "mysql") return;
+  it("waits for the parent of a deferred foreign key", async () => {
+    await sink.db.sql(family("DEFERRABLE INITIALLY DEFERRED"));
+    await using open = await sink.open(upsert);
+    await open.writer.write(recordsOf([child(1, { p: 7 })]));
+    await open.writer.write(recordsOf([parent(7)]));
+    await settled(open);
+    expect([open.rejected, await sink.rows()]).toEqual([{}, ["1|7|null"]]);
+  });
+}
+
+function inWorker(sink: SinkFixture): void {
+  let cluster: Cluster;
+  beforeAll(async () => {
+    cluster = await Cluster.start({ brokers: 1 });
+  });
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  async function send(topic: string, ...values: readonly { id: number; p?: number }[]): Promise<void> {
+    await using producer = cluster.producer();
+    await producer.sendBatch(values.map((it) => ({ topic, key: `${it.id}`, value: JSON.stringify(it) })));
+  }
+
+  async function configOf(name: string): Promise<Record<string, unknown>> {
+    await sink.db.sql(family());
+    for (const table of ["p", "t"]) await cluster.createTopic(`${name}-${table}`, { partitions: 1 });
+    return {
+      ...sink.db.configFor("writer"),
+      ...upsert,
+      "connector.class": "jdbc-sink",
+      topics: `${name}-p,${name}-t`,
+      "topics.to.tables.mapping": `${name}-p:p,${name}-t:t`,
+      "errors.tolerance": "all",
+      "errors.deadletterqueue.topic.name": `${name}-dead`,
+      "constraint.wait.ms": 1,
+    };
+  }
+
+  it("waits for a slow task that has the parent, and then dead-letters only the true orphan", async () => {
+    const config = await configOf("slow");
+    await using worker = await TestWorker.start(cluster, {});
+    await worker.put("slow", { ...config, "tasks.max": 2 });
+    await send("slow-p", { id: 1 });
+    await send("slow-t", { id: 1 });
+    await expect.poll(() => sink.rows("SELECT id FROM p UNION ALL SELECT id FROM t"), soon).toHaveLength(2);
+    await sink.db.sql(`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS
+      'BEGIN PERFORM pg_sleep(5); RETURN NEW; END';
+      CREATE TRIGGER slow BEFORE INSERT ON p FOR EACH ROW EXECUTE FUNCTION slow()`);
+    await send("slow-p", { id: 7 });
+    await send("slow-t", { id: 2, p: 7 }, { id: 3, p: 8 });
+    await expect.poll(() => worker.offsets("slow"), soon).toContainEqual({ kafka_offset: 3 });
+    expect(await sink.rows("SELECT id FROM t ORDER BY 1")).toEqual(["1", "2"]);
+    const letters = await topicRecords(cluster, "slow-dead");
+    expect(letters.map(({ value }) => String(value))).toEqual(['{"id":3,"p":8}']);
+  });
+
+  it("shows the wait, and stops rather than reject while a partition is paused", async () => {
+    const config = { ...(await configOf("full")), "constraint.wait.records": 1, "constraint.wait.ms": 2_000 };
+    await using worker = await TestWorker.start(cluster, {});
+    await worker.put("full", config);
+    await send("full-t", { id: 1, p: 8 });
+    await expect.poll(() => worker.state("full"), soon).toMatch(/^RUNNING: holding back 1 record/);
+    await send("full-t", { id: 2 });
+    await expect.poll(() => worker.state("full"), soon).toMatch(/^FAILED: .*constraint\.wait\.records/);
+    await worker.put("full", { ...config, "constraint.wait.ms": 0 });
+    await expect.poll(() => sink.rows("SELECT id FROM t"), soon).toEqual(["2"]);
+  });
+}
+
+for (const kind of databaseKinds) {
+  describe(kind.name, { ...skipWhen(kind.missing), timeout: 90_000 }, () => {
+    const sink = new SinkFixture(kind);
+    conflicts(sink);
+    if (kind.dialect === "postgresql") inWorker(sink);
+  });
+}

@@ -1,0 +1,129 @@
+// core: rows that the database refuses because of other rows, such as a child whose parent has not arrived,
+// or a replayed row whose unique value has since passed to another. They are held back, uncommitted, until
+// other records make room for them or a later record of their key supersedes them.
+import type { CaughtUp } from "../../../connector.ts";
+import { ConfigError } from "../../../errors.ts";
+import type { SinkRecord } from "../../../record.ts";
+import type { Dialect } from "../jdbc-url.ts";
+import type { Row } from "./row-encoder.ts";
+import { keyText } from "./statements.ts";
+
+/** Other rows may end the conflict. If none do, `cause` is the outcome. */
+export class Conflict extends Error {
+  declare readonly cause: Error;
+
+  constructor(cause: Error) {
+    super(cause.message, { cause });
+  }
+}
+
+/** Rows of one lane are written in order. The conflict is that of the row, or of one ahead of it. */
+export type Blocked = ReadonlyMap<Row, Conflict>;
+
+export const partitionLane = ({ topic, partition }: { topic: string; partition: number }): string =>
+  `${topic}:${partition}`;
+
+export const tableLane = ({ table: { name } }: Row): string => `${name.schema}.${name.table}`;
+
+/** Keys that a collation may consider equal share a lane. A row without a key has its own. */
+export function keyLane(row: Row): string {
+  if (row.keys.length === 0) return row.change.record.id;
+  const key = keyText(row).normalize("NFKD").toLowerCase();
+  return `${tableLane(row)}\0${key.replace(/[\p{M} ]/gu, "")}`;
+}
+
+/** One row with the effect of writing both in order, or null if there is none. */
+export function supersede(earlier: Row | null, row: Row, dialect: Dialect): Row | null {
+  const { operation } = row.change;
+  if (earlier?.table !== row.table || keyText(earlier) !== keyText(row)) return null;
+  if (operation === "delete") return row;
+  if (operation === "insert") return null;
+  if (earlier.change.operation !== "delete") {
+    const cells = new Map([...earlier.cells, ...row.cells]);
+    const lacking = [...(earlier.unavailable ?? []), ...(row.unavailable ?? [])].filter(
+      (it) => !cells.has(it),
+    );
+    return { ...row, cells, unavailable: lacking.length > 0 ? lacking : null };
+  }
+  // The row is replaced, so its other columns return to their defaults. SQLite cannot say DEFAULT.
+  const others = row.table.columns.filter(
+    (it) => !row.cells.has(it) && !it.isGenerated && !it.isAutoIncrement,
+  );
+  if (operation === "update" || row.unavailable !== null) return null;
+  if (dialect === "sqlite" && others.some(({ hasDefault }) => hasDefault)) return null;
+  const defaults = others.map((column) => [column, column.hasDefault ? undefined : null] as const);
+  return { ...row, cells: new Map([...row.cells, ...defaults]) };
+}
+
+interface Held {
+  readonly lane: string;
+  readonly conflict: Conflict;
+  readonly sinceMs: number;
+  /** When the connector was first seen to have tried every record that existed at `sinceMs`. */
+  triedMs: number;
+}
+
+export class HeldRows {
+  /** In the order of arrival. */
+  readonly #held = new Map<SinkRecord, Held>();
+  #partitions = new Map<string, SinkRecord[]>();
+  #lanes = new Map<string, Conflict>();
+
+  get records(): SinkRecord[] {
+    return [...this.#held.keys()];
+  }
+
+  of(topic: string, partition: number): readonly SinkRecord[] {
+    return this.#partitions.get(partitionLane({ topic, partition })) ?? [];
+  }
+
+  /** The rows that must queue behind held ones. */
+  behind(rows: readonly Row[], laneOf: (row: Row) => string): Blocked {
+    const queued = this.#lanes.size === 0 ? [] : rows.filter((row) => this.#lanes.has(laneOf(row)));
+    return new Map(queued.map((row) => [row, this.#lanes.get(laneOf(row))!]));
+  }
+
+  /** Holds those of `records` that are blocked, and forgets the others. */
+  update(
+    records: readonly SinkRecord[],
+    blocked: Blocked,
+    laneOf: (row: Row) => string,
+    nowMs: number,
+  ): void {
+    if (blocked.size + this.#held.size === 0) return;
+    const rows = new Map([...blocked.keys()].map((row) => [row.change.record, row]));
+    for (const record of records) {
+      const row = rows.get(record);
+      const { sinceMs = nowMs, triedMs = Number.POSITIVE_INFINITY } = this.#held.get(record) ?? {};
+      if (row === undefined) this.#held.delete(record);
+      else this.#held.set(record, { lane: laneOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
+    }
+    this.#partitions = Map.groupBy(this.#held.keys(), ({ origin }) => partitionLane(origin));
+    this.#lanes = new Map([...this.#held.values()].map(({ lane, conflict }) => [lane, conflict]));
+  }
+
+  /** For the task's status. */
+  get reason(): string | null {
+    const [first] = this.#held;
+    if (first === undefined) return null;
+    return `holding back ${this.#held.size} record(s) until other rows arrive: ${first[1].conflict.message}`;
+  }
+
+  /**
+   * The records that have waited in vain: all tasks have tried the records that existed when they were held,
+   * and those of another `waitMs`. Throws ConfigError if some of these could not be read.
+   */
+  expired({ ageMs, isComplete }: CaughtUp, waitMs: number, nowMs: number): Set<SinkRecord> {
+    const expired = new Set<SinkRecord>();
+    for (const [record, held] of this.#held) {
+      if (nowMs - ageMs >= held.sinceMs) held.triedMs = Math.min(held.triedMs, nowMs);
+      if (nowMs - ageMs >= held.triedMs + waitMs) expired.add(record);
+    }
+    if (isComplete || expired.size === 0) return expired;
+    throw new ConfigError(
+      `${this.reason}. A partition has reached constraint.wait.records, so those rows may be unread. Raise ` +
+        "that option or constraint.wait.ms, or set constraint.wait.ms=0 to treat such records as bad",
+      "constraint.wait.records",
+    );
+  }
+}
