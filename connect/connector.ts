@@ -142,8 +142,10 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * commit fails transiently or is fenced, so check `noteOf` afterwards.
    */
   readonly commit: () => Promise<void>;
-  /** For a sink with `isFull`. Call it repeatedly: each call checks the end offsets noted by an earlier one. */
+  /** For a sink with `isFull`. Poll it: each call checks the end offsets that an earlier one noted. */
   readonly caughtUp: () => Promise<CaughtUp>;
+  /** For a sink with `isFull`: a record's value before the transforms, or null if that is unavailable. */
+  readonly originalValue: (record: SinkRecord) => unknown;
 }
 
 /**

@@ -63,7 +63,7 @@ export class Retries {
     this.#stalls.set(this.#action, null);
   }
 
-  /** An operation that gets further between its errors starts again with the first delay and a new timeout. */
+  /** If an operation gets further between its errors, its delay and timeout start again. */
   progressed(position: number): void {
     if (position > this.#position) this.reset();
     this.#position = position;

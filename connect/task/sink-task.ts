@@ -40,7 +40,7 @@ export class SinkTask implements RunningTask {
   #lastCall: Promise<unknown> = Promise.resolve();
   /** The batches that are being written. */
   #batches: readonly InputBatch[] = [];
-  /** For the dead letters of records that the sink holds back. */
+  /** Outlives the batch, for the records that the sink holds back. */
   readonly #originals = new WeakMap<SinkRecord["origin"], ReadBytes>();
   #lastCommitMs = 0;
   #isClosing = false;
@@ -195,6 +195,10 @@ export class SinkTask implements RunningTask {
       noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
       commit: () => this.#commit(this.#input.partitions),
       caughtUp: () => this.#input.caughtUp(),
+      originalValue: ({ origin }) => {
+        const read = this.#originals.get(origin);
+        return read === undefined || this.#path.readyToRead(read) ? null : this.#path.read(read).value;
+      },
     };
   }
 

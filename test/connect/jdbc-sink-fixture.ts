@@ -73,6 +73,7 @@ export class SinkFixture {
         configTexts({ ...this.db.configFor("writer"), "constraint.wait.ms": 0, ...options }),
       ),
       connector: "sink",
+      originalValue: ({ value }: SinkRecord) => value,
       stalled: () => {},
       caughtUp: async () => ({ ageMs: 0, isComplete: true }),
       warn: (message: string) => void warnings.push(message),

@@ -21,7 +21,7 @@ function values(sink: SinkFixture): void {
       .map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`)
       .join(", ");
 
-  it("reads the plain JSON of a topic without schemas in the units and encoding that the options name", async () => {
+  it("reads JSON without schemas in the units and encoding that the options name", async () => {
     await sink.db.sql(`CREATE TABLE t (${types}, amount DECIMAL(10, 2))`);
     const value = {
       day: 19_787,

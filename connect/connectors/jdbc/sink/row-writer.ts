@@ -168,7 +168,7 @@ export class RowWriter {
     return isTransient(error) || this.database.isTransient(error);
   }
 
-  /** Within a transaction, writes the good rows, rejects the bad ones, and returns those that have to wait. */
+  /** Within a transaction, writes the good rows, rejects the bad ones, and returns the blocked ones. */
   async sortOut(rows: readonly Row[], sorting: Sorting): Promise<Blocked> {
     const pass = async (due: readonly Row[], isExpired: Sorting["isExpired"]): Promise<Blocked> => {
       const lanes = new Map<string, Lane>();

@@ -49,7 +49,8 @@ export const sinkOptions = {
     [],
   ),
   "delete.enabled": choice(
-    "Delete the row when a record's value is null. Needs pk.mode=record_key. If unset, a delete event stops the task.",
+    "Delete the row when a record's value is null. Needs pk.mode=record_key. " +
+      "If unset, a delete event stops the task.",
   ),
   "update.missing.row": oneOf(
     "With insert.mode=update, what to do with a record that matches no row. warn and ignore skip it.",
@@ -57,7 +58,7 @@ export const sinkOptions = {
     "fail",
   ),
   "constraint.wait.ms": duration(
-    "How long a row that violates a foreign or unique key waits for other rows, once all tasks have caught up.",
+    "How long a row that violates a key constraint waits for other rows, once all tasks have caught up.",
     60_000,
   ),
   "constraint.wait.records": integer("Pause a partition that has this many waiting records.", 10_000, {
@@ -72,6 +73,7 @@ export const sinkOptions = {
     false,
   ),
   "topics.to.tables.mapping": list("Pairs of topic:table, which take precedence over table.name.format.", []),
+  "allow.source.table": flag("Write even to the table that the records come from.", false),
   "auto.create": flag("Create a missing table.", false),
   "auto.evolve": flag("Add a column for each new field.", false),
   "fields.whitelist": list("Write only these value fields, in addition to the key fields.", []),
@@ -86,7 +88,8 @@ export const sinkOptions = {
   ),
   "db.timezone": timeZone("The time zone of timestamp columns that have none. The default is UTC."),
   "time.units": list(
-    `Pairs of field:unit for plain numbers in date and time columns. The field * stands for all others. Units: ${[...unitNanos.keys()].join(", ")}.`,
+    "Pairs of field:unit for plain numbers in date and time columns. The field * stands for all others. " +
+      `Units: ${[...unitNanos.keys()].join(", ")}.`,
     [],
   ),
   "binary.text.encoding": oneOf(
@@ -214,6 +217,7 @@ export interface SinkSettings {
   readonly heldMax: number;
   readonly binaryText: Options["binary.text.encoding"];
   readonly omitsUnavailable: boolean;
+  readonly allowsSource: boolean;
   readonly creates: boolean;
   readonly evolves: boolean;
   readonly foldsNames: boolean;
@@ -259,6 +263,7 @@ export function sinkSettings(options: Options, md5: Md5): SinkSettings {
     heldMax: options["constraint.wait.records"],
     binaryText: options["binary.text.encoding"],
     omitsUnavailable: options["unavailable.value.on.insert"] === "omit",
+    allowsSource: options["allow.source.table"],
     creates: options["auto.create"] || evolves,
     evolves: options["auto.evolve"] || evolves,
     foldsNames:

@@ -16,6 +16,7 @@ import type { Row, RowEncoder } from "./row-encoder.ts";
 import { sqliteForeignKey } from "./row-faults.ts";
 import { RowWriter, type Sorting } from "./row-writer.ts";
 import type { SinkSettings } from "./sink-options.ts";
+import { checkNotSource } from "./source-table.ts";
 import { missingFields, setUpTable } from "./table-setup.ts";
 
 /** How long a table's description is trusted, as long as all records fit it. */
@@ -118,7 +119,10 @@ export class JdbcSinkWriter implements SinkWriter {
       const changes = await this.#changesOf(records);
       const encoded = new Map<RowChange, Row>();
       for (const own of Map.groupBy(changes, ({ table }) => table).values()) {
-        for (const row of await this.#rowsOf(writer.database, own)) encoded.set(row.change, row);
+        const rows = await this.#rowsOf(writer.database, own);
+        if (!this.#settings.allowsSource)
+          await checkNotSource(writer.database, rows, this.#context.originalValue);
+        for (const row of rows) encoded.set(row.change, row);
       }
       const rows = changes.flatMap((change) => encoded.get(change) ?? []);
       const blocked = new Map(expired === null ? this.#held.behind(rows, this.#laneOf) : []);

@@ -221,6 +221,15 @@ export function updateStatement(row: Row, dialect: Dialect): Statement {
   return builder.build(`UPDATE ${quoteTable(dialect, row.table.name)} SET ${changes} WHERE ${condition}`);
 }
 
+/** Finds the row in PostgreSQL if the transaction `xid` wrote it last. It needs no key. */
+export function versionStatement(row: Row, xid: bigint): Statement {
+  const builder = new StatementBuilder("postgresql");
+  const known = changedColumns(row).filter((it) => it.comparesExactly && row.cells.get(it) !== null);
+  const condition = builder.equations(row, row.keys.length > 0 ? row.keys : known, " AND ") || "false";
+  const table = quoteTable("postgresql", row.table.name);
+  return builder.build(`SELECT FROM ${table} WHERE ${condition} AND xmin = '${xid}' LIMIT 1`);
+}
+
 /** A truncation is a DELETE too, because MySQL's TRUNCATE would commit the transaction. */
 export function deleteStatement(rows: readonly Row[], dialect: Dialect): Statement {
   const { table, keys } = rows[0]!;
