@@ -1,6 +1,7 @@
 // core: reads the worker's `config.providers` settings: which providers exist, and what each may read.
 import { type Config, list, needOptions, type OptionTable, readOptions, text } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
+import { hasLogins } from "./rest-settings.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
 export const providersOption = {
@@ -85,13 +86,13 @@ export function readProviders(worker: Config): ProviderSettings {
   const allPaths = declared.flatMap(({ paths }) => paths);
   const allPatterns = declared.flatMap(({ patterns }) => patterns);
   // Anyone who can reach a worker of a group could otherwise read the files of its machine.
-  const defaultPaths = worker["group.id"] === undefined ? null : [];
+  const defaultPaths = worker["group.id"] === undefined && !hasLogins(worker) ? null : [];
   const providers = declared.map(({ name, kind, paths, patterns }): [string, Provider] => [
     name,
     {
       kind,
       allowedPaths: firstSet(paths, filePaths, allPaths) ?? defaultPaths,
-      allowedNames: firstSet(patterns, allPatterns),
+      allowedNames: firstSet(patterns, allPatterns) ?? (hasLogins(worker) ? [] : null),
     },
   ]);
   return {

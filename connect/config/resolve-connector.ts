@@ -16,6 +16,8 @@ export interface ResolveContext extends WorkerContext, ConfigProviders {
   readonly types: ConnectorTypes;
   /** Throws ConfigError if the path is outside `files.allowed`. */
   readonly checkPath: (path: string) => void;
+  /** Whether connectors may use the worker's /dev/stdin or /dev/stdout. By default they may. */
+  readonly allowsStream?: (name: string) => boolean;
 }
 
 /** The messages of the findings are redacted. The settings are usable only if there are no problems. */
@@ -94,6 +96,18 @@ function pathProblems(options: OptionTable, config: Config, worker: ResolveConte
   return problems;
 }
 
+/** What these connectors use if they have no `file`. */
+const streams = new Map([
+  ["file-source", "/dev/stdin"],
+  ["file-sink", "/dev/stdout"],
+]);
+
+function streamProblems({ name }: ConnectorType, config: Config, worker: ResolveContext): [string, string][] {
+  const stream = streams.get(name);
+  if (stream === undefined || config.file || worker.allowsStream?.(stream) !== false) return [];
+  return [["file", `file: set it, or add ${stream} to the worker's files.allowed`]];
+}
+
 /** Throws ConfigError only if the worker has no such connector. */
 export function resolveConnector(worker: ResolveContext, raw: Config): ResolvedConnector {
   const resolved = resolveVariables(raw, worker);
@@ -121,7 +135,11 @@ export function resolveConnector(worker: ResolveContext, raw: Config): ResolvedC
     problems:
       resolved.problems.size > 0
         ? resolved.problems
-        : shown([...pathProblems(table, config, worker), ...problems]),
+        : shown([
+            ...pathProblems(table, config, worker),
+            ...streamProblems(type, config, worker),
+            ...problems,
+          ]),
     warnings: shown(warnings),
   };
 }

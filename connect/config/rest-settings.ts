@@ -59,6 +59,11 @@ function readSsl(config: Config): SslOptions {
   throw new ConfigError(message, "listeners");
 }
 
+/** A worker with logins lets connectors use only the files and variables that it lists. */
+export function hasLogins(worker: Config): boolean {
+  return worker["rest.password.file"] != null || worker["rest.token.file"] != null;
+}
+
 /** Throws ConfigError for every setting that would not protect what it seems to. */
 export function readRestSecurity(config: Config, scheme: "http" | "https"): RestSecuritySettings {
   const options = needOptions(restSecurityOptions, config);
@@ -67,7 +72,6 @@ export function readRestSecurity(config: Config, scheme: "http" | "https"): Rest
   };
   const passwordFile = options["rest.password.file"]?.trim() ?? null;
   const tokenFile = options["rest.token.file"]?.trim() ?? null;
-  const hasLogins = passwordFile !== null || tokenFile !== null;
   for (const name of options["rest.extension.classes"]) {
     if (name.split(".").at(-1) !== "BasicAuthSecurityRestExtension")
       refuse("rest.extension.classes", "Java extensions cannot be loaded.");
@@ -78,7 +82,8 @@ export function readRestSecurity(config: Config, scheme: "http" | "https"): Rest
       );
   }
   const hasWriters = Object.hasOwn(config, "rest.writers");
-  if (hasWriters && !hasLogins) refuse("rest.writers", "It needs rest.password.file or rest.token.file.");
+  if (hasWriters && !hasLogins(config))
+    refuse("rest.writers", "It needs rest.password.file or rest.token.file.");
   if ((options["rest.advertised.listener"]?.trim().toLowerCase() || scheme) !== scheme)
     refuse("rest.advertised.listener", `The address in listeners is ${scheme}.`);
   const stray = Object.keys(config).find((key) => key.startsWith(httpsPrefix) && config[key] !== "");
@@ -94,7 +99,7 @@ export function readRestSecurity(config: Config, scheme: "http" | "https"): Rest
     tokenFile,
     writers: hasWriters ? options["rest.writers"] : null,
     allowsAnonymous: options["rest.allow.anonymous"],
-    masksSecrets: options["rest.mask.secrets"] ?? hasLogins,
+    masksSecrets: options["rest.mask.secrets"] ?? hasLogins(config),
   };
 }
 

@@ -18,7 +18,12 @@ import {
 import { defaultBootstrap, workerSecurity } from "./client-security.ts";
 import { taskWorkerOptions } from "./framework-options.ts";
 import { deniedOptions, providersOption, readProviders } from "./provider-settings.ts";
-import { type RestSecuritySettings, readRestSecurity, restSecurityOptions } from "./rest-settings.ts";
+import {
+  hasLogins,
+  type RestSecuritySettings,
+  readRestSecurity,
+  restSecurityOptions,
+} from "./rest-settings.ts";
 import { readTaskPolicy, type TaskPolicy } from "./task-policy.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
@@ -91,7 +96,10 @@ export const workerOptions = {
   connectors: list("Modules with your own connectors and transforms, as paths or package names.", []),
   ...providersOption,
   ...deniedOptions,
-  "files.allowed": list("Folders that connectors may read and write. If empty, all are allowed.", []),
+  "files.allowed": list(
+    "Folders that connectors may read and write. If empty: none with REST logins, otherwise all.",
+    [],
+  ),
   ...securityOptions,
   ...javaOptions,
 } satisfies OptionTable;
@@ -189,8 +197,7 @@ export function readWorkerSettings(config: Config): WorkerSettings {
   }
   const listen = readListener(options, warnings);
   const rest = readRestSecurity(config, listen.scheme);
-  if (rest.passwordFile !== null || rest.tokenFile !== null || rest.ssl !== null)
-    refuseUnknownRestrictions(undeclared.warnings.keys());
+  if (hasLogins(config) || rest.ssl !== null) refuseUnknownRestrictions(undeclared.warnings.keys());
   return {
     config,
     connection: { bootstrap: options["bootstrap.servers"], ...security },

@@ -50,7 +50,8 @@ function providing(
     if (provider.kind === "file") return ownValue(parseProperties(read(path, provider, name)), key);
     if (denied.names.includes(key)) throw new Error(`${key} is reserved for the worker itself`);
     if (provider.allowedNames?.some((pattern) => pattern.test(key)) === false) {
-      throw new Error(`${key} does not match the worker's config.providers.${name}.param.allowlist.pattern`);
+      const setting = `config.providers.${name}.param.allowlist.pattern`;
+      throw new Error(`${key} does not match the worker's ${setting}; add it there`);
     }
     // `process.env` itself ignores what follows a NUL in a name, and on Windows also the case.
     return ownValue({ ...process.env }, key);

@@ -5,7 +5,7 @@ import { FileLogins } from "../../base/real/http-logins.ts";
 import { type HttpSecurity, serverTlsOf } from "../../base/real/http-server.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
 import { clientTlsOf } from "../../client/shells.ts";
-import { isWorkerSecurityKey } from "../config/rest-settings.ts";
+import { hasLogins, isWorkerSecurityKey } from "../config/rest-settings.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
 
@@ -55,11 +55,11 @@ export function loadRestSecurity(settings: WorkerSettings, env: ClientEnv): Rest
  * act with the credentials of a secured worker.
  */
 export function exposureWarnings({ rest, connection, config, allowedFiles }: WorkerSettings): string[] {
-  const hasLogins = rest.passwordFile !== null || rest.tokenFile !== null;
   const files =
     "can read and write this machine's files through a connector. Set files.allowed to restrict that.";
-  const ofFiles = (who: string): string[] => (allowedFiles.length === 0 ? [`${who} ${files}`] : []);
-  if (hasLogins || rest.clientAuth === "required") {
+  const ofFiles = (who: string): string[] =>
+    allowedFiles.length === 0 && !hasLogins(config) ? [`${who} ${files}`] : [];
+  if (hasLogins(config) || rest.clientAuth === "required") {
     const plain = "The REST API's passwords and tokens cross the network unencrypted. Use an https listener.";
     return [...(rest.ssl === null ? [plain] : []), ...ofFiles("Every writer of the REST API")];
   }

@@ -124,3 +124,36 @@ it.each(["rest.readers", "rest.write.users", "REST_WRITERS", "files.deny", "env.
     await expect(loadWorkerFacts({ [key]: "bob" })).resolves.toBeDefined();
   },
 );
+
+it("with logins, allows only the files, variables and streams that are listed", async () => {
+  vi.stubEnv("DB_TOPIC", "t");
+  const logins = { "rest.token.file": secret };
+  const files = { "files.allowed": allowed };
+  const provider = (name: string, value: string): Config => ({ [`config.providers.${name}`]: value });
+  const jdbc = { "connector.class": "jdbc-sink", topics: "t", "connection.url": `jdbc:sqlite:${allowed}/db` };
+  const cases: [connector: Config, message: string, remedy: Config][] = [
+    [{}, "files.allowed (none); add its folder", files],
+    [jdbc, "files.allowed (none)", files],
+    [{ file: "" }, "add /dev/stdin", { "files.allowed": "/dev/stdin" }],
+    [
+      { "connector.class": "file-sink", topics: "t", file: "" },
+      "add /dev/stdout",
+      { "files.allowed": "/dev/stdout" },
+    ],
+    [
+      { topic: `\${env:DB_TOPIC}` },
+      "env.param.allowlist.pattern",
+      provider("env.param.allowlist.pattern", "DB_.*"),
+    ],
+    [
+      { topic: `\${file:${other}:password}` },
+      "file.param.allowed.paths",
+      provider("file.param.allowed.paths", other),
+    ],
+  ];
+  for (const [connector, message, remedy] of cases) {
+    expect(await problemsOf({}, connector)).toBe("");
+    expect(await problemsOf(logins, connector)).toContain(message);
+    expect(await problemsOf({ ...logins, ...files, ...remedy }, connector)).toBe("");
+  }
+});

@@ -1,6 +1,7 @@
 // adapter: builds what tasks need from their worker: its settings, config providers, connectors and
 // transforms. Each thread builds its own, because functions cannot be sent to it.
 import type { ConnectionConfig } from "../../client/core.ts";
+import { hasLogins } from "../config/rest-settings.ts";
 import { readWorkerSettings } from "../config/worker-settings.ts";
 import { knownConnectors } from "../connectors/known-connectors.ts";
 import { ConfigError } from "../errors.ts";
@@ -31,9 +32,10 @@ export async function loadWorkerFacts(worker: Config, connection?: ConnectionCon
     ...configProviders(worker, ownFiles),
     checkPath: (path) => {
       if (isDenied(path, ownFiles)) throw new ConfigError(`${path} holds the worker's own credentials`);
-      if (allowedFiles.length === 0 || isWithin(path, allowedFiles)) return;
-      const folders = allowedFiles.join(", ");
-      throw new ConfigError(`${path} leads outside the folders in the worker's files.allowed (${folders})`);
+      if ((allowedFiles.length === 0 && !hasLogins(worker)) || isWithin(path, allowedFiles)) return;
+      const setting = `the worker's files.allowed (${allowedFiles.join(", ") || "none"})`;
+      throw new ConfigError(`${path} leads outside the folders in ${setting}; add its folder there`);
     },
+    allowsStream: (name) => !hasLogins(worker) || allowedFiles.includes(name),
   };
 }
