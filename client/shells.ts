@@ -8,6 +8,7 @@ export type { NewTopic, TopicListing } from "./admin/topic-calls.ts";
 export { Cluster } from "./cluster/cluster.ts";
 export { clientTlsOf } from "./connection/open-socket.ts";
 export { type CloseOptions, ConsumerClient } from "./consumer/consumer.ts";
+export { Announcements, isHttpUrl, readMemberData } from "./group/announcements.ts";
 export { CoordinatorConnection } from "./group/coordinator-connection.ts";
 export { ProducerClient } from "./producer/producer.ts";
 export type { Transaction } from "./producer/transaction.ts";

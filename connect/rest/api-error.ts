@@ -9,6 +9,8 @@ export interface ApiRequest {
   /** Undefined if the request has none. */
   readonly body: unknown;
   readonly authorization: string | null;
+  /** The header If-Match. */
+  readonly ifMatch?: string | undefined;
   /** True if the caller has logged in, and may not make changes. */
   readonly isReader?: boolean;
 }
@@ -18,6 +20,7 @@ export interface ApiAnswer {
   /** A string is sent as plain text, anything else as JSON. */
   readonly body?: unknown;
   readonly location?: string;
+  readonly etag?: string;
 }
 
 /** Handlers by method and path, such as `GET /connectors/:name`. */

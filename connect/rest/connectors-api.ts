@@ -10,22 +10,24 @@ import type { TaskPolicy } from "../config/task-policy.ts";
 import { problemText } from "../config/validation.ts";
 import { isObject } from "../data/schema.ts";
 import type { Config } from "../options.ts";
-import type { Herder } from "../runtime/herder.ts";
 import type { WorkerFacts } from "../runtime/start-task.ts";
-import { type ConnectorEntry, configRecords, type TargetState } from "../state/config-state.ts";
+import {
+  type ConfigTopicRecord,
+  type ConnectorEntry,
+  configRecords,
+  type TargetState,
+} from "../state/config-state.ts";
 import { statusFields } from "../state/status-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, flagOf, notFound, ok } from "./api-error.ts";
+import { Changes, type ChangesDeps, conflict, forwarded } from "./changes.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
 
 /** How long a standalone worker waits for the tasks of a new connector, which it lists in its response. */
 const tasksMs = 3_000;
 
-export interface ApiDeps {
-  readonly herder: Herder;
+export interface ApiDeps extends ChangesDeps {
   readonly facts: WorkerFacts;
   readonly clock: Clock;
-  /** Sends the request to another worker. */
-  readonly send: (url: string, request: ApiRequest) => Promise<ApiAnswer>;
   readonly isAlone: boolean;
   /** "http" or "https", which the workers of a group have in common. */
   readonly scheme: string;
@@ -40,13 +42,15 @@ const targetOfState: Readonly<Record<InitialState, TargetState>> = {
   STOPPED: "STOPPED",
 };
 
-const conflict = "Cannot complete request because of a conflicting operation (e.g. worker rebalance)";
+const etagOf = (entry: ConnectorEntry | null): string | null => entry && `"${entry.configVersion}"`;
 
 export class ConnectorsApi {
+  readonly changes: Changes;
   readonly #deps: ApiDeps;
 
   constructor(deps: ApiDeps) {
     this.#deps = deps;
+    this.changes = new Changes(deps);
   }
 
   #entry(name: string): ConnectorEntry {
@@ -86,22 +90,20 @@ export class ConnectorsApi {
     return { name: entry.name, connector: statusFields(own), tasks, type: this.#typeOf(entry) };
   }
 
-  /** Runs `change` if this worker is the leader, and otherwise forwards the request. */
-  async #asLeader(request: ApiRequest, change: () => Promise<ApiAnswer>): Promise<ApiAnswer> {
-    const { herder, send } = this.#deps;
-    if (herder.isLeader) return await change();
-    const forward = flagOf(request.query, "forward");
-    if (forward === false) throw new ApiError(409, conflict);
-    const url = herder.leaderUrl;
-    if (url === null) {
-      throw new ApiError(
-        409,
-        "Cannot complete request momentarily due to no known leader URL, " +
-          "likely because a rebalance was underway.",
-      );
-    }
-    // A request is forwarded at most twice, in case the leader has just changed.
-    return await send(url, forwarded(request, forward === null));
+  /** `before` is what the records were derived from. Throws 409 if that is not the latest configuration. */
+  async #store(
+    { ifMatch }: ApiRequest,
+    name: string,
+    before: ConnectorEntry | null,
+    records: readonly ConfigTopicRecord[],
+  ): Promise<void> {
+    const { herder } = this.#deps;
+    if (!herder.isLeader) throw new ApiError(409, conflict);
+    const latest = etagOf(herder.state.configs.get(name));
+    const isExpected = ifMatch === undefined || ifMatch === latest || (ifMatch === "*" && latest !== null);
+    if (isExpected && etagOf(before) === latest && (await herder.state.changeConnector(name, records)))
+      return;
+    throw new ApiError(409, `Another request has changed connector ${name}. Read it again and retry.`);
   }
 
   /** Throws an error that lists all problems. */
@@ -135,8 +137,10 @@ export class ConnectorsApi {
   get = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> =>
     ok(this.#info(this.#entry(params.name!), isReader));
 
-  config = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> =>
-    ok(this.#shownConfig(this.#entry(params.name!), isReader));
+  config = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
+    const entry = this.#entry(params.name!);
+    return { ...ok(this.#shownConfig(entry, isReader)), etag: etagOf(entry)! };
+  };
 
   /** The keys in which the body differs from the stored configuration. Only writers may test guesses. */
   differences = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
@@ -192,9 +196,10 @@ export class ConnectorsApi {
 
   // ---- Changing ----
 
-  create = (request: ApiRequest): Promise<ApiAnswer> =>
-    this.#asLeader(request, async () => {
-      const { body } = request;
+  create = (request: ApiRequest): Promise<ApiAnswer> => {
+    const { body } = request;
+    const name = isObject(body) && typeof body.name === "string" ? body.name.trim() : "";
+    return this.changes.run(request, name, async () => {
       if (!isObject(body)) throw new ApiError(400, "the body should be an object with name and config");
       const strange = Object.keys(body).find((key) => !["name", "config", "initial_state"].includes(key));
       if (strange !== undefined)
@@ -202,7 +207,6 @@ export class ConnectorsApi {
           400,
           `Unrecognized field "${strange}"; the known fields are name, config, initial_state`,
         );
-      const name = typeof body.name === "string" ? body.name.trim() : "";
       if (name === "") throw new ApiError(400, "the connector needs a name");
       checkName(name);
       const { state } = this.#deps.herder;
@@ -212,12 +216,13 @@ export class ConnectorsApi {
       if (state.configs.get(name) === null) await this.#validate(config);
       if (state.configs.get(name) !== null) throw new ApiError(409, `Connector ${name} already exists`);
       const target = targetOfState[initial];
-      await state.writeConfigs([
+      await this.#store(request, name, null, [
         ...(target === "STARTED" ? [] : [configRecords.target(name, target)]),
         configRecords.connector(name, config),
       ]);
       return await this.#created(name);
     });
+  };
 
   async #created(name: string): Promise<ApiAnswer> {
     const { isAlone, clock } = this.#deps;
@@ -234,50 +239,53 @@ export class ConnectorsApi {
     return { status: 201, body: this.#info(shown), location: `/connectors/${encodeURIComponent(name)}` };
   }
 
-  putConfig = (request: ApiRequest): Promise<ApiAnswer> =>
-    this.#asLeader(request, async () => {
-      const name = request.params.name!.trim();
-      return await this.#replaceConfig(name, readConfig(request.body, name));
-    });
+  putConfig = (request: ApiRequest): Promise<ApiAnswer> => {
+    const name = request.params.name!.trim();
+    return this.changes.run(request, name, () => this.#replaceConfig(request, name, request.body));
+  };
 
   patchConfig = (request: ApiRequest): Promise<ApiAnswer> =>
-    this.#asLeader(request, async () => {
+    this.changes.run(request, request.params.name!, async () => {
       const { name, config } = this.#entry(request.params.name!);
       if (!isObject(request.body))
         throw new ApiError(400, "the body should be an object of names and values");
       const merged = Object.entries({ ...config, ...request.body }).filter(([, value]) => value !== null);
-      return await this.#replaceConfig(name, readConfig(Object.fromEntries(merged), name));
+      return await this.#replaceConfig(request, name, Object.fromEntries(merged));
     });
 
-  async #replaceConfig(name: string, given: Config): Promise<ApiAnswer> {
-    const { state } = this.#deps.herder;
-    const config = withStoredSecrets(this.#deps.facts, given, state.configs.get(name)?.config);
-    if (state.configs.get(name) === null) checkName(name);
+  async #replaceConfig(request: ApiRequest, name: string, given: unknown): Promise<ApiAnswer> {
+    const before = this.#deps.herder.state.configs.get(name);
+    const config = withStoredSecrets(this.#deps.facts, readConfig(given, name), before?.config);
+    if (before === null) checkName(name);
     await this.#validate(config);
-    const isNew = state.configs.get(name) === null;
-    await state.writeConfigs([configRecords.connector(name, config)]);
-    return isNew ? await this.#created(name) : ok(this.#info(this.#entry(name)));
+    await this.#store(request, name, before, [configRecords.connector(name, config)]);
+    return before === null ? await this.#created(name) : ok(this.#info(this.#entry(name)));
   }
 
   delete = (request: ApiRequest): Promise<ApiAnswer> =>
-    this.#asLeader(request, async () => {
-      const { name } = this.#entry(request.params.name!);
-      await this.#deps.herder.state.writeConfigs(configRecords.deletion(name));
+    this.changes.run(request, request.params.name!, async () => {
+      const entry = this.#entry(request.params.name!);
+      await this.#store(request, entry.name, entry, configRecords.deletion(entry.name));
       return { status: 204 };
     });
 
-  async #setTarget({ params }: ApiRequest, target: TargetState, status: number): Promise<ApiAnswer> {
+  async #setTarget(request: ApiRequest, target: TargetState, status: number): Promise<ApiAnswer> {
+    const { state } = this.#deps.herder;
+    const name = request.params.name!;
+    const change = async (): Promise<ApiAnswer> => {
+      if (this.#entry(name).target !== target) await state.writeConfigs([configRecords.target(name, target)]);
+      return { status };
+    };
     // Another worker may have just changed the state.
-    await this.#deps.herder.state.readReportedConfigs();
-    const { name, target: before } = this.#entry(params.name!);
-    if (before !== target) await this.#deps.herder.state.writeConfigs([configRecords.target(name, target)]);
-    return { status };
+    await state.readReportedConfigs();
+    // The leader may be changing the offsets of a stopped connector.
+    const needsLeader = target === "STOPPED" || this.#entry(name).target === "STOPPED";
+    return await (needsLeader ? this.changes.run(request, name, change) : change());
   }
 
   pause = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "PAUSED", 202);
   resume = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "STARTED", 202);
-  stop = (request: ApiRequest): Promise<ApiAnswer> =>
-    this.#asLeader(request, () => this.#setTarget(request, "STOPPED", 204));
+  stop = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "STOPPED", 204);
 
   restart = async ({ params, query }: ApiRequest): Promise<ApiAnswer> => {
     const entry = this.#entry(params.name!);
@@ -319,12 +327,6 @@ export class ConnectorsApi {
       throw new ApiError(400, "Internal request missing required signature");
     throw new ApiError(403, "Internal request contained invalid signature.");
   };
-}
-
-function forwarded(request: ApiRequest, again: boolean): ApiRequest {
-  const url = new URL(request.path, "http://worker");
-  url.searchParams.set("forward", String(again));
-  return { ...request, path: url.pathname + url.search };
 }
 
 function checkName(name: string): void {

@@ -181,6 +181,14 @@ export class OffsetsApi {
     });
   }
 
+  /** A new leader does not wait for this change before it resumes the connector. */
+  async #confirm({ name }: ConnectorEntry, verb: string): Promise<ApiAnswer> {
+    await this.#deps.herder.state.readConfigs();
+    if (this.#entry(name).target !== "STOPPED")
+      throw new ApiError(409, `${name} was resumed while its offsets were ${verb}. Stop it and try again.`);
+    return ok({ message: `The offsets for this connector have been ${verb} successfully` });
+  }
+
   alter = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
     const entry = await this.#needStopped(params.name!);
     const offsets = readOffsets(body);
@@ -196,7 +204,7 @@ export class OffsetsApi {
     } else {
       await this.#changeSource(entry.name, settings, () => offsets);
     }
-    return ok({ message: "The offsets for this connector have been altered successfully" });
+    return await this.#confirm(entry, "altered");
   };
 
   /** The request is kept in the offset, where it survives restarts, so the connector stops for a moment. */
@@ -249,6 +257,6 @@ export class OffsetsApi {
         table.of(entry.name).map(({ partition }) => ({ partition, offset: null })),
       );
     }
-    return ok({ message: "The offsets for this connector have been reset successfully" });
+    return await this.#confirm(entry, "reset");
   };
 }

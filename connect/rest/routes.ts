@@ -10,6 +10,10 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
   const connectors = new ConnectorsApi(deps);
   const offsets = new OffsetsApi(deps);
   const plugins = new PluginsApi(deps);
+  const inTurn =
+    (change: Routes[string]): Routes[string] =>
+    (request) =>
+      connectors.changes.run(request, request.params.name!, () => change(request));
   const one = "/connectors/:name";
   return {
     "GET /": plugins.root,
@@ -35,8 +39,8 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
     [`GET ${one}/topics`]: connectors.topics,
     [`PUT ${one}/topics/reset`]: connectors.resetTopics,
     [`GET ${one}/offsets`]: offsets.redacted(offsets.get),
-    [`PATCH ${one}/offsets`]: offsets.redacted(offsets.alter),
-    [`DELETE ${one}/offsets`]: offsets.redacted(offsets.reset),
+    [`PATCH ${one}/offsets`]: inTurn(offsets.redacted(offsets.alter)),
+    [`DELETE ${one}/offsets`]: inTurn(offsets.redacted(offsets.reset)),
     "GET /connector-plugins": plugins.plugins,
     "GET /connector-plugins/:name/config": plugins.pluginConfig,
     "PUT /connector-plugins/:name/config/validate": plugins.validate,

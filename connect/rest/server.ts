@@ -60,9 +60,10 @@ function refuse(refusal: HttpRefusal, response: ServerResponse): void {
     .end(jsonText({ error_code: status, message }));
 }
 
-function responseOf({ status, body, location }: ApiAnswer, url: string): Response {
+function responseOf({ status, body, location, etag }: ApiAnswer, url: string): Response {
   const headers = new Headers({ "x-content-type-options": "nosniff" });
   if (location !== undefined) headers.set("location", new URL(location, url).href);
+  if (etag !== undefined) headers.set("etag", etag);
   if (body === undefined) return new Response(null, { status, headers });
   const isText = typeof body === "string";
   headers.set("content-type", isText ? "text/plain; version=0.0.4; charset=utf-8" : "application/json");
@@ -87,6 +88,7 @@ function createApp(routes: Routes, ofReaders: WeakSet<IncomingMessage>): App {
         query: url.searchParams,
         body: method === "GET" ? undefined : await readJson(env.incoming),
         authorization: req.header("authorization") ?? req.header("x-connect-authorization") ?? null,
+        ifMatch: req.header("if-match"),
         isReader: ofReaders.has(env.incoming),
       };
       return responseOf(await handler(request), req.url);
@@ -136,7 +138,7 @@ export async function sendRequest(
   request: ApiRequest,
   tls: ClientTls | null = null,
 ): Promise<ApiAnswer> {
-  const { method, path, body, authorization } = request;
+  const { method, path, body, authorization, ifMatch } = request;
   if (tls !== null && !url.startsWith("https:")) {
     const advice = "Give it an https listener too, or send the request to it yourself.";
     throw new ApiError(409, `The request is not forwarded to ${url}, which has no TLS. ${advice}`);
@@ -144,7 +146,7 @@ export async function sendRequest(
   try {
     const response = await fetchWith({ tls, authorization }, new URL(path, url), {
       method,
-      headers: { "content-type": "application/json" },
+      headers: { "content-type": "application/json", ...(ifMatch !== undefined && { "if-match": ifMatch }) },
       redirect: "error",
       signal: AbortSignal.timeout(forwardMs),
       ...(body !== undefined && { body: jsonText(body) }),

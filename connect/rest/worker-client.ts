@@ -14,6 +14,7 @@ export interface WorkerRequest {
   readonly body?: unknown;
   /** Also ends the reading of the response. */
   readonly signal: AbortSignal;
+  readonly ifMatch?: string | undefined;
   readonly redirect?: "error";
   readonly bytesMax?: number;
 }
@@ -22,6 +23,7 @@ export interface WorkerResponse {
   readonly ok: boolean;
   readonly status: number;
   readonly text: string;
+  readonly etag: string | null;
 }
 
 /** A name as one segment of a path. Null for those that a URL would resolve to another route. */
@@ -32,12 +34,12 @@ export function pathSegment(name: string): string | null {
 /** Rejects if no complete response arrives, or if it is larger than `bytesMax`. */
 export async function callWorker(
   { url, access }: WorkerTarget,
-  { path, body, bytesMax = Number.POSITIVE_INFINITY, ...request }: WorkerRequest,
+  { path, body, ifMatch, bytesMax = Number.POSITIVE_INFINITY, ...request }: WorkerRequest,
 ): Promise<WorkerResponse> {
   const address = new URL(new URL(url).origin + new URL(url).pathname.replace(/\/+$/, "") + path);
   const response = await fetchWith(access, address, {
     ...request,
-    headers: { "content-type": "application/json" },
+    headers: { "content-type": "application/json", ...(ifMatch !== undefined && { "if-match": ifMatch }) },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   const chunks: Uint8Array[] = [];
@@ -47,7 +49,8 @@ export async function callWorker(
     if (size > bytesMax) throw new RangeError(`the response has more than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
-  return { ok: response.ok, status: response.status, text: new TextDecoder().decode(Buffer.concat(chunks)) };
+  const text = new TextDecoder().decode(Buffer.concat(chunks));
+  return { ok: response.ok, status: response.status, text, etag: response.headers.get("etag") };
 }
 
 /** The worker's reason for a refusal. */

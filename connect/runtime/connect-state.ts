@@ -2,12 +2,21 @@
 // standalone worker keeps only the offsets in a topic.
 
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { AdminClient, ProducerClient, type TableRecord } from "../../client/shells.ts";
+import { AdminClient, Announcements, ProducerClient, type TableRecord } from "../../client/shells.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
-import { type ConfigCommand, ConfigState, type ConfigTopicRecord } from "../state/config-state.ts";
+import {
+  type ConfigCommand,
+  ConfigState,
+  type ConfigTopicRecord,
+  type ConnectorEntry,
+  configRecords,
+} from "../state/config-state.ts";
 import { OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
-import { StatusTable } from "../state/status-table.ts";
+import { StatusTable, workKey } from "../state/status-table.ts";
 import { barrierKeys, TableTopic } from "./table-topic.ts";
+
+/** A worker announces itself with a status for a connector of this name, which does not exist. */
+const announcementKey = workKey({ connector: "__ottla-worker", task: null });
 
 export interface ConnectStateDeps {
   readonly env: ClientEnv;
@@ -21,12 +30,16 @@ export class ConnectState {
   readonly statuses = new StatusTable();
   readonly offsets = new OffsetTable();
   readonly admin: AdminClient;
+  /** The workers that have written any status. That includes those of releases without announcements. */
+  readonly workers: Announcements;
   readonly #deps: ConnectStateDeps;
   readonly #producer: ProducerClient;
   readonly #offsetTopic: TableTopic;
   /** These are null for a standalone worker. */
   readonly #configTopic: TableTopic | null;
   readonly #statusTopic: TableTopic | null;
+  /** For `changeConnector`, by key. */
+  readonly #watchers = new Map<string, (value: unknown) => void>();
   #isOpen = false;
 
   constructor(deps: ConnectStateDeps) {
@@ -35,6 +48,10 @@ export class ConnectState {
     this.#deps = deps;
     this.admin = new AdminClient(env, connection);
     this.#producer = new ProducerClient(env, connection);
+    this.workers = new Announcements(env.clock, (url) => {
+      const value = { state: "UNASSIGNED", trace: null, worker_id: url.split("//")[1], generation: 0 };
+      return this.writeStatuses([{ key: announcementKey, value }]);
+    });
     const table = (
       name: keyof typeof topics,
       count: number,
@@ -62,11 +79,18 @@ export class ConnectState {
       : table("configs", 1, (record, offset) => this.#applyConfig(offset, parsed(record)));
     this.#statusTopic = isStandalone
       ? null
-      : table("statuses", partitions.statuses, (record) => this.statuses.apply(parsed(record)));
+      : table("statuses", partitions.statuses, (record) => this.#applyStatus(parsed(record)));
+  }
+
+  #applyStatus(record: ConfigTopicRecord): void {
+    const id = (record.value as { worker_id?: unknown } | null)?.worker_id;
+    if (typeof id === "string") for (const scheme of ["http", "https"]) this.workers.add(`${scheme}://${id}`);
+    if (record.key !== announcementKey) this.statuses.apply(record);
   }
 
   #applyConfig(offset: number, record: ConfigTopicRecord): void {
     const command = this.configs.apply(offset, record);
+    this.#watchers.get(record.key)?.(record.value);
     // Commands written before this worker started are not replayed.
     if (this.#isOpen) this.#deps.onConfigChange(command);
   }
@@ -80,6 +104,32 @@ export class ConnectState {
   async writeConfigs(records: readonly ConfigTopicRecord[]): Promise<void> {
     if (this.#configTopic !== null) return await this.#configTopic.append(records.map(written));
     for (const record of records) this.#applyConfig(this.configs.version, record);
+  }
+
+  /**
+   * Writes the records that create, replace or delete a connector, one call at a time. While the leader
+   * changes, another worker's change can get into the topic first. That one is then restored, because its
+   * caller was told that it succeeded, and the result is false.
+   */
+  async changeConnector(name: string, records: readonly ConfigTopicRecord[]): Promise<boolean> {
+    const { key } = configRecords.connector(name, {});
+    const own = JSON.stringify(records.find((record) => record.key === key)!.value);
+    const seen: { readonly isOwn: boolean; readonly entry: ConnectorEntry | null }[] = [];
+    this.#watchers.set(key, (value) => {
+      seen.push({ isOwn: JSON.stringify(value) === own, entry: this.configs.get(name) });
+    });
+    await this.writeConfigs(records).finally(() => this.#watchers.delete(key));
+    const at = seen.findIndex(({ isOwn }) => isOwn);
+    if (at <= 0) return true;
+    const { entry } = seen[at - 1]!;
+    if (seen.at(-1)!.isOwn) {
+      await this.writeConfigs(
+        entry === null
+          ? configRecords.deletion(name)
+          : [configRecords.target(name, entry.target), configRecords.connector(name, entry.config)],
+      );
+    }
+    return false;
   }
 
   async writeStatuses(records: readonly ConfigTopicRecord[]): Promise<void> {

@@ -1,10 +1,14 @@
 // shell: what a worker is assigned in its group. Members report what they run, the leader assigns the
 // connectors and tasks, and each rebalance also tells them whether outdated tasks are still running anywhere.
+//
+// Anyone who may read the group can join it. A member counts as a worker only once it has written to the
+// status topic. Until then it gets no work, requests or probes, and its assignments are not followed.
 
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { sleep } from "../../base/with-timeout.ts";
+import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { murmur2, readConnection } from "../../client/core.ts";
+import { isHttpUrl, readMemberData } from "../../client/shells.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import type { Config } from "../options.ts";
 import type { ConnectorEntry } from "../state/config-state.ts";
@@ -15,6 +19,8 @@ import type { ConnectState } from "./connect-state.ts";
 import { type GroupMemberData, WorkerGroup } from "./worker-group.ts";
 
 const probeMs = 400;
+/** How long an announcement may take to reach the other workers. */
+const announcementMs = 3_000;
 
 export interface GroupAssignmentDeps {
   readonly env: ClientEnv;
@@ -50,8 +56,22 @@ interface Assignment {
 }
 
 const encode = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
-const decode = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T;
 const hashOf = (config: Config | undefined): number => murmur2(encode(config ?? null));
+
+const areTexts = (items: readonly unknown[]): boolean => items.every((item) => typeof item === "string");
+
+const isSubscription = ({ workerId, url, version, owned, tasks = [] }: Subscription): boolean =>
+  isHttpUrl(url) &&
+  Number.isInteger(version) &&
+  areTexts(owned) &&
+  areTexts([workerId]) &&
+  tasks.every((task) => Array.isArray(task) && areTexts([task[0]]) && Number.isInteger(task[1]));
+
+const isAssignment = ({ leader, peers, version, work, draining = [] }: Assignment): boolean =>
+  peers.concat(leader).every(({ url }) => isHttpUrl(url)) &&
+  Number.isInteger(version) &&
+  areTexts(work) &&
+  areTexts(draining);
 
 /** The name of a connector or task in the group's protocol. */
 export function unitOf({ connector, task }: WorkName): string {
@@ -76,6 +96,12 @@ export class GroupAssignment {
   /** The last rebalance that this worker led. */
   #led = { units: new Set<string>(), assigned: new Set<string>(), workers: new Set<string>() };
   #delay: Timer | null = null;
+  /** From a leader that has not announced itself. The assignment is null if it was unreadable. */
+  #doubted: { leaderId: string; assignment: Assignment | null; sinceMs: number } | null = null;
+  /** The addresses of the members that this worker, as the leader, has left without work. */
+  #strangers: readonly string[] = [];
+  /** The members to which this worker has last announced itself. */
+  #audience = "";
 
   constructor(deps: GroupAssignmentDeps) {
     const { env, settings, groupId, workerId, onChange, onError } = deps;
@@ -90,12 +116,19 @@ export class GroupAssignment {
       heartbeatMs: settings.heartbeatMs,
       data: () => encode(this.#subscription()),
       assign: (members, ownId) => this.#assign(members, ownId),
-      onAssigned: (bytes, { isLeader }) => {
-        this.#set(decode<Assignment>(bytes), isLeader);
-        this.#hasJoined = true;
-        // The leader may have read more of the config topic since it made the assignment.
-        this.rebalanceIfOutdated();
-        onChange();
+      onAssigned: (bytes, { id, leaderId }) => {
+        const assignment = readMemberData(bytes, isAssignment);
+        const sinceMs =
+          this.#doubted?.leaderId === leaderId ? this.#doubted.sinceMs : env.clock.monotonicMs();
+        const audience = JSON.stringify(assignment?.peers ?? []);
+        // Compaction may have removed the announcement before a new member could read it.
+        if (audience !== this.#audience) void this.#announce(audience);
+        if (assignment !== null && (id === leaderId || this.#isPeer(assignment.leader.url))) {
+          this.#follow(assignment, id === leaderId);
+        } else {
+          this.#isLeader = false;
+          this.#doubted = { leaderId, assignment, sinceMs };
+        }
       },
       onLost: (reason) => {
         env.log.warn({ reason }, "this worker has lost its place in the group and is stopping its tasks");
@@ -106,7 +139,28 @@ export class GroupAssignment {
     });
   }
 
+  #isPeer(url: string): boolean {
+    return this.#deps.state.workers.has(url);
+  }
+
+  #announce(audience: string): Promise<void> {
+    this.#audience = audience;
+    return this.#deps.state.workers.announce(
+      this.#deps.url,
+      () => this.#audience === audience && !this.#isClosed,
+    );
+  }
+
+  #follow(assignment: Assignment, isLeader: boolean): void {
+    this.#set(assignment, isLeader);
+    this.#hasJoined = true;
+    // The leader may have read more of the config topic since it made the assignment.
+    this.rebalanceIfOutdated();
+    this.#deps.onChange();
+  }
+
   #set(assignment: Assignment | null, isLeader: boolean): void {
+    this.#doubted = null;
     this.#assignment = assignment;
     this.#units = new Set(assignment?.work);
     this.#isLeader = isLeader;
@@ -117,7 +171,17 @@ export class GroupAssignment {
   }
 
   get leaderUrl(): string | null {
-    return this.#assignment?.leader.url ?? null;
+    return this.#doubted === null ? (this.#assignment?.leader.url ?? null) : null;
+  }
+
+  get leaderProblem(): string | null {
+    return this.#doubted && `because the leader ${this.#strangerText()}`;
+  }
+
+  #strangerText(): string {
+    const { groupId, settings } = this.#deps;
+    const proof = `has not shown that it is a worker of ${groupId} by writing to ${settings.topics.statuses}`;
+    return `${proof}; upgrade it if it is an older worker, or else revoke its right to read the group`;
   }
 
   get generation(): number {
@@ -167,7 +231,14 @@ export class GroupAssignment {
 
   async #assign(joined: readonly GroupMemberData[], ownId: string): Promise<Map<string, Uint8Array>> {
     const { env, url, state } = this.#deps;
-    const members = joined.map(({ memberId, data }) => ({ memberId, ...decode<Subscription>(data) }));
+    const readable = joined.flatMap(({ memberId, data }) => {
+      const subscription = readMemberData(data, isSubscription);
+      return subscription === null ? [] : [{ ...subscription, memberId }];
+    });
+    const members = readable.filter((member) => member.memberId === ownId || this.#isPeer(member.url));
+    this.#strangers = readable.filter((member) => !members.includes(member)).map((member) => member.url);
+    if (members.length < joined.length)
+      env.log.warn({}, `a member gets no work, because it ${this.#strangerText()}`);
     // No barrier: a rebalance must end even if the topic refuses writes. Records that are read later cause
     // another rebalance.
     if (members.some(({ version }) => version > state.configs.version)) await state.readReportedConfigs();
@@ -189,7 +260,32 @@ export class GroupAssignment {
       version: state.configs.version,
       draining: [...new Set(outdated.map(([connector]) => connector))],
     };
-    return new Map(assignments.map(({ memberId, work }) => [memberId, encode({ ...common, work })]));
+    const work = new Map(assignments.map((one) => [one.memberId, one.work]));
+    return new Map(
+      joined.map(({ memberId }) => [memberId, encode({ ...common, work: work.get(memberId) ?? [] })]),
+    );
+  }
+
+  /** Acts on announcements that came after the rebalance, and deposes a leader that makes none. */
+  async #checkStrangers(): Promise<void> {
+    const { env, url } = this.#deps;
+    if (this.#isLeader && this.#strangers.some((stranger) => this.#isPeer(stranger))) {
+      this.#strangers = [];
+      this.rejoin();
+    }
+    if (this.#doubted === null) return;
+    const { leaderId, assignment, sinceMs } = this.#doubted;
+    if (assignment !== null && this.#isPeer(assignment.leader.url)) return this.#follow(assignment, false);
+    // If this worker's own announcement is missing too, the topic is at fault.
+    if (!this.#isPeer(url) || env.clock.monotonicMs() - sinceMs < announcementMs) return;
+    this.#doubted.sinceMs = env.clock.monotonicMs();
+    env.log.warn({}, `removing the group's leader, because it ${this.#strangerText()}`);
+    await this.#remove([leaderId], "the leader is not known to be a worker");
+  }
+
+  async #remove(ids: readonly string[], reason: string): Promise<void> {
+    const members = ids.map((memberId) => ({ memberId }));
+    await this.#deps.state.admin.removeGroupMembers(this.#deps.groupId, { members, reason }).catch(() => {});
   }
 
   /**
@@ -197,11 +293,13 @@ export class GroupAssignment {
    * after its session timeout, but its port refuses connections at once, so it can be removed sooner.
    */
   async run(): Promise<void> {
-    const { env, url: ownUrl, isRefused, state, groupId, settings } = this.#deps;
+    const { env, url: ownUrl, isRefused, settings } = this.#deps;
     const probes = new PeerProbes(settings.sessionTimeoutMs);
-    this.#group.start();
+    await withTimeout(env.clock, announcementMs, this.#announce(""), () => {});
+    if (!this.#isClosed) this.#group.start();
     while (!this.#isClosed) {
       await sleep(env.clock, probeMs);
+      if (!this.#isClosed) await this.#checkStrangers();
       if (this.#assignment === null) continue;
       const { peers, leader } = this.#assignment;
       const watched = (this.#isLeader ? peers : [leader]).filter(({ url }) => url !== ownUrl);
@@ -215,9 +313,10 @@ export class GroupAssignment {
       }
       if (dead.length === 0 || this.#isClosed) continue;
       env.log.warn({ members: dead.length }, "a worker has died; its tasks are being reassigned");
-      const members = dead.map(({ memberId }) => ({ memberId }));
-      const reason = "nothing listens at the worker's address";
-      await state.admin.removeGroupMembers(groupId, { members, reason }).catch(() => {});
+      await this.#remove(
+        dead.map(({ memberId }) => memberId),
+        "nothing listens at the worker's address",
+      );
     }
   }
 

@@ -94,6 +94,11 @@ export class Herder {
     return this.isLeader ? this.#deps.url : this.#group!.leaderUrl;
   }
 
+  /** Why the group's leader is not trusted, or null. */
+  get leaderProblem(): string | null {
+    return this.#group?.leaderProblem ?? null;
+  }
+
   get generation(): number {
     return this.#group?.generation ?? 0;
   }

@@ -31,7 +31,7 @@ export interface WorkerGroupDeps {
   readonly data: () => Uint8Array;
   /** Called on the leader. Resolves with the assignment of each member. */
   readonly assign: (members: readonly GroupMemberData[], ownId: string) => Promise<Map<string, Uint8Array>>;
-  readonly onAssigned: (assignment: Uint8Array, member: { id: string; isLeader: boolean }) => void;
+  readonly onAssigned: (assignment: Uint8Array, member: { id: string; leaderId: string }) => void;
   /** Other members may already have this member's tasks. */
   readonly onLost: (reason: string) => void;
   /** The group has refused this member permanently. */
@@ -130,14 +130,14 @@ export class WorkerGroup {
       if (action.kind !== "none") return this.#joinAgain(action);
       this.#memberId = joined.memberId;
       this.#generation = joined.generationId;
-      const isLeader = joined.leader === joined.memberId;
-      const assignments = isLeader
-        ? await this.#deps.assign(
-            joined.members.map(({ memberId, metadata }) => ({ memberId, data: metadata })),
-            joined.memberId,
-          )
-        : new Map<string, Uint8Array>();
-      return await this.#sync(isLeader, assignments);
+      const assignments =
+        joined.leader === joined.memberId
+          ? await this.#deps.assign(
+              joined.members.map(({ memberId, metadata }) => ({ memberId, data: metadata })),
+              joined.memberId,
+            )
+          : new Map<string, Uint8Array>();
+      return await this.#sync(joined.leader, assignments);
     } catch (error) {
       env.log.debug({ reason: asError(error).message }, "the worker could not join its group");
       return this.#joinAgain(actionForFailure(error));
@@ -149,7 +149,7 @@ export class WorkerGroup {
     return action;
   }
 
-  async #sync(isLeader: boolean, assignments: ReadonlyMap<string, Uint8Array>): Promise<ErrorAction> {
+  async #sync(leaderId: string, assignments: ReadonlyMap<string, Uint8Array>): Promise<ErrorAction> {
     const { groupId, sessionTimeoutMs } = this.#deps;
     const body = (version: number) => ({
       groupId,
@@ -162,7 +162,7 @@ export class WorkerGroup {
     const synced = await this.#coordinator.waitingRequest(apis.SyncGroup, body, { timeoutMs });
     const action = actionFor(`sync with group ${groupId}`, synced.errorCode, synced);
     if (action.kind !== "none") return this.#joinAgain(action);
-    this.#deps.onAssigned(synced.assignment, { id: this.#memberId, isLeader });
+    this.#deps.onAssigned(synced.assignment, { id: this.#memberId, leaderId });
     return action;
   }
 

@@ -3,7 +3,7 @@
 import { randomUuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { type Assignor, asError, hasBrokerCode, isRetriable } from "../../client/core.ts";
-import { ConsumerClient } from "../../client/shells.ts";
+import { ConsumerClient, isHttpUrl, readMemberData } from "../../client/shells.ts";
 import type { NodeDeps } from "./schemas-topic.ts";
 
 const sessionTimeoutMs = 10_000;
@@ -22,13 +22,10 @@ interface Claim {
 }
 
 function readClaim(data: Uint8Array | null): Claim | null {
-  try {
-    const { node, url, writerIn } = JSON.parse(Buffer.from(data ?? []).toString()) as Claim;
-    const isValid = typeof node === "string" && Number.isInteger(writerIn) && /^https?:\/\//.test(url);
-    return isValid ? { node, url, writerIn } : null;
-  } catch {
-    return null;
-  }
+  const isValid = ({ node, url, writerIn }: Claim): boolean =>
+    typeof node === "string" && Number.isInteger(writerIn) && isHttpUrl(url);
+  const claim = readMemberData(data, isValid);
+  return claim && { node: claim.node, url: claim.url, writerIn: claim.writerIn };
 }
 
 export interface ElectionDeps extends NodeDeps {

@@ -113,19 +113,11 @@ export class RegistryNode {
     this.#chosen = writer;
     if (writer.isSelf) {
       this.#writer.takeOver();
-      void this.#announce(writer);
+      void this.#topic.writers.announce(
+        writer.url,
+        () => this.#chosen === writer && this.#phase !== "stopping",
+      );
     } else void this.#writer.resign();
-  }
-
-  /** Tries until it succeeds or the group chooses again. */
-  async #announce(writer: ChosenWriter): Promise<void> {
-    while (this.#chosen === writer && this.#phase !== "stopping") {
-      try {
-        return await this.#topic.announceWriter(writer.url);
-      } catch {
-        await sleep(this.#deps.env.clock, retryMs);
-      }
-    }
   }
 
   async #write(request: RegistryRequest, forward: Forward): Promise<RegistryResponse> {
@@ -147,8 +139,7 @@ export class RegistryNode {
 
   async #forward(request: RegistryRequest, forward: Forward): Promise<WriteResult> {
     const { url } = this.#chosen!;
-    // Joining the group takes only the right to read it. That must not be enough to be sent callers' logins.
-    if (!this.#topic.hasAnnouncedWriter(url)) {
+    if (!this.#topic.writers.has(url)) {
       const { groupId, topic } = this.#deps;
       const reason = `the group ${groupId} has chosen ${url}, which has not written to ${topic}`;
       return notWritten(errorCodes.noLeader, reason);

@@ -3,7 +3,15 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { SharedRounds } from "../../base/shared-rounds.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { asError, ClientError, type ConnectionConfig, isRetriable } from "../../client/core.ts";
-import { AdminClient, ConsumerClient, ensureTopic, ProducerClient } from "../../client/shells.ts";
+import {
+  AdminClient,
+  Announcements,
+  ConsumerClient,
+  ensureTopic,
+  isHttpUrl,
+  ProducerClient,
+  readMemberData,
+} from "../../client/shells.ts";
 import { replay } from "../core/replay.ts";
 import { emptyState, type RegistryState } from "../core/state.ts";
 
@@ -17,8 +25,6 @@ const barrierKey = Buffer.from('{"keytype":"NOOP","subject":"ottla-barrier","mag
 const writerKey = Buffer.from('{"keytype":"NOOP","subject":"ottla-writer","magic":0}');
 const uncleanSetting = "unclean.leader.election.enable";
 
-const writerValue = (url: string): string => JSON.stringify({ url });
-
 export interface NodeDeps {
   readonly env: ClientEnv;
   readonly connection: ConnectionConfig;
@@ -30,14 +36,14 @@ export interface NodeDeps {
 }
 
 export class SchemasTopic {
+  /** The nodes that have proved that they may write to the topic. */
+  readonly writers: Announcements;
   readonly #deps: NodeDeps;
   readonly #admin: AdminClient;
   readonly #consumer: ConsumerClient;
   readonly #producer: ProducerClient;
   readonly #ends = new SharedRounds(() => this.#inTime(this.#findEnd()).then((end) => this.readUpTo(end)));
   readonly #barriers = new SharedRounds(() => this.#passBarrier());
-  /** The values of `writerKey`. A deposed writer's record can arrive last, so earlier ones are kept. */
-  readonly #writers = new Set<string>();
   #state = emptyState;
   #lastBarrierMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
@@ -53,6 +59,10 @@ export class SchemasTopic {
       offsetReset: "error",
     });
     this.#producer = new ProducerClient(env, { ...connection, lingerMs: 0 });
+    this.writers = new Announcements(env.clock, (url) => {
+      const value = Buffer.from(JSON.stringify({ url }));
+      return this.#producer.send({ topic: deps.topic, partition: 0, key: writerKey, value });
+    });
   }
 
   /** The same object until a record arrives. */
@@ -94,16 +104,6 @@ export class SchemasTopic {
    */
   catchUpWithProof(): Promise<void> {
     return this.#inTime(this.#barriers.join());
-  }
-
-  /** Proves to the other nodes that the node at `url` may write to the topic. */
-  async announceWriter(url: string): Promise<void> {
-    const value = Buffer.from(writerValue(url));
-    await this.#producer.send({ topic: this.#deps.topic, partition: 0, key: writerKey, value });
-  }
-
-  hasAnnouncedWriter(url: string): boolean {
-    return this.#writers.has(writerValue(url));
   }
 
   /** Resolves once every record before `end` is in the state or was aborted. Rejects after the timeout. */
@@ -161,7 +161,8 @@ export class SchemasTopic {
         for await (const { records } of this.#consumer.batches()) {
           const changes = records.filter(({ key, value }) => {
             if (key === null || !writerKey.equals(key)) return key === null || !barrierKey.equals(key);
-            if (value !== null) this.#writers.add(Buffer.from(value).toString());
+            const writer = readMemberData<{ url: string }>(value, ({ url }) => isHttpUrl(url));
+            if (writer !== null) this.writers.add(writer.url);
             return false;
           });
           this.#state = replay(this.#state, changes, md5);
