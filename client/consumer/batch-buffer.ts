@@ -112,8 +112,9 @@ export class BatchBuffer {
   /**
    * For searches: drops the next batch if all its records are visible and in [from, end), and their
    * uncompressed bytes do not contain one of `needles`. Otherwise returns null and leaves it to `take`.
+   * A batch that contains `keep` is never dropped.
    */
-  skipWithout(needles: readonly Buffer[], from: number, end: number): SkippedBatch | null {
+  skipWithout(needles: readonly Buffer[], from: number, end: number, keep?: Buffer): SkippedBatch | null {
     const chunk = this.#chunks[0];
     if (chunk === undefined || needles.length === 0) return null;
     const { bytes, at } = chunk;
@@ -123,7 +124,7 @@ export class BatchBuffer {
     if (!verifyCrc(bytes, at, this.#codecs) || !this.#isVisible(chunk)) return null;
     const { buffer, byteOffset, length } = plainRecords(bytes, at, this.#codecs);
     const plain = Buffer.from(buffer, byteOffset, length);
-    if (needles.every((needle) => plain.includes(needle))) return null;
+    if (needles.every((needle) => plain.includes(needle)) || (keep && plain.includes(keep))) return null;
     this.#advance(chunk, wholeBatchBytes(bytes, at));
     const timestamp = header.maxTimestamp(bytes, at);
     return { offset, nextOffset, timestamp, count: header.recordCount(bytes, at), bytes: length };

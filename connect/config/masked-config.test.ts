@@ -50,8 +50,9 @@ it("masks every option of a connector that the worker lacks, which another worke
 });
 
 it("takes a new secret, and leaves the mask's text alone where it stands for none", () => {
-  const given = { ...stored, pin: "5678", "transforms.mask.replacement": "[hidden]" };
-  expect(withStoredSecrets(worker, given, { ...stored, "transforms.mask.replacement": "***" })).toEqual(
-    given,
-  );
+  const mask = { transforms: "mask", "transforms.mask.type": "MaskField$Value" };
+  const given = { ...stored, ...mask, pin: "5678", "transforms.mask.replacement": "[hidden]" };
+  expect(
+    withStoredSecrets(worker, given, { ...stored, ...mask, "transforms.mask.replacement": "***" }),
+  ).toEqual(given);
 });

@@ -1,60 +1,52 @@
-// core: masks the literal secrets of a stored configuration for the REST API, and restores them when a tool
-// sends back what it has read.
+// core: masks a stored configuration for the REST API, and restores its hidden values when a tool sends back
+// what it has read.
 import { ConfigError } from "../errors.ts";
-import { type Config, type OptionTable, secret, text } from "../options.ts";
+import { type Config, declaredName } from "../options.ts";
+import { isHidden, masked, type OptionTypes, readersRedactor } from "./masking.ts";
 import { allOptions, type ResolveContext } from "./resolve-connector.ts";
-import { hidden, redactorFor, redactTree, shownValue } from "./secrets.ts";
+import { hidden, type Redact, redactorFor } from "./secrets.ts";
 import { resolveVariables } from "./variables.ts";
 
-/** Any option of a connector that this worker lacks may be a secret. */
-const unknownOptions: OptionTable = {
-  "*": secret(""),
-  ...Object.fromEntries(
-    ["name", "connector.class", "transforms*", "predicates*"].map((key) => [key, text("")]),
-  ),
-};
-
-/** The options by which the secrets of a configuration are recognized. */
-export function maskingTable(worker: ResolveContext, config: Config): OptionTable {
-  const type = worker.types.find(config["connector.class"]?.trim() ?? "", config);
-  return { ...(type === null && unknownOptions), ...allOptions(type, config, worker) };
-}
-
-/** Each value is masked by itself. Hiding a user name because it equals the password would reveal both. */
-function maskedValue(table: OptionTable, key: string, value: string): string {
-  return shownValue(table, key, value, redactorFor({ [key]: value }, table));
+function typesOf(worker: ResolveContext, config: Config): OptionTypes {
+  const table = allOptions(
+    worker.types.find(config["connector.class"]?.trim() ?? "", config),
+    config,
+    worker,
+  );
+  return {
+    get(key) {
+      const option = table[declaredName(table, key) ?? ""];
+      return option?.unimplemented === undefined ? option?.type : undefined;
+    },
+  };
 }
 
 export function maskedConfig(worker: ResolveContext, config: Config): Config {
-  const table = maskingTable(worker, config);
-  const entries = Object.entries(config).map(([key, value]) => [key, maskedValue(table, key, value)]);
-  return Object.fromEntries(entries);
+  return masked(typesOf(worker, config), config);
 }
 
-/** Hides a connector's secrets wherever they occur, such as in its offsets. */
-export function maskedTree(worker: ResolveContext, raw: Config, value: unknown): unknown {
-  const { config, variables } = resolveVariables(raw, worker);
-  return redactTree(value, redactorFor(config, maskingTable(worker, raw), variables));
+/** For text that may quote a connector's settings. */
+export function redactorForReaders(worker: ResolveContext, raw: Config): Redact {
+  return readersRedactor(typesOf(worker, raw), raw, resolveVariables(raw, worker).variables);
 }
-
-const standIn = "stand-in-for-a-secret";
 
 /**
- * Replaces each value that is the masked form of the stored one with the stored one. Throws ConfigError if a
- * mask remains in the place of a secret, because it would be used as the password.
+ * Replaces each mask with the stored value. Throws ConfigError if a mask remains in the place of a secret,
+ * because it would be used as the password.
  */
 export function withStoredSecrets(worker: ResolveContext, given: Config, stored: Config = {}): Config {
-  if (!Object.values(given).some((value) => value.includes(hidden))) return given;
-  const masked = maskedConfig(worker, stored);
-  const table = maskingTable(worker, given);
   const entries = Object.entries(given).map(([key, value]) => {
     if (!value.includes(hidden)) return [key, value];
-    // The second form comes from a worker of the group that lacks the connector.
-    const isMask = value === masked[key] || value === maskedValue(unknownOptions, key, stored[key] ?? "");
-    if (isMask) return [key, stored[key]];
-    // Elsewhere the text is ordinary, such as in the replacement of a masking transform.
-    const filled = value.replaceAll(hidden, standIn);
-    if (maskedValue(table, key, filled) === filled) return [key, value];
+    // The text can be meant literally, as the replacement of a masking transform.
+    const isLiteral =
+      /^transforms\..+\.replacement$/.test(key) && !isHidden(typesOf(worker, given), key, stored[key] ?? "x");
+    if (value === hidden && isLiteral) return [key, value];
+    // Workers of earlier releases mask only a part of some values.
+    const partlyMasked = (text: string): string => redactorFor({ [key]: text }, {})(text);
+    if (Object.hasOwn(stored, key) && [hidden, partlyMasked(stored[key]!)].includes(value))
+      return [key, stored[key]];
+    const filled = value.replaceAll(hidden, "stand-in-for-a-secret");
+    if (value !== hidden && partlyMasked(filled) === filled) return [key, value];
     const reason = "which stands for a secret only in an unchanged value of an existing connector";
     throw new ConfigError(`${key} contains ${hidden}, ${reason}; send the secret itself, or a variable`, key);
   });

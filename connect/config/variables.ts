@@ -35,6 +35,8 @@ export function hasVariables(text: string): boolean {
   return text.search(variablePattern) >= 0;
 }
 
+export const withoutVariables = (text: string): string => text.replace(variablePattern, "");
+
 function nameOf(provider: string, reference: string): VariableName {
   const colon = reference.lastIndexOf(":");
   return { provider, path: reference.slice(0, Math.max(0, colon)), key: reference.slice(colon + 1) };

@@ -2,10 +2,10 @@
 // restart of a task to the worker that runs it.
 import type { Clock } from "../../base/ports/clock.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { maskedConfig, maskingTable, withStoredSecrets } from "../config/masked-config.ts";
+import { maskedConfig, redactorForReaders, withStoredSecrets } from "../config/masked-config.ts";
 import { type InitialState, readConfigObject, readInitialState } from "../config/properties.ts";
 import { allOptions, redactorOf } from "../config/resolve-connector.ts";
-import { shownValue } from "../config/secrets.ts";
+import { redactTree, shownValue } from "../config/secrets.ts";
 import type { TaskPolicy } from "../config/task-policy.ts";
 import { problemText } from "../config/validation.ts";
 import { isObject } from "../data/schema.ts";
@@ -42,6 +42,11 @@ const targetOfState: Readonly<Record<InitialState, TargetState>> = {
   STOPPED: "STOPPED",
 };
 
+type Caller = { readonly isReader?: boolean | undefined };
+
+/** Fields that cannot quote a setting. */
+const labels = new Set(["state", "worker_id", "version", "connector", "level", "time", "last_progress"]);
+
 const etagOf = (entry: ConnectorEntry | null): string | null => entry && `"${entry.configVersion}"`;
 
 export class ConnectorsApi {
@@ -74,20 +79,21 @@ export class ConnectorsApi {
   }
 
   /** For its own tasks, this worker has a newer time of progress than the status topic. */
-  #taskStatus(connector: string, id: number): object | null {
+  #taskStatus(caller: Caller, connector: string, id: number): object | null {
     const { state, jobs } = this.#deps.herder;
     const status = state.statuses.get({ connector, task: id });
     if (status === null) return null;
     const lastProgressMs = jobs.get(`${connector}-${id}`)?.metrics?.lastProgressMs ?? status.lastProgressMs;
-    return { id, ...statusFields({ ...status, lastProgressMs }) };
+    return { id, ...this.#forCaller(caller, connector, statusFields({ ...status, lastProgressMs })) };
   }
 
-  #status(entry: ConnectorEntry): object {
+  #status(entry: ConnectorEntry, caller: Caller = {}): object {
     const { statuses } = this.#deps.herder.state;
     const own = statuses.get({ connector: entry.name, task: null });
     if (own === null) throw notFound(`No status found for connector ${entry.name}`);
-    const tasks = entry.tasks.flatMap((_task, id) => this.#taskStatus(entry.name, id) ?? []);
-    return { name: entry.name, connector: statusFields(own), tasks, type: this.#typeOf(entry) };
+    const tasks = entry.tasks.flatMap((_task, id) => this.#taskStatus(caller, entry.name, id) ?? []);
+    const connector = this.#forCaller(caller, entry.name, statusFields(own));
+    return { name: entry.name, connector, tasks, type: this.#typeOf(entry) };
   }
 
   /** `before` is what the records were derived from. Throws 409 if that is not the latest configuration. */
@@ -112,9 +118,31 @@ export class ConnectorsApi {
     if (problems.size > 0) throw new ApiError(400, problemText(problems));
   }
 
+  /** Removes a connector's hidden values from what a status, report or log line says in words. */
+  #forCaller<T extends object>({ isReader }: Caller, name: string, fields: T): T {
+    if (!isReader) return fields;
+    const { facts, herder } = this.#deps;
+    const redact = redactorForReaders(facts, herder.state.configs.get(name)?.config ?? {});
+    const entries = Object.entries(fields).map(([key, value]) => [
+      key,
+      labels.has(key) ? value : redactTree(value, redact),
+    ]);
+    return Object.fromEntries(entries);
+  }
+
+  /** A reader gets nothing about a deleted connector, whose hidden values are unknown. */
+  reports(request: ApiRequest, all: readonly { readonly connector: string | null }[]): ApiAnswer {
+    const { configs } = this.#deps.herder.state;
+    const known = all.filter(
+      ({ connector }) => !request.isReader || connector === null || configs.get(connector) !== null,
+    );
+    return ok(known.map((one) => this.#forCaller(request, one.connector ?? "", one)));
+  }
+
   // ---- Reading ----
 
-  list = async ({ query, isReader }: ApiRequest): Promise<ApiAnswer> => {
+  list = async (request: ApiRequest): Promise<ApiAnswer> => {
+    const { query, isReader } = request;
     const entries = this.#deps.herder.state.configs.connectors;
     const expanded = query.getAll("expand");
     if (expanded.length === 0) return ok(entries.map(({ name }) => name));
@@ -123,7 +151,7 @@ export class ConnectorsApi {
       if (expanded.includes("info")) parts.info = this.#info(entry, isReader);
       if (expanded.includes("status")) {
         try {
-          parts.status = this.#status(entry);
+          parts.status = this.#status(entry, request);
         } catch (error) {
           // A connector that was just created has no status yet.
           if (!(error instanceof ApiError)) throw error;
@@ -149,28 +177,31 @@ export class ConnectorsApi {
     return ok(Object.keys({ ...stored, ...given }).filter((key) => stored[key] !== given[key]));
   };
 
-  status = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+  status = async (request: ApiRequest): Promise<ApiAnswer> => {
+    const { params } = request;
     const { herder } = this.#deps;
     const entry = herder.state.configs.get(params.name!);
     if (entry === null) throw notFound(`No status found for connector ${params.name}`);
-    return ok(this.#status(entry));
+    return ok(this.#status(entry, request));
   };
 
   tasks = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
     const { facts, masksSecrets } = this.#deps;
     const { name, config: own, tasks } = this.#entry(params.name!);
     const type = facts.types.find(own["connector.class"] ?? "", own);
-    const table = masksSecrets || isReader ? maskingTable(facts, own) : allOptions(type, own, facts);
+    const table = allOptions(type, own, facts);
     const redact = redactorOf(facts, own);
     const shown = (config: Config): Config =>
-      Object.fromEntries(
-        Object.entries(config).map(([key, value]) => [key, shownValue(table, key, value, redact)]),
-      );
+      masksSecrets || isReader
+        ? maskedConfig(facts, config)
+        : Object.fromEntries(
+            Object.entries(config).map(([key, value]) => [key, shownValue(table, key, value, redact)]),
+          );
     return ok(tasks.map((config, task) => ({ id: { connector: name, task }, config: shown(config) })));
   };
 
-  taskStatus = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const status = this.#taskStatus(params.name!, Number(params.task));
+  taskStatus = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
+    const status = this.#taskStatus({ isReader }, params.name!, Number(params.task));
     if (status === null) throw notFound(`No status found for task ${params.name}-${params.task}`);
     return ok(status);
   };

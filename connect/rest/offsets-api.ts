@@ -5,8 +5,9 @@ import { hasBrokerCode } from "../../client/core.ts";
 import { AdminClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
-import { maskedTree } from "../config/masked-config.ts";
+import { redactorForReaders } from "../config/masked-config.ts";
 import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
+import { redactTree } from "../config/secrets.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
 import {
@@ -74,13 +75,13 @@ export class OffsetsApi {
   redacted(handle: Routes[string]): Routes[string] {
     return async (request) => {
       const { config } = this.#entry(request.params.name!);
+      const redact = (request.isReader ? redactorForReaders : redactorOf)(this.#deps.facts, config);
       try {
         const answer = await handle(request);
-        if (!request.isReader) return answer;
-        return { ...answer, body: maskedTree(this.#deps.facts, config, answer.body) };
+        return request.isReader ? { ...answer, body: redactTree(answer.body, redact) } : answer;
       } catch (error) {
         const { status, message } = apiErrorOf(error);
-        throw new ApiError(status, redactorOf(this.#deps.facts, config)(message));
+        throw new ApiError(status, redact(message));
       }
     };
   }

@@ -92,7 +92,8 @@ export class PluginsApi {
     const { facts, clock, herder } = this.#deps;
     const given = readConfigObject(body);
     const stored = herder.state.configs.get(given.name ?? "")?.config;
-    const config = withStoredSecrets(facts, { "connector.class": params.name!, ...given }, stored);
+    const sent = { "connector.class": params.name!, ...given };
+    const config = withStoredSecrets(facts, sent, stored);
     const type = facts.types.need(config);
     if (facts.types.find(params.name!, config) !== type) {
       throw new ApiError(
@@ -104,7 +105,7 @@ export class PluginsApi {
     const problems = new Map(found.problems);
     const ofName = nameProblem(config.name ?? "");
     if (ofName !== null) problems.set("name", ofName);
-    return ok(validationAnswer(type, config, facts, { problems, warnings: found.warnings }));
+    return ok(validationAnswer(type, sent, facts, { problems, warnings: found.warnings }));
   };
 
   loggers = async (): Promise<ApiAnswer> => {

@@ -48,9 +48,14 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
     "GET /admin/loggers/:name": plugins.logger,
     "PUT /admin/loggers/:name": plugins.setLogger,
     [`POST /ottla${one}/differences`]: connectors.differences,
-    [`POST /ottla${one}/snapshot`]: offsets.redacted(offsets.backfill),
-    "GET /ottla/tasks": async () => ok(describeTasks(deps.herder)),
-    "GET /ottla/logs": async ({ query }) =>
-      ok(deps.lines.since(Number(query.get("after") ?? 0), query.get("connector"))),
+    [`POST /ottla${one}/snapshot`]: inTurn(offsets.redacted(offsets.backfill)),
+    "GET /ottla/tasks": async (request) => connectors.reports(request, describeTasks(deps.herder)),
+    "GET /ottla/logs": async (request) => {
+      const { query } = request;
+      return connectors.reports(
+        request,
+        deps.lines.since(Number(query.get("after") ?? 0), query.get("connector")),
+      );
+    },
   };
 }

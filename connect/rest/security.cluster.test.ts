@@ -42,6 +42,15 @@ const vault = source({
     yield* [];
   },
 });
+const quoting = source({
+  options: { body: text("") },
+  async *read({ options, log }) {
+    const message = `unknown code ${JSON.parse(options.body).code}`;
+    log(message);
+    yield* [];
+    throw new Error(message);
+  },
+});
 const feed = source({
   options: { url: text("") },
   start: { url: "" },
@@ -65,7 +74,7 @@ const logged: string[] = [];
 
 function start(
   settings: Record<string, string>,
-  connectors: ConnectWorkerOptions["connectors"] = { vault, feed },
+  connectors: ConnectWorkerOptions["connectors"] = { vault, feed, quoting },
 ): Promise<ConnectWorker> {
   const log = logThrough((level, fields, message) =>
     logged.push(`${level} ${message} ${JSON.stringify(fields)}`),
@@ -149,7 +158,7 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
       ...config,
       name: "masked",
       pin: "[hidden]",
-      url: "postgres://app:[hidden]@db/shop",
+      url: "[hidden]",
     });
     const put = await ask("ada", "PUT", path, { ...shown, user: "edited" });
     await expect.poll(() => started).toContain(`edited 1234-pin ${config.url}`);
@@ -178,8 +187,25 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
       initialState: "RUNNING",
     });
     await expect.poll(async () => (await ask("ada", "GET", "/connectors/feed/offsets")).text).toContain(url);
-    expect((await ask("bob", "GET", "/connectors/feed/offsets")).text).toContain("app:[hidden]@db");
+    expect((await ask("bob", "GET", "/connectors/feed/offsets")).text).toContain('"url":"[hidden]"');
     await ask("ada", "DELETE", "/connectors/feed");
+  });
+
+  it("shows a reader no part of a free-form value, wherever a connector quotes it", async () => {
+    const own = { "connector.class": "quoting", topic: "t", body: '{"code" : "some-leak"}' };
+    await ask("ada", "PUT", "/connectors/quoting/config", { ...own, "errors.restart": "never" });
+    const paths = ["", "/config", "/tasks", "/status", "/tasks/0/status"].map(
+      (path) => `/connectors/quoting${path}`,
+    );
+    await expect.poll(async () => (await ask("ada", "GET", paths[3]!)).text).toContain("some-leak");
+    paths.push("/connectors?expand=status&expand=info", "/ottla/logs", "/ottla/tasks");
+    const answers = paths.flatMap((path) =>
+      [leader, follower].map(({ url }) => ask("bob", "GET", url + path)),
+    );
+    const shown = JSON.stringify(await Promise.all(answers));
+    expect(shown).toContain("unknown [hidden] [hidden]");
+    expect(shown).not.toContain("some-leak");
+    await ask("ada", "DELETE", "/connectors/quoting");
   });
 
   it.each([

@@ -85,6 +85,44 @@ describe("with an Ottla worker", { timeout: 60_000 }, () => {
   });
 });
 
+it("refuses to save over a configuration that is newer than the editor's", { timeout: 60_000 }, async () => {
+  await using worker = await TestWorker.start(cluster, { vault });
+  await using shown = await consoleFor(worker.worker.localUrl);
+  const { connect } = shown.api;
+  await worker.put("vault", { topics: "orders", address: "db", pin: password });
+  const { revision } = (await (await connect.connector.$get({ query: { name: "vault" } })).json()).data;
+  const save = (count: string) =>
+    connect.save.$post({ json: { ...draftOf("vault", false, { "tasks.max": count }).json, revision } });
+  expect([(await save("2")).status, (await save("3")).status]).toEqual([200, 409]);
+  expect(worker.worker.herder.state.configs.get("vault")?.config["tasks.max"]).toBe("2");
+});
+
+it("masks a config topic of any name, however its records are read", { timeout: 60_000 }, async () => {
+  const topic = "any-name";
+  await cluster.createTopic(topic, { partitions: 1 });
+  const producer = cluster.producer();
+  const send = (key: string, properties: object) =>
+    producer.send({ topic, key, value: JSON.stringify({ properties }) });
+  await send("connector-a", { "connector.class": "x.Sink", pin: password });
+  await send("task-a-0", { "task.class": "x.Task", pin: password });
+  await send("task-1", { colour: "red" });
+  await using shown = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
+  const { read, records } = shown.api;
+  const search = async (text: string) => {
+    const conditions = [{ field: "value", operator: "contains", text } as const];
+    return await (await read.records.search.$post({ json: { topic, conditions } })).text();
+  };
+  const matches = async (text: string) => (await search(text)).match(/"key":/g)?.length ?? 0;
+  expect([await matches(password), await matches("[hidden]"), await matches("red")]).toEqual([0, 2, 1]);
+
+  const topicId = /"topicId":"([^"]+)"/.exec(await search("red"))![1]!;
+  const place = { partition: 0, offset: 0 };
+  const download = await read.records.download.$post({ json: { topic, topicId, places: [place] } });
+  expect(await download.text()).toMatch(/x\.Sink.*pin[\\":]+\[hidden\]/);
+  const copy = await records.copy.$post({ json: { topic, topicId, ...place, to: { topic: "orders" } } });
+  expect(copy.status).toBe(403);
+});
+
 async function fakeWorker(respond: (path: string, response: ServerResponse) => unknown) {
   const calls: string[] = [];
   const server = createServer((request, response) => {

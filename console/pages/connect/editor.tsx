@@ -40,6 +40,7 @@ type Edits = ReadonlyMap<string, string | null>;
 function useDraft(connector: ConnectorView | undefined) {
   const [name, setName] = useState(connector?.name ?? "");
   const [plugin, setPlugin] = useState(connector?.className ?? "");
+  const [revision] = useState(connector?.revision);
   const [edits, setEdits] = useState<Edits>(new Map());
   const [checked, setChecked] = useState<Verdict & { readonly of: string }>();
   const stored = new Map(connector?.settings.map((setting) => [setting.name, setting]));
@@ -49,7 +50,7 @@ function useDraft(connector: ConnectorView | undefined) {
     )
     .map(([key, value]) => ({ name: key, value }));
   if (!connector) changes.push({ name: "connector.class", value: plugin });
-  const draft = { name: name.trim(), isNew: !connector, changes };
+  const draft = { name: name.trim(), isNew: !connector, changes, revision };
   const submit = async (route: "validate" | "save"): Promise<Verdict> => {
     const verdict = await json(api.connect[route].$post({ json: draft }));
     setChecked({ ...verdict, of: JSON.stringify(draft) });

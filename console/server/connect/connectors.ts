@@ -1,18 +1,12 @@
 // adapter: reads and changes the connectors of the worker. Nothing leaves this file unmasked.
+import { createHmac, randomBytes } from "node:crypto";
+import { readersRedactor } from "../../../connect/config/masking.ts";
 import type { Redact } from "../../../connect/config/secrets.ts";
 import { jsonText } from "../../../connect/data/json-text.ts";
 import type { Config } from "../../../connect/options.ts";
 import type { Control } from "../../commands/connect.ts";
 import { ProblemError, problemOf } from "../problem.ts";
-import {
-  type Change,
-  type Finding,
-  redactorOf,
-  refusalsOf,
-  type Setting,
-  settingsOf,
-  withChanges,
-} from "./masking.ts";
+import { type Change, type Finding, refusalsOf, type Setting, settingsOf, withChanges } from "./masking.ts";
 import { Plugins } from "./plugins.ts";
 import { fieldsOf, itemsOf, numberOf, pathOf, textOf, textsOf, type Worker } from "./worker.ts";
 
@@ -46,6 +40,8 @@ export interface ConnectorRow extends Work {
 
 export interface ConnectorView extends ConnectorRow {
   readonly settings: readonly Setting[];
+  /** Changes with the configuration. */
+  readonly revision: string;
   /** Null if the worker does not track them. */
   readonly topics: readonly string[] | null;
 }
@@ -62,6 +58,8 @@ export interface Draft {
   readonly name: string;
   readonly isNew: boolean;
   readonly changes: readonly Change[];
+  /** The revision to which the changes were made. */
+  readonly revision?: string | undefined;
 }
 
 export interface Verdict {
@@ -125,6 +123,8 @@ function rowOf(name: string, config: Config, status: unknown, reports: Reports, 
 export class Connectors {
   readonly plugins: Plugins;
   readonly #worker: Worker;
+  /** Without it, a revision would let a visitor test guesses of a secret. */
+  readonly #revisionKey = randomBytes(32);
 
   constructor(worker: Worker) {
     this.#worker = worker;
@@ -139,12 +139,16 @@ export class Connectors {
 
   async #stored(name: string) {
     const path = pathOf("connectors", name);
-    const given = fieldsOf(await this.#worker.ask(`${path}/config`));
+    const { body, etag } = await this.#worker.exchange(`${path}/config`);
+    const given = fieldsOf(body);
+    const revision = createHmac("sha256", this.#revisionKey)
+      .update(jsonText([etag, given]))
+      .digest("hex");
     const config = configOf(given);
     // In Kafka Connect, null overrides an option's default.
     const nulls = Object.entries(given).filter(([, value]) => value === null);
     const types = await this.plugins.typesOf(config);
-    return { path, config, nulls, types, redact: redactorOf(types, config) };
+    return { path, config, etag, revision, nulls, types, redact: readersRedactor(types, config) };
   }
 
   /** Of each error, only the first line. */
@@ -163,7 +167,7 @@ export class Connectors {
         return "";
       });
       if (!hasText || info === undefined) return row;
-      const redact = redactorOf(await this.plugins.typesOf(config), config);
+      const redact = readersRedactor(await this.plugins.typesOf(config), config);
       return rowOf(name, config, status, reports, (text) =>
         redact(text).split("\n", 1)[0]!.slice(0, summaryMax),
       );
@@ -172,7 +176,7 @@ export class Connectors {
   }
 
   async describe(name: string): Promise<ConnectorView> {
-    const { path, config, types, redact } = await this.#stored(name);
+    const { path, config, revision, types, redact } = await this.#stored(name);
     const [status, tracked, reports] = await Promise.all([
       this.#worker.ask(`${path}/status`, { redact }).catch(absent),
       this.#worker.ask(`${path}/topics`, { redact }).catch(() => null),
@@ -180,6 +184,7 @@ export class Connectors {
     ]);
     return {
       ...rowOf(name, config, status, reports, (text) => redact(text).slice(0, traceMax)),
+      revision,
       settings: settingsOf(types, config).sort((one, other) => one.name.localeCompare(other.name, "en")),
       topics: tracked === null ? null : textsOf(fieldsOf(Object.values(fieldsOf(tracked))[0]).topics).sort(),
     };
@@ -223,24 +228,38 @@ export class Connectors {
   }
 
   /** A draft has only changes, so a mask never travels back. Saves nothing if there is an error. */
-  async submit({ name, isNew, changes }: Draft, isSaved: boolean): Promise<Verdict> {
+  async submit({ name, isNew, changes, revision }: Draft, isSaved: boolean): Promise<Verdict> {
     const path = pathOf("connectors", name);
     if (name !== name.trim()) throw new ProblemError("invalid", "A name cannot begin or end with a space.");
     const stored = isNew
-      ? { config: {}, nulls: [], types: new Map<string, string>(), redact: String }
+      ? { config: {}, etag: null, revision, nulls: [], types: new Map<string, string>(), redact: String }
       : await this.#stored(name);
+    const needRevision = (latest: string | undefined): void => {
+      if (latest === (revision ?? stored.revision)) return;
+      throw new ProblemError("conflict", `${name} has been changed in the meantime. Open the editor again.`);
+    };
+    needRevision(stored.revision);
     const refusals = refusalsOf(stored.types, stored.config, changes);
     if (refusals.length > 0) return { findings: refusals, open: null };
     const config: Config = { ...withChanges(stored.config, changes), name };
     const types = await this.plugins.typesOf(config);
-    const ofNew = redactorOf(types, config);
+    const ofNew = readersRedactor(types, config);
     const redact: Redact = (text) => ofNew(stored.redact(text));
     const nulls = stored.nulls.filter(([key]) => !changes.some((change) => change.name === key));
     const body = { ...Object.fromEntries(nulls), ...config };
     const findings = await this.#validate(config["connector.class"] ?? "", body, redact);
     if (isSaved && !findings.some(({ isError }) => isError)) {
       if (isNew) await this.#worker.ask("/connectors", { method: "POST", body: { name, config }, redact });
-      else await this.#worker.ask(`${path}/config`, { method: "PUT", body, redact });
+      else {
+        // Kafka Connect has no conditional requests.
+        if (stored.etag === null) needRevision((await this.#stored(name)).revision);
+        await this.#worker.ask(`${path}/config`, {
+          method: "PUT",
+          body,
+          redact,
+          ifMatch: stored.etag ?? undefined,
+        });
+      }
     }
     const settings = settingsOf(types, config);
     const isOpen = ![...settings, ...settingsOf(stored.types, stored.config)].some(

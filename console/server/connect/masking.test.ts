@@ -1,13 +1,14 @@
 // test: secrets are hidden in settings and in their echoes, and a kept one cannot be sent elsewhere.
 import { expect, it } from "vitest";
-import { redactorOf, refusalsOf, settingsOf } from "./masking.ts";
+import { readersRedactor } from "../../../connect/config/masking.ts";
+import { refusalsOf, settingsOf } from "./masking.ts";
 
 const secret = "s3cr3t-Value";
 const types = new Map([
   ["pin", "PASSWORD"],
   ["batch.size", "INT"],
   ["port", "INT"],
-  ...["url", "user", "headers", "login"].map((name) => [name, "STRING"] as const),
+  ...["url", "user", "headers", "login", "body", "query"].map((name) => [name, "STRING"] as const),
 ]);
 
 it.for([
@@ -19,6 +20,11 @@ it.for([
   ["url", `jdbc:mysql://db/shop?user=ann&password=${secret}`],
   ["url", `jdbc:oracle:thin:ann/${secret}@db`],
   ["url", `Server=db;Pwd = ${secret};`],
+  ["url", `https://hooks.example/services/${secret}`],
+  ["url", `https://api.example?code=${secret}`],
+  ["body", `{"pass" : "x&y ${secret}"}`],
+  ["body", secret],
+  ["query", `SELECT decrypt(a, '${secret}') FROM t`],
   ["headers", `Accept: text/plain, X-Tenant: ${secret}`],
   ["headers", `Authorization: Bearer ${secret}`],
   ["producer.override.sasl.jaas.config", `Plain required username="ann" password="${secret}";`],
@@ -27,8 +33,8 @@ it.for([
 ] as const)("hides %s=%s", ([name, value]) => {
   const [shown] = settingsOf(types, { [name]: value });
   expect(shown!.isMasked).toBe(true);
-  expect(shown!.value).not.toContain(secret);
-  expect(redactorOf(types, { [name]: value })(`refused ${secret} at 1`)).toBe("refused [hidden] at 1");
+  expect(shown!.value).toBe("[hidden]");
+  expect(readersRedactor(types, { [name]: value })(`refused ${secret} at 1`)).toBe("refused [hidden] at 1");
 });
 
 it("shows ordinary values and variables, also one that equals a secret", () => {
@@ -40,7 +46,8 @@ it("does not keep a secret when an option that looks harmless chooses the host",
   const refusals = (url: string, name: string) =>
     refusalsOf(new Map([...types, ["errors.url", "STRING"]]), { url, pin: secret }, [{ name, value: "b" }]);
   const topic = "$".concat("{topic}");
-  expect(refusals(`https://${topic}/in`, "topics")).toHaveLength(1);
+  expect(refusals(`https://${topic}`, "topics")).toHaveLength(1);
+  expect(refusals("[hidden]", "topics")).toHaveLength(2);
   expect(refusals(`https://a/${topic}`, "topics")).toEqual([]);
   expect(refusals("https://a", "errors.url")).toHaveLength(1);
   expect(refusals("https://a", "errors.tolerance")).toEqual([]);

@@ -1,7 +1,7 @@
 // adapter: the worker's plugins and their options, which tell the console what is secret.
+import type { OptionTypes } from "../../../connect/config/masking.ts";
 import type { Config } from "../../../connect/options.ts";
 import { Source, Sources } from "../source.ts";
-import type { OptionTypes } from "./masking.ts";
 import { fieldsOf, itemsOf, pathOf, textOf, type Worker } from "./worker.ts";
 
 export interface Plugin {

@@ -2,14 +2,19 @@
 import { Hono } from "hono";
 import type { Control } from "../../commands/connect.ts";
 import type { ConsoleContext } from "../context.ts";
-import { body, flag, list, nullable, object, oneOf, query, text } from "../input.ts";
+import { body, flag, list, nullable, object, oneOf, optional, query, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { Source, Sources } from "../source.ts";
 import { Connectors, controls, type Draft, type Verdict } from "./connectors.ts";
 import { Worker } from "./worker.ts";
 
 const name = text(1_000);
-const draft = { name, isNew: flag, changes: list(object({ name, value: nullable(text()) }), 500) };
+const draft = {
+  name,
+  isNew: flag,
+  revision: optional(text(64)),
+  changes: list(object({ name, value: nullable(text()) }), 500),
+};
 
 export function connectRoutes({ options: { connect }, closing }: ConsoleContext) {
   const connectors = connect && new Connectors(new Worker(connect, closing));

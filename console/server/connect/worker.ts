@@ -43,6 +43,7 @@ export function pathOf(collection: "connectors" | "connector-plugins", name: str
 interface Call {
   readonly method?: string;
   readonly body?: unknown;
+  readonly ifMatch?: string | undefined;
   /** For the worker's reason if it refuses. */
   readonly redact?: Redact;
 }
@@ -57,14 +58,18 @@ export class Worker {
   }
 
   /** Resolves with null if the response has no body. Rejects only with ProblemError. */
-  async ask(
+  async ask(path: string, call: Call = {}): Promise<unknown> {
+    return (await this.exchange(path, call)).body;
+  }
+
+  async exchange(
     path: string,
-    { method = "GET", body, redact = redactorFor({}, {}) }: Call = {},
-  ): Promise<unknown> {
+    { method = "GET", body, ifMatch, redact = redactorFor({}, {}) }: Call = {},
+  ): Promise<{ body: unknown; etag: string | null }> {
     const worker = `The worker at ${this.#target.url}`;
     const timeout = AbortSignal.timeout(method === "GET" ? readMs : changeMs);
     const signal = AbortSignal.any([this.#closing, timeout]);
-    const request = { method, path, body, signal, bytesMax, redirect: "error" } as const;
+    const request = { method, path, body, ifMatch, signal, bytesMax, redirect: "error" } as const;
     const response = await callWorker(this.#target, request).catch((error: Error) => {
       const reason = timeout.aborted ? "it took too long" : ((error.cause ?? error) as Error).message;
       const kind = error instanceof TlsError ? "denied" : "unavailable";
@@ -78,7 +83,7 @@ export class Worker {
       throw new ProblemError(kinds.get(response.status) ?? "unavailable", message);
     }
     try {
-      return response.text === "" ? null : parseJson(response.text);
+      return { body: response.text === "" ? null : parseJson(response.text), etag: response.etag };
     } catch {
       // The parser's message would quote the text.
       throw new ProblemError("unavailable", `${worker} did not respond with JSON. Is it a Connect worker?`);

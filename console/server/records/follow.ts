@@ -8,6 +8,7 @@ import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { list, object, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
 import { ProblemError } from "../problem.ts";
+import { withoutSecrets } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
 import type { Filter } from "./filter.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
@@ -134,7 +135,7 @@ export class Follow {
     while (batches.bytes > 0) {
       const offset = this.#offsets.get(partition)!;
       const { records, nextOffset } = batches.take(offset, null)!;
-      for (const record of records) {
+      for (const record of records.map(withoutSecrets)) {
         const verdict = this.#filter(record);
         if (verdict === true || (verdict !== false && (await verdict))) matches.push(record);
         if (this.#turns.isOver) await this.#turns.giveWay();

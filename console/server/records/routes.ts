@@ -19,6 +19,7 @@ import {
   whole,
 } from "../input.ts";
 import { ProblemError } from "../problem.ts";
+import { isMasked } from "./config-records.ts";
 import { compileFilter, conditionShape, needlesOf, operandOf } from "./filter.ts";
 import { Follow, type FollowLine, positionsShape } from "./follow.ts";
 import { Patterns } from "./patterns.ts";
@@ -119,6 +120,11 @@ export function recordsRoutes(context: ConsoleContext) {
       const given = c.req.valid("json");
       const written = await readings.run(wholeRecords, c.req.raw, async (signal) => {
         const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
+        if (isMasked(record))
+          throw new ProblemError(
+            "denied",
+            "A connector's configuration can hold secrets, so it is not copied.",
+          );
         // The client decodes the names of headers, and replaces bytes that are not UTF-8.
         if (record.headers.some(({ key }) => key.includes("\uFFFD")))
           throw new ProblemError("conflict", "A header's name is not UTF-8, so a copy would not be exact.");

@@ -5,6 +5,7 @@ import { pause } from "../../../base/real/pause.ts";
 import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { offlineReason } from "../plain-message.ts";
+import { configMark, withoutSecrets } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
 import type { Filter } from "./filter.ts";
 import { Lane, type Loaded, type Span } from "./lane.ts";
@@ -225,11 +226,11 @@ export class Search {
       const records: Loaded[] = [];
       let reached = offset;
       while (reached < lane.high && batches.bytes > 0) {
-        const skipped = batches.skipWithout(this.#plan.needles, lane.low, lane.high);
+        const skipped = batches.skipWithout(this.#plan.needles, lane.low, lane.high, configMark);
         const batch = skipped ?? batches.take(lane.low, lane.high)!;
         if (batch.nextOffset <= offset) continue;
         reached = Math.min(batch.nextOffset, lane.high);
-        for (const record of "count" in batch ? [batch] : batch.records) {
+        for (const record of "count" in batch ? [batch] : batch.records.map(withoutSecrets)) {
           records.push(record);
           this.#bytes += "count" in record ? record.bytes : sizeOf(record);
         }

@@ -7,6 +7,7 @@ import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { ProblemError } from "../problem.ts";
+import { withoutSecrets } from "./config-records.ts";
 import { chosenPartitions } from "./reading.ts";
 
 const attemptsMax = 8;
@@ -41,7 +42,7 @@ export async function* recordsAt(
       for (const record of records) {
         if (record.offset !== wanted.at(-1)) continue;
         wanted.pop();
-        yield record;
+        yield withoutSecrets(record);
       }
       if (wanted.length > 0 && wanted.at(-1)! < nextOffset) throw missing();
     }
