@@ -4,11 +4,12 @@ import { jsonFormText } from "../../data/json-form.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
 import { base64, Decimal, isObject, kindOf } from "../../data/schema.ts";
-import { DataError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import type { ElasticsearchOptions } from "./options.ts";
 
 const idBytesMax = 512;
+const timestampMaxMs = 1e15;
 
 export interface Operation {
   readonly record: SinkRecord;
@@ -19,8 +20,8 @@ export interface Operation {
   readonly document: string | null;
   /** Keeps a task that has lost its partition from overwriting what its successor wrote. */
   readonly version: bigint | null;
-  /** The version is the user's own, so an older one is meant to be skipped. */
-  readonly hasOwnVersion: boolean;
+  /** A version from the user's header is meant to skip older ones. */
+  readonly versionSource: "offset" | "header" | "timestamp";
 }
 
 export function ignoresKey({ topic }: SinkRecord, options: ElasticsearchOptions): boolean {
@@ -39,10 +40,16 @@ export function operationOf(record: SinkRecord, options: ElasticsearchOptions): 
     throw new DataError(`a document must be an object, not ${kindOf(value)}`);
   if (action === "update") refuseLongDecimals(parseJson(document!), "");
   // The server assigns the versions of upserts, so a delete between them cannot set its own version.
-  const isVersioned = usesKey && options["write.method"] !== "upsert";
-  const own = isVersioned ? ownVersion(record, options["external.version.header"]) : null;
-  const version = isVersioned ? (own ?? BigInt(origin.offset)) : null;
-  return { record, action, index, id, document, version, hasOwnVersion: own !== null };
+  const operation = { record, action, index, id, document, version: null, versionSource: "offset" } as const;
+  if (options["write.method"] === "upsert") return operation;
+  if (!usesKey) {
+    // It falls with time, so a replay passes, but a later record at the same offset is refused.
+    const version = BigInt(Math.max(0, timestampMaxMs - (record.timestamp ?? 0)));
+    return { ...operation, version, versionSource: "timestamp" };
+  }
+  const own = ownVersion(record, options["external.version.header"]);
+  if (own !== null) return { ...operation, version: own, versionSource: "header" };
+  return { ...operation, version: BigInt(origin.offset) };
 }
 
 function idOf({ key, keySchema }: SinkRecord): string {
@@ -72,9 +79,9 @@ function refuseLongDecimals(json: unknown, path: string): void {
     refuseLongDecimals(item, path === "" ? name : `${path}.${name}`);
 }
 
-export function bulkLines({ action, index, id, document, version, hasOwnVersion }: Operation): string {
-  const versioning =
-    version === null ? {} : { version, version_type: hasOwnVersion ? "external" : "external_gte" };
+export function bulkLines({ action, index, id, document, version, versionSource }: Operation): string {
+  const type = versionSource === "header" ? "external" : "external_gte";
+  const versioning = version === null ? {} : { version, version_type: type };
   const head = `${jsonFormText({ [action]: { _index: index, _id: id, ...versioning } })}\n`;
   if (document === null) return head;
   return action === "update" ? `${head}{"doc":${document},"doc_as_upsert":true}\n` : `${head}${document}\n`;
@@ -111,13 +118,18 @@ function reasonOf(error: BulkError | undefined): string {
   return `${error.type}: ${error.reason}${cause}`;
 }
 
+/** Throws ConfigError. */
 export function outcomeOf(operation: Operation, { status, error }: BulkItem): Outcome {
   const isGone =
     operation.action === "delete" && (error === undefined || error.type === "index_not_found_exception");
   if ((status >= 200 && status < 300) || (status === 404 && isGone)) return { kind: "stored" };
   const reason = reasonOf(error);
   if (status === 409 && operation.version !== null) {
-    if (operation.hasOwnVersion) return { kind: "stored" };
+    if (operation.versionSource === "header") return { kind: "stored" };
+    if (operation.versionSource === "timestamp") {
+      const problem = `the document ${operation.id} holds a record from before the topic was recreated`;
+      throw new ConfigError(`${problem}; set index.name to a new index, or delete the old one`, "index.name");
+    }
     const current = /current version \[(\d+)\]/.exec(reason)?.[1];
     return current === undefined
       ? { kind: "refused", reason }

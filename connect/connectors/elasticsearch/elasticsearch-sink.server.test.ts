@@ -114,6 +114,21 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     expect(await documents(index)).toEqual({ a: { n: 2 }, c: { n: 2 } });
   });
 
+  it("replays a record without a key, but stops at another record with its offset", async () => {
+    for (let pass = 0; pass < 2; pass++) await write("keyless", [{ value: { n: 1 }, timestamp: 1_000 }]);
+    const later = [{ value: { n: 2 }, timestamp: 2_000 }];
+    await expect(write("keyless", later, lenient)).rejects.toThrow("set index.name");
+    await write("keyless", later, { "index.name": "keyless-2" });
+    expect(await documents("keyless")).toEqual({ "keyless+0+0": { n: 1 } });
+  });
+
+  it("stops if two topics differ only in case, unless index.name merges them", async () => {
+    const records = ["Twin", "twin"].map((topic) => ({ topic, key: topic, value: { n: 1 } }));
+    await expect(write("twin", records, lenient)).rejects.toThrow("have the same index");
+    await write("twin", records, { "index.name": "twins" });
+    expect(await documents("twins")).toEqual({ Twin: { n: 1 }, twin: { n: 1 } });
+  });
+
   it("leaves a newer document alone if the task can no longer commit", async () => {
     await write("fenced", [{ key: "a", value: { n: 2 }, offset: 2 }]);
     const options = needOptions(elasticsearchSink.options, configTexts({ "connection.url": server.url }));

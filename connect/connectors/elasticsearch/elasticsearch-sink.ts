@@ -77,10 +77,17 @@ class ElasticsearchWriter implements SinkWriter {
   readonly #writing = new Map<string, number>();
   /** Changes with each ownership check, so that there is something to commit. */
   #token = "";
+  /** The topics that this task has been assigned. */
+  readonly #topics = new Set<string>();
 
   constructor(context: SinkContext<ElasticsearchOptions>) {
     this.#context = context;
     this.#servers = serversOf(context.options, context.signal);
+  }
+
+  startOf(topic: string): null {
+    this.#topics.add(topic);
+    return null;
   }
 
   safe(topic: string, partition: number): number {
@@ -97,6 +104,7 @@ class ElasticsearchWriter implements SinkWriter {
 
   async write(records: readonly SinkRecord[]): Promise<void> {
     for (const { origin } of records.toReversed()) this.#writing.set(partitionName(origin), origin.offset);
+    this.#refuseSharedIndex(records);
     const operations: Operation[] = [];
     for (const record of records) {
       const operation = await this.#operationOf(record);
@@ -110,6 +118,19 @@ class ElasticsearchWriter implements SinkWriter {
         throw retriable("another writer is changing the same documents");
     }
     this.#writing.clear();
+  }
+
+  /** Topics whose names differ only in case would overwrite each other's documents. */
+  #refuseSharedIndex(records: readonly SinkRecord[]): void {
+    const { options } = this.#context;
+    if (!options["index.name"].includes("${topic}")) return;
+    const keyed = records.filter((record) => record.key !== null && !ignoresKey(record, options));
+    for (const topic of new Set(keyed.map((record) => record.topic)).intersection(this.#topics)) {
+      const twin = [...this.#topics].find((it) => it !== topic && it.toLowerCase() === topic.toLowerCase());
+      if (twin === undefined) continue;
+      const remedy = "give each a connector with its own index.name, or set index.name to one index for both";
+      throw new ConfigError(`the topics ${twin} and ${topic} have the same index; ${remedy}`, "index.name");
+    }
   }
 
   /** Null if the record is skipped. */
