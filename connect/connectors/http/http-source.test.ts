@@ -1,7 +1,7 @@
 // test: http-source against listings in either order that grow, shrink and have pages.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { startHttp } from "../../../test/connect/servers/http.ts";
+import { type Reply, startHttp } from "../../../test/connect/servers/http.ts";
 import { readConnectorSettings } from "../../config/connector-settings.ts";
 import type { SourceOffset } from "../../connector.ts";
 import { jsonFormText } from "../../data/json-form.ts";
@@ -17,9 +17,9 @@ interface Listed {
 
 /** Each call polls once, from the offset of the call before, and returns the ids. */
 function poller(url: string, pointer: string, more: object = {}, start?: SourceOffset) {
-  const options = { "http.request.url": url, "http.response.record.offset.pointer": pointer, ...more };
   let offset = start;
   return async () => {
+    const options = { "http.request.url": url, "http.response.record.offset.pointer": pointer, ...more };
     const result = await tryOut(httpSource, { options, ...(offset === undefined ? {} : { offset }) });
     offset = result.offset ?? undefined;
     return result.records.map(({ value }) => (value as Listed).id);
@@ -95,15 +95,14 @@ describe("a listing", () => {
     expect(await poll()).toEqual([0, 10]);
   });
 
-  it("warns if the pointer to the next page finds something other than a URL", async () => {
+  it("stops if the pointer to the next page finds something other than a URL", async () => {
     await using server = await startHttp(() => ({ body: { items: [{ id: 1 }], next: 2 } }));
     const options = {
       "http.request.url": server.url,
       "http.response.list.pointer": "/items",
       "http.response.next.pointer": "/next",
     };
-    const { warnings } = await tryOut(httpSource, { options });
-    expect(warnings).toEqual([expect.stringContaining("http.response.next.pointer")]);
+    await expect(tryOut(httpSource, { options })).rejects.toThrow("http.response.cursor.pointer");
   });
 
   it("that shrinks below what the offset remembers repeats nothing", async () => {
@@ -141,11 +140,13 @@ describe("a listing", () => {
     expect(await poll()).toEqual([2]);
   });
 
-  it("warns when a newest-first page no longer reaches back to known items", async () => {
+  it("stops when a newest-first page does not reach back to known items", async () => {
     await using server = await startHttp(() => ({ body: [{ id: 9 }, { id: 8 }] }));
-    const options = { "http.request.url": server.url, "http.response.record.offset.pointer": "key=/id" };
-    const { warnings } = await tryOut(httpSource, { options, offset: { key: 3 } });
-    expect(warnings).toEqual([expect.stringContaining("may have been missed")]);
+    await expect(poller(server.url, "key=/id", {}, { key: 3 })()).rejects.toThrow("behavior.on.gap=ignore");
+    expect(await poller(server.url, "key=/id", { "behavior.on.gap": "ignore" }, { key: 3 })()).toEqual([
+      8, 9,
+    ]);
+    expect(await poller(server.url, "key=/id", {}, { key: 7 })()).toEqual([8, 9]);
   });
 
   it.each([
@@ -199,7 +200,7 @@ describe("a request", () => {
     }));
     await poller(`http://app:secret@127.0.0.1:${server.port}`, "key=/id")();
     const basic = `Basic ${btoa("app:secret")}`;
-    expect(server.requests.map(({ headers }) => headers.authorization)).toEqual([basic, basic]);
+    expect(server.requests.map(({ headers }) => headers.authorization)).toEqual([basic, basic, basic]);
   });
 
   it("takes its path and query from an offset that follows the host", async () => {
@@ -239,5 +240,210 @@ describe("a request", () => {
     const worker = { config: {}, transforms: new Map(), predicates: new Map() };
     const { settings } = readConnectorSettings(knownConnectors.need(config), config, worker as never);
     expect(settings.pollIntervalMs).toBe(intervalMs);
+  });
+});
+
+const dated = "key=/id,timestamp=/at";
+const unit = "http.response.record.timestamp.unit";
+const pattern = "http.response.record.timestamp.parser.pattern";
+const zone = "http.response.record.timestamp.parser.zone";
+
+describe("a timestamp", () => {
+  const ms = Date.UTC(2025, 1, 1, 10);
+  async function timestampOf(value: unknown, more: object) {
+    await using server = await startHttp(() => ({ body: [{ id: 1, at: value }] }));
+    const options = { "http.request.url": server.url, "http.response.record.offset.pointer": dated, ...more };
+    return (await tryOut(httpSource, { options })).records[0]!.timestamp;
+  }
+
+  it.each([
+    [ms, {}, ms],
+    [17, {}, undefined],
+    [null, {}, undefined],
+    [ms / 1_000, { [unit]: "seconds" }, ms],
+    [`${ms / 1_000}.250000`, { [unit]: "seconds" }, ms + 250],
+    [ms * 1_000, { [unit]: "microseconds" }, ms],
+    [ms / 1_000, { [unit]: "none" }, undefined],
+    ["2025-02-01T11:00:00+01:00", { [zone]: "Asia/Tokyo" }, ms],
+    ["2025-02-01 11:00:00", { [zone]: "Europe/Prague" }, ms],
+    ["Sat, 01 Feb 2025 10:00:00 GMT", {}, ms],
+    ["Sat Feb 01 10:00:00 +0000 2025", {}, ms],
+    ["01/02/2025 10:00", { [pattern]: "dd/MM/yyyy HH:mm" }, ms],
+  ])("%j with %j is %j", async (value, more, expected) => {
+    expect(await timestampOf(value, more)).toBe(expected);
+  });
+
+  it.each([
+    [ms / 1_000, unit],
+    [ms * 1_000, unit],
+    ["01/02/2025 10:00", pattern],
+    ["Feb 1, 2025 10:00", pattern],
+  ])("%j stops the task until %s is set", async (value, option) => {
+    const error = { name: "ConfigError", message: expect.stringContaining(option) };
+    await expect(timestampOf(value, {})).rejects.toMatchObject(error);
+  });
+});
+
+describe.each(["inclusive", "exclusive"])("a request since an %s timestamp", (kind) => {
+  async function serve(items: Listed[]) {
+    const server = await startHttp(({ url: { searchParams } }) => {
+      const since = searchParams.get("since")!;
+      const sorted = items.toSorted((a, b) => a.at!.localeCompare(b.at!));
+      const later = sorted.filter((item) => item.at! > since || (kind === "inclusive" && item.at === since));
+      return { body: later.slice(0, Number(searchParams.get("limit"))) };
+    });
+    const more = { "http.request.params": "since=${offset.timestamp}&limit=5" };
+    return { server, more, poll: poller(server.url, dated, more) };
+  }
+
+  it("stops if one timestamp fills a response, until the response is larger", async () => {
+    const { server, more, poll } = await serve(range(0, 9).map((id) => ({ id, at: at(id < 7 ? 1 : id) })));
+    await using _server = server;
+    expect(await poll()).toEqual(range(0, 5));
+    await expect(poll()).rejects.toThrow("fill a whole response");
+    more["http.request.params"] += "0";
+    expect(await poll()).toEqual(range(5, 9));
+  });
+
+  it("gets the rest of a timestamp that a response cuts off, and then waits", async () => {
+    const items = [1, 2, 3, 4, 4, 4, 5, 5].map((second, id) => ({ id, at: at(second) }));
+    const { server, poll } = await serve(items);
+    await using _server = server;
+    expect([await poll(), await poll(), await poll(), await poll()].flat()).toEqual(range(0, 8));
+    items.push({ id: 8, at: at(6) });
+    expect(await poll()).toEqual([8]);
+  });
+
+  it("is not moved by an item from the future", async () => {
+    const items = [1, 4e9].map((second, id) => ({ id, at: at(second) }));
+    const { server, poll } = await serve(items);
+    await using _server = server;
+    expect(await poll()).toEqual([0, 1]);
+    items.push({ id: 2, at: at(2) });
+    expect([await poll(), await poll()]).toEqual([[2], []]);
+  });
+});
+
+describe("a listing that changes", () => {
+  it.each([1_500, 12_500])("yields updates of %i items behind the page that is read", async (count) => {
+    const items = range(0, count).map((id) => ({ id, at: at(id === 20 ? 4e9 : (id * 7) % 5_000) }));
+    let afterPage = () => {};
+    await using server = await startHttp(({ url }) => {
+      const reply = structuredClone(page(items, url, 500));
+      afterPage();
+      return reply;
+    });
+    const poll = poller(server.url, dated, { "http.response.list.order.direction": "ASC" });
+    expect(await poll()).toHaveLength(count);
+    afterPage = () => {
+      items[6]!.at = at(6_000);
+      items[1_399]!.at = at(6_001);
+    };
+    expect([await poll(), await poll(), await poll()]).toEqual([[1_399], [6], []]);
+  });
+
+  it.each([
+    [true, 2],
+    [false, 2],
+    [false, 600],
+  ])("yields items that deletions move to an earlier page (newest first: %s, %i)", async (isNewest, gone) => {
+    const all = range(0, 2_000).map((id) => ({ id }));
+    const items = isNewest ? all.toReversed() : all;
+    await using server = await startHttp(({ url }) => {
+      const reply = page(items, url, 500);
+      if (items.length === 2_000) items.splice(0, gone);
+      return reply;
+    });
+    const poll = poller(server.url, "key=/id");
+    if (gone > 500) await expect(poll()).rejects.toMatchObject({ name: "RetriableError" });
+    expect(await poll()).toEqual(range(gone > 500 ? gone : 0, 2_000));
+  });
+
+  it("yields a last piece that is dated before the others", async () => {
+    const items = range(0, 10_002).map((id) => ({ id, at: at(id % 10_000) }));
+    await using server = await startHttp(({ url }) => page(items, url, 5_000));
+    expect(await poller(server.url, dated)()).toHaveLength(items.length);
+  });
+
+  it("stops if it is long and grows at the front, until its order is set", async () => {
+    const items = range(0, rememberedMax + 5).map((n) => ({ id: `id-${n}` }));
+    await using server = await startHttp(() => ({ body: items }));
+    const more: Record<string, string> = {};
+    const poll = poller(server.url, "key=/id", more);
+    await poll();
+    items.push({ id: "last" });
+    expect(await poll()).toEqual(["last"]);
+    items.unshift({ id: "first" });
+    await expect(poll()).rejects.toThrow("http.response.list.order.direction");
+    more["http.response.list.order.direction"] = "DESC";
+    expect(await poll()).toContain("first");
+  });
+});
+
+describe("paging", () => {
+  const items = range(0, 8).map((id) => ({ id }));
+  const from = (start: unknown) => items.slice(Number(start), Number(start) + 3);
+  const next = (start: unknown) => (Number(start) + 3 < items.length ? String(Number(start) + 3) : "");
+  const param = { "http.request.page.param": "p" };
+  const numbered = { ...param, "http.request.page.first": 1 };
+  const data = { "http.response.list.pointer": "/data" };
+  const styles: [string, object, (token: string | null) => Reply][] = [
+    [
+      "the last item's id, like Stripe",
+      {
+        ...param,
+        ...data,
+        "http.response.cursor.pointer": "/data/-1/id",
+        "http.response.more.pointer": "/more",
+      },
+      (id) => ({ body: { data: from(Number(id ?? -1) + 1), more: id !== "5" } }),
+    ],
+    [
+      "a cursor and an empty page on the way, like Slack",
+      { ...param, ...data, "http.response.cursor.pointer": "/next" },
+      (token) => ({
+        body: token === null ? { data: [], next: "0" } : { data: from(token), next: next(token) },
+      }),
+    ],
+    [
+      "a cursor that stays at the end",
+      { ...param, ...data, "http.response.cursor.pointer": "/next" },
+      (token) => ({ body: { data: from(token), next: next(token) || "8" } }),
+    ],
+    [
+      "a cursor from a header into the body",
+      {
+        "http.request.method": "POST",
+        "http.request.body": '{"query":"all"}',
+        "http.request.page.body.pointer": "/variables/after",
+        "http.response.cursor.header": "X-Next",
+      },
+      (token) => ({ body: from(token), headers: { "x-next": next(token) } }),
+    ],
+    ["numbers, like GitHub", numbered, (number) => ({ body: from(3 * (Number(number) - 1)) })],
+    ["a last page that repeats", numbered, (number) => ({ body: from(3 * Math.min(Number(number) - 1, 2)) })],
+  ];
+
+  it.each(styles)("follows %s, and loses nothing if a poll fails halfway", async (_name, more, reply) => {
+    let count = 0;
+    await using server = await startHttp(({ url, body }) => {
+      if (++count === 2) return { status: 503 };
+      return reply(body === "" ? url.searchParams.get("p") : (JSON.parse(body).variables?.after ?? null));
+    });
+    const poll = poller(server.url, "key=/id", more);
+    await expect(poll()).rejects.toThrow("503");
+    expect([await poll(), await poll()]).toEqual([range(0, 8), []]);
+  });
+
+  it("stops if the server ignores the parameter", async () => {
+    await using server = await startHttp(() => ({ body: from(0) }));
+    const repeats = "http.response.last.page.repeats";
+    await expect(poller(server.url, "key=/id", numbered)()).rejects.toThrow(repeats);
+    expect(await poller(server.url, "key=/id", { ...numbered, [repeats]: true })()).toEqual([0, 1, 2]);
+  });
+
+  it("needs the number of the first page", async () => {
+    await using server = await startHttp(() => ({ body: [] }));
+    await expect(poller(server.url, "key=/id", param)()).rejects.toThrow("http.request.page.first");
   });
 });

@@ -8,57 +8,35 @@ import {
   type SourceRecord,
   source,
 } from "../../connector.ts";
+import { dayMs } from "../../data/calendar.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
-import { getField, isObject } from "../../data/schema.ts";
-import { ConfigError, fullMessage } from "../../errors.ts";
-import {
-  type Direction,
-  directionFromPage,
-  directionOf,
-  fieldText,
-  fingerprintLength,
-  type Item,
-  instantOf,
-  rememberedMax,
-  SeenItems,
-} from "./listing.ts";
-import {
-  basicAuthorization,
-  bodyText,
-  failureText,
-  type HttpRequest,
-  type HttpResponse,
-  headersFor,
-  parseHeaders,
-  parseUrl,
-  send,
-  shownUrl,
-} from "./request.ts";
-import { fillTemplate, inBody, inUrl } from "./request-template.ts";
+import { ConfigError, retriable } from "../../errors.ts";
+import { directionOf, fingerprintLength, type Item, positionOf, SeenItems } from "./listing.ts";
+import { firstPageRequest, type Page, type PageRequest, pageOf, valueAt } from "./pages.ts";
+import { basicAuthorization, parseHeaders, parseUrl, send, shownUrl } from "./request.ts";
+import { type Fill, inBody, inUrl, templateFiller } from "./request-template.ts";
 import { type HttpSourceOptions, httpSourceOptions } from "./source-options.ts";
+import { fieldText, Timestamps, unitOption, zoneOption } from "./timestamps.ts";
 
 type Context = SourceContext<HttpSourceOptions, SourceOffset>;
+
+interface ItemPage extends Page {
+  readonly items: readonly Item[];
+  /** Why the other elements are no items. */
+  readonly problems: readonly string[];
+}
 
 /** Stops a server that offers a next page forever. */
 const pagesMax = 100_000;
 /** An oldest-first listing is emitted in pieces of about this size, so that it need not fit in memory. */
 const pieceItems = 10_000;
-const timestampMaxMs = 8_640_000_000_000_000n;
-const directionOption = "http.response.list.order.direction";
-
-/** Resolves a JSON pointer (RFC 6901). Undefined if there is no such value. */
-function valueAt(json: unknown, pointer: string): unknown {
-  if (pointer === "" || pointer === "/") return json;
-  let at = json;
-  for (const part of pointer.slice(1).split("/")) {
-    const name = part.replaceAll("~1", "/").replaceAll("~0", "~");
-    if (Array.isArray(at)) at = at[Number(name)];
-    else at = isObject(at) && Object.hasOwn(at, name) ? getField(at, name) : undefined;
-  }
-  return at;
-}
+/** Fewer items may be sorted by chance. */
+const sortedMin = 10;
+const minuteMs = 60_000;
+const timeStepsMs = [1, 10, 100, 1_000, minuteMs, 60 * minuteMs, dayMs];
+const gapOption = "behavior.on.gap";
+const repeatsOption = "http.response.last.page.repeats";
 
 function pairsOf(text: string, separator: string, option: string): [string, string][] {
   const items = text.split(separator).filter((item) => item.trim() !== "");
@@ -74,38 +52,28 @@ function offsetPointers(options: HttpSourceOptions): [string, string][] {
 }
 
 /** Throws ConfigError. */
-function firstRequest(options: HttpSourceOptions, newest: SourceOffset, signal: AbortSignal): HttpRequest {
+function firstRequest(options: HttpSourceOptions, newest: SourceOffset, signal: AbortSignal): PageRequest {
   const initial = pairsOf(options["http.offset.initial"], ",", "http.offset.initial");
   const offset = { ...Object.fromEntries(initial), ...newest };
-  const url = parseUrl(
-    fillTemplate(options["http.request.url"], offset, "http.request.url", inUrl),
-    "http.request.url",
-  );
+  const fill = templateFiller(offset, new Timestamps(options));
+  const url = parseUrl(fill(options["http.request.url"], "http.request.url", inUrl), "http.request.url");
   const parameters = pairsOf(options["http.request.params"], "&", "http.request.params");
   for (const [name] of parameters) url.searchParams.delete(name);
-  for (const [name, value] of parameters) {
-    url.searchParams.append(name, fillTemplate(value, offset, "http.request.params"));
-  }
+  for (const [name, value] of parameters) url.searchParams.append(name, fill(value, "http.request.params"));
   const method = options["http.request.method"].toUpperCase();
-  const body = fillTemplate(options["http.request.body"], offset, "http.request.body", inBody);
+  const body = fill(options["http.request.body"], "http.request.body", inBody);
   if (body !== "" && method === "GET") {
     throw new ConfigError("a GET request cannot have a body; set http.request.method", "http.request.body");
   }
   const timeoutMs = options["http.client.read.timeout.millis"];
-  return {
-    url,
-    method,
-    headers: headersOf(options, offset),
-    signal,
-    timeoutMs,
-    ...(body === "" ? {} : { body }),
-  };
+  const request = { url, method, headers: headersOf(options, fill), signal, timeoutMs };
+  return firstPageRequest(body === "" ? request : { ...request, body }, options);
 }
 
-function headersOf(options: HttpSourceOptions, offset: SourceOffset): Headers {
+function headersOf(options: HttpSourceOptions, fill: Fill): Headers {
   const { "http.auth.type": type, "http.auth.user": user, "http.auth.password": password } = options;
   const items = (options["http.request.headers"] ?? "").split(",").filter((item) => item.trim() !== "");
-  const filled = items.map((item) => fillTemplate(item, offset, "http.request.headers"));
+  const filled = items.map((item) => fill(item, "http.request.headers"));
   const headers = parseHeaders(filled, "http.request.headers");
   if (!headers.has("accept")) headers.set("accept", "application/json");
   if (type === "None") return headers;
@@ -118,143 +86,229 @@ function headersOf(options: HttpSourceOptions, offset: SourceOffset): Headers {
   return headers;
 }
 
-function jsonOf(response: HttpResponse): unknown {
-  const text = bodyText(response);
-  try {
-    return parseJson(text);
-  } catch (error) {
-    throw new Error(`the response of ${shownUrl(response.url)} is not JSON: ${fullMessage(error)}`);
-  }
-}
-
-function nextUrl({ url, headers }: HttpResponse, json: unknown, { options, warn }: Context): URL | null {
-  const pointer = options["http.response.next.pointer"];
-  const inJson = pointer === "" ? null : valueAt(json, pointer);
-  const link = /<([^<>]+)>\s*;[^<]*\brel="?(?:[^"<;]* )?next\b/.exec(headers.get("link") ?? "")?.[1];
-  const next = typeof inJson === "string" && inJson !== "" ? inJson : link;
-  if (next === undefined) {
-    if (inJson)
-      warn(`http.response.next.pointer=${pointer} does not point to a URL, so later pages are not read`);
-    return null;
-  }
-  const target = URL.parse(next, url.href);
-  if (target?.protocol === "https:" || target?.protocol === "http:") return target;
-  throw new Error(`the link to the page after ${shownUrl(url)} is not an HTTP URL`);
-}
-
-const pageName = (url: URL): string => shownUrl(url) + url.search;
-
-/** The elements of each page, requested one page at a time. */
-async function* pages(first: HttpRequest, context: Context): AsyncGenerator<readonly unknown[]> {
-  const { options, warn } = context;
-  const visited = new Set<string>();
-  const pointer = options["http.response.list.pointer"];
-  for (let url: URL | null = first.url; url !== null && !visited.has(pageName(url)); ) {
-    if (visited.add(pageName(url)).size > pagesMax)
-      throw new Error(`the listing has more than ${pagesMax} pages`);
-    const headers = headersFor(url, first.url, first.headers);
-    if (headers !== first.headers) warn(`the next page is on ${url.origin}, which gets no credentials`);
-    else if (url.username === "")
-      Object.assign(url, { username: first.url.username, password: first.url.password });
-    const response = await send({ ...first, url, headers });
-    if (response.status === 204 || response.status === 304) return;
-    if (!response.isOk) throw new Error(failureText(response));
-    const json = jsonOf(response);
-    const list = valueAt(json, pointer);
-    if (list === undefined) {
-      throw new Error(
-        `the response of ${shownUrl(url)} has nothing at http.response.list.pointer=${pointer}`,
-      );
-    }
-    yield list === null ? [] : Array.isArray(list) ? list : [list];
-    url = nextUrl(response, json, context);
-  }
-}
-
 const digest = (text: string): string =>
   createHash("sha256").update(text).digest("base64url").slice(0, fingerprintLength);
 
-/** Returns the reason if the element lacks a value or a field of the offset. */
-function itemOf(
-  element: unknown,
-  valuePointer: string,
-  pointers: readonly [string, string][],
-): Item | string {
-  const absent = [valuePointer, ...pointers.map(([, pointer]) => pointer)].find(
-    (pointer) => valueAt(element, pointer) === undefined,
-  );
-  if (absent !== undefined) return `an item has nothing at ${absent}: ${quoted(jsonFormText(element))}`;
-  const fields = Object.fromEntries(pointers.map(([name, pointer]) => [name, valueAt(element, pointer)]));
-  // Without a key the fields need not be unique, as when two items have the same timestamp.
-  const hasKey = (fields.key ?? fields.id ?? null) !== null;
-  const identity = hasKey ? Object.values(fields).map(fieldText) : element;
-  return { value: valueAt(element, valuePointer), fields, fingerprint: digest(jsonFormText(identity)) };
-}
+const nameOf = ({ url, headers, body }: PageRequest): string =>
+  digest(JSON.stringify([shownUrl(url), url.search, [...headers], body]));
 
-function recordOf({ value, fields }: Item, options: HttpSourceOptions): SourceRecord {
-  const topic = options["kafka.topic"] ?? options.topic;
-  const ms = (instantOf(fields.timestamp) ?? -1_000_000n) / 1_000_000n;
-  return {
-    ...(topic === null ? {} : { topic }),
-    value,
-    ...((fields.key ?? null) === null ? {} : { key: fieldText(fields.key) }),
-    ...(ms >= 0n && ms <= timestampMaxMs ? { timestamp: Number(ms) } : {}),
-  };
-}
+class Poll {
+  readonly #context: Context;
+  readonly #pointers: readonly [string, string][];
+  readonly #timestamps: Timestamps;
+  readonly #seen: SeenItems;
+  /** The fields of the offset that the request contains. */
+  readonly #asksBy: ReadonlySet<string>;
 
-async function* read(context: Context): AsyncGenerator<readonly SourceRecord[]> {
-  const { options, signal, warn, reject } = context;
-  const pointers = offsetPointers(options);
-  const configured = options["http.response.list.order.direction"];
-  let seen = new SeenItems(context.offset);
-  let direction: Direction | null = configured === "IMPLICIT" ? null : configured;
-  // By fingerprint, because an item is on two pages if the listing moves between the requests.
-  const listed = new Map<string, Item>();
-  const takeNew = (): SourceRecord[] => {
-    if (direction === null && listed.size > rememberedMax) {
-      warn(`the order of the listing is unclear, so new items may be missed; set ${directionOption}`);
-    }
-    const { fresh, offset } = seen.advance([...listed.values()], direction);
-    listed.clear();
-    if (offset === null) return [];
-    seen = new SeenItems(offset);
-    const records = fresh.map((item) => recordOf(item, options));
-    return [...records.slice(0, -1), { ...records.at(-1), offset }];
-  };
-  for await (const elements of pages(firstRequest(options, seen.newest, signal), context)) {
-    const items: Item[] = [];
-    for (const element of elements) {
-      const item = itemOf(element, options["http.response.record.pointer"], pointers);
-      if (typeof item === "string") reject(item);
-      else items.push(item);
-    }
-    if (pointers.length === 0) {
-      yield items.map((item) => recordOf(item, options));
-      continue;
-    }
-    for (const item of items) listed.set(item.fingerprint, item);
-    direction ??= directionFromPage(items.length > 1 ? items : [...listed.values()]);
-    const last = items.at(-1);
-    if (last === undefined) continue;
-    const age = directionOf(items) === direction ? seen.compare(last) : 0;
-    // Timestamps can look ordered in a listing that is ordered by creation, where old items get updated.
-    const isTrusted = configured === "DESC" || last.fields.timestamp === undefined;
-    if (direction === "DESC" && isTrusted && (seen.has(last) || age < 0)) break;
-    const isPastOffset = seen.isEmpty || seen.has(last) || age > 0;
-    if (direction === "ASC" && listed.size >= pieceItems && isPastOffset) yield takeNew();
+  constructor(context: Context) {
+    const { options } = context;
+    this.#context = context;
+    this.#pointers = offsetPointers(options);
+    this.#timestamps = new Timestamps(options);
+    this.#seen = new SeenItems(context.offset, this.#timestamps);
+    const parts = (["url", "params", "headers", "body"] as const).map(
+      (part) => options[`http.request.${part}`],
+    );
+    this.#asksBy = new Set(parts.join().match(/(?<=\$\{\s*offset\.)\w+/g));
   }
-  direction ??= directionOf([...listed.values()]);
-  const asksSince = [
-    options["http.request.url"],
-    options["http.request.params"],
-    options["http.request.body"],
-  ].some((text) => text.includes("${"));
-  const overlaps = [...listed.values()].some((item) => seen.has(item) || seen.compare(item) < 0);
-  if (direction === "DESC" && !seen.isEmpty && listed.size > 0 && !overlaps && !asksSince) {
-    warn("all listed items are new, so older ones may have been missed; poll more often, or list more items");
+
+  async *records(): AsyncGenerator<readonly SourceRecord[]> {
+    const seen = this.#seen;
+    const configured = this.#context.options["http.response.list.order.direction"];
+    let direction = configured === "IMPLICIT" ? null : configured;
+    let isPastOffset = seen.isEmpty;
+    // By fingerprint, because an item is on two pages if the listing moves between the requests.
+    const listed = new Map<string, Item>();
+    const takeNew = (): SourceRecord[] => {
+      const { fresh, offset } = seen.advance([...listed.values()], direction, this.#asksBy.has("timestamp"));
+      listed.clear();
+      const records = fresh.map((item) => this.#recordOf(item));
+      return offset === null ? [] : [...records.slice(0, -1), { ...records.at(-1), offset }];
+    };
+    for await (const items of this.#pages()) {
+      if (this.#pointers.length === 0) {
+        yield items.map((item) => this.#recordOf(item));
+        continue;
+      }
+      const isEarly = listed.size < 10 * sortedMin;
+      for (const item of items) listed.set(item.fingerprint, item);
+      if (isEarly) direction ??= directionOf([...listed.values()], sortedMin);
+      const last = items.at(-1);
+      if (last === undefined) continue;
+      const age = directionOf(items) === direction ? (seen.distance(last) ?? 0n) : 0n;
+      // Timestamps can look ordered in a listing that is ordered by creation, where old items get updated.
+      const isTrusted = configured === "DESC" || last.fields.timestamp === undefined;
+      // A known item that is dated after the offset was in the future, so new ones can follow it.
+      const isReached =
+        age < 0n || (seen.has(last) && (last.ms === null || (seen.distance(last) ?? 1n) <= 0n));
+      if (direction === "DESC" && isTrusted && isReached) break;
+      isPastOffset ||= items.some((item) => seen.has(item)) || (age > 0n && this.#asksBy.size > 0);
+      if (direction === "ASC" && listed.size >= pieceItems && isPastOffset && !seen.has(last))
+        yield takeNew();
+    }
+    direction ??= directionOf([...listed.values()]);
+    if (direction === "DESC") this.#refuseGap([...listed.values()]);
+    const records = takeNew();
+    if (records.length > 0) yield records;
   }
-  const records = takeNew();
-  if (records.length > 0) yield records;
+
+  #refuseGap(items: readonly Item[]): void {
+    const seen = this.#seen;
+    if (this.#context.options[gapOption] === "ignore" || this.#asksBy.size > 0 || seen.isEmpty) return;
+    const isAdjacent = (item: Item): boolean =>
+      seen.isPast(item) && (seen.isOld(item) || seen.distance(item) === 1n);
+    if (!items.some((item) => seen.isPast(item)) || items.some(isAdjacent)) return;
+    const remedy = `list more items or set up paging, or set ${gapOption}=ignore to continue without them`;
+    const problem = "the listing does not reach back to the last item seen, so items may be missing";
+    throw new ConfigError(`${problem}; ${remedy}`, gapOption);
+  }
+
+  /** The items of each page, requested one page at a time. */
+  async *#pages(): AsyncGenerator<readonly Item[]> {
+    const { options, reject } = this.#context;
+    let page = await this.#firstPage();
+    const first = page.request;
+    const visited = new Set<string>();
+    const contents = new Set<string>();
+    // One repeated page can also mean that the listing has moved by a page.
+    for (let count = 1, repeats = 0; repeats < 2; count++) {
+      if (count > pagesMax) throw new Error(`the listing has more than ${pagesMax} pages`);
+      visited.add(nameOf(page.request));
+      contents.add(this.#contentOf(page));
+      for (const problem of page.problems) reject(problem);
+      if (repeats === 0) yield page.items;
+      const { next } = page;
+      if (next === null || (next.token === undefined && visited.has(nameOf(next)))) return;
+      const before = page;
+      page = await this.#get(next, first);
+      repeats = next.token !== undefined && contents.has(this.#contentOf(page)) ? repeats + 1 : 0;
+      if (repeats === 0)
+        page = { ...page, items: [...(await this.#shifted(before, page, first)), ...page.items] };
+    }
+    if (contents.size > 1 || options[repeatsOption]) return;
+    const remedy = `check the name of the page parameter, or set ${repeatsOption}=true if it is right`;
+    throw new ConfigError(
+      `${shownUrl(first.url)} returns its first page for every page; ${remedy}`,
+      repeatsOption,
+    );
+  }
+
+  #contentOf({ request, items }: ItemPage): string {
+    return items.length === 0 ? nameOf(request) : digest(items.map((item) => item.fingerprint).join());
+  }
+
+  /** The items that deletions have moved from `after` to `before` between the two requests. */
+  async #shifted(before: ItemPage, after: ItemPage, first: PageRequest): Promise<readonly Item[]> {
+    const known = new Set(before.items.map(({ fingerprint }) => fingerprint));
+    const isKnown = ({ fingerprint }: Item): boolean => known.has(fingerprint);
+    const neighbours = [...before.items.slice(-1), ...after.items.slice(0, 1)];
+    if (this.#pointers.length === 0 || known.size === 0 || after.items.some(isKnown)) return [];
+    if (neighbours.length === 2 && neighbours.every((item) => this.#seen.isOld(item))) return [];
+    const again = await this.#probe(before.request, first);
+    const at = again?.items.findLastIndex(isKnown) ?? 0;
+    if (at < 0) throw retriable(`${shownUrl(first.url)} moved by more than a page while it was read`);
+    return again?.items.slice(at + 1) ?? [];
+  }
+
+  /**
+   * A request for the items since a timestamp can miss others with the same timestamp. If the server includes
+   * that timestamp, they can fill every response. If it does not, they need a request from just before it.
+   */
+  async #firstPage(): Promise<ItemPage> {
+    const seen = this.#seen;
+    const page = await this.#get(this.#requestFor(seen.newest));
+    if (!this.#asksBy.has("timestamp") || seen.isEmpty) return page;
+    const { newest, startMs } = seen;
+    if ((this.#timestamps.ofRecord(newest.timestamp) ?? 0) > startMs + dayMs) {
+      const remedy = `move the offset back, or set ${unitOption}=none if items are listed by a future date`;
+      throw new ConfigError(
+        `the offset ${fieldText(newest.timestamp)} is in the future; ${remedy}`,
+        unitOption,
+      );
+    }
+    if (this.#asksBy.size > 1 || page.items.length === 0) return page;
+    const isNew = (item: Item): boolean => !seen.isOld(item);
+    const holdsBack = (item: Item): boolean =>
+      (item.ms ?? 0) > startMs + minuteMs || nameOf(this.#requestFor(item.fields)) === nameOf(page.request);
+    const isFull = (it: ItemPage | null): boolean =>
+      it?.next === null && it.items.length > 1 && it.items.every((item) => seen.has(item) && holdsBack(item));
+    if (isFull(page)) {
+      const { fields } = page.items.reduce((a, b) => ((a.position ?? 0n) > (b.position ?? 0n) ? a : b));
+      const later = await this.#probe(this.#requestNear(fields, 1));
+      // Asking again rules out that the later items have only just arrived.
+      if (!later?.items.some(isNew) || !isFull(await this.#get(page.request))) return page;
+    } else {
+      if (!page.items.every((item) => (seen.distance(item) ?? 0n) > 0n)) return page;
+      const earlier = await this.#probe(this.#requestNear(newest, -1));
+      const items = earlier?.items.filter((item) => (seen.distance(item) ?? 0n) >= 0n) ?? [];
+      if (earlier !== null && (earlier.next !== null || items.some(isNew))) return { ...earlier, items };
+      if (!isFull(earlier) || !page.items.some(isNew)) return page;
+    }
+    const problem = `the items of ${fieldText(newest.timestamp)}, or of the future, fill a whole response`;
+    const remedy = `request more items at a time, or set up paging. For local times, set ${zoneOption}`;
+    throw new ConfigError(`${problem}, so others may be hidden; ${remedy}`, "http.request.page.param");
+  }
+
+  #requestFor(fields: SourceOffset): PageRequest {
+    return firstRequest(this.#context.options, fields, this.#context.signal);
+  }
+
+  /** The request for the nearest timestamp that makes a difference to it. */
+  #requestNear(fields: SourceOffset, sign: number): PageRequest {
+    const own = this.#requestFor(fields);
+    const moved = (ms: number): PageRequest =>
+      this.#requestFor({ ...fields, timestamp: this.#timestamps.moved(fields.timestamp, sign * ms) });
+    return moved(timeStepsMs.find((ms) => nameOf(moved(ms)) !== nameOf(own)) ?? 0);
+  }
+
+  /** Null if the server refuses the request, as it does for a link that can be used only once. */
+  async #probe(request: PageRequest, first = request): Promise<ItemPage | null> {
+    const response = await send(request);
+    if ([400, 404, 410, 422].includes(response.status)) return null;
+    return this.#withItems(pageOf(first, request, response, this.#context));
+  }
+
+  async #get(request: PageRequest, first = request): Promise<ItemPage> {
+    const response = await send(request);
+    const nowMs = Date.parse(response.headers.get("date") ?? "") || Date.now();
+    this.#seen.startMs = Math.min(this.#seen.startMs, nowMs);
+    return this.#withItems(pageOf(first, request, response, this.#context));
+  }
+
+  #withItems(page: Page): ItemPage {
+    const all = page.elements.map((element) => this.#itemOf(element));
+    const problems = all.filter((item) => typeof item === "string");
+    return { ...page, items: all.filter((item) => typeof item !== "string"), problems };
+  }
+
+  /** Returns the reason if the element lacks a value or a field of the offset. */
+  #itemOf(element: unknown): Item | string {
+    const valuePointer = this.#context.options["http.response.record.pointer"];
+    const absent = [valuePointer, ...this.#pointers.map(([, pointer]) => pointer)].find(
+      (pointer) => valueAt(element, pointer) === undefined,
+    );
+    if (absent !== undefined) return `an item has nothing at ${absent}: ${quoted(jsonFormText(element))}`;
+    const fields = Object.fromEntries(this.#pointers.map(([name, at]) => [name, valueAt(element, at)]));
+    // Without a key the fields need not be unique, as when two items have the same timestamp.
+    const hasKey = (fields.key ?? fields.id ?? null) !== null;
+    return {
+      value: valueAt(element, valuePointer),
+      fields,
+      fingerprint: digest(jsonFormText(hasKey ? Object.values(fields).map(fieldText) : element)),
+      position: positionOf(fields, this.#timestamps),
+      ms: this.#timestamps.ofRecord(fields.timestamp),
+    };
+  }
+
+  #recordOf({ value, fields, ms }: Item): SourceRecord {
+    const topic = this.#context.options["kafka.topic"] ?? this.#context.options.topic;
+    return {
+      ...(topic === null ? {} : { topic }),
+      value,
+      ...((fields.key ?? null) === null ? {} : { key: fieldText(fields.key) }),
+      ...(ms === null ? {} : { timestamp: ms }),
+    };
+  }
 }
 
 export const httpSource: Source = source({
@@ -273,5 +327,5 @@ export const httpSource: Source = source({
       return { [error.option ?? "http.request.url"]: error.message };
     }
   },
-  read,
+  read: (context) => new Poll(context).records(),
 });

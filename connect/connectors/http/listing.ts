@@ -3,17 +3,24 @@
 // The offset holds the newest item's fields, for the templates of the next request, and the fingerprints of
 // the most recently listed items. An item is new if its fingerprint is unknown. That works in any order, and
 // for items that appear late or disappear. Only a listing that is longer than the offset remembers, or an
-// offset without fingerprints, needs the order: then whatever precedes the first known item is old.
+// offset without fingerprints, needs the order: then whatever precedes the first known item is old, unless
+// its timestamp is above the floor. All items above the floor are remembered, wherever they are listed.
 import type { SourceOffset } from "../../connector.ts";
-import { tryParseTimestamp } from "../../data/calendar.ts";
-import { jsonFormText } from "../../data/json-form.ts";
+import { ConfigError } from "../../errors.ts";
+import { fieldText, type Timestamps, unitOption } from "./timestamps.ts";
 
 export const rememberedMax = 1_000;
 export const fingerprintLength = 12;
-const distinctPositionsMin = 4;
+/** Keeps the offset well below the size of a record. */
+const recentMax = 40_000;
+const directionOption = "http.response.list.order.direction";
 const seenField = "ottla.seen";
-/** The highest timestamp so far, in nanoseconds. It need not be that of the listing's last item. */
-const latestField = "ottla.latest";
+/** No forgotten item has a later timestamp. */
+const floorField = "ottla.latest";
+/** The fingerprints of the other items above the floor. */
+const recentField = "ottla.recent";
+/** How many items of a listing in unknown order are not among the most recently listed. */
+const forgottenField = "ottla.forgotten";
 /** Ends the fingerprints if they cover only a part of the last listing. */
 const partialMark = "+";
 
@@ -24,6 +31,9 @@ export interface Item {
   /** What `http.response.record.offset.pointer` selects. */
   readonly fields: SourceOffset;
   readonly fingerprint: string;
+  readonly position: bigint | null;
+  /** The record's timestamp. */
+  readonly ms: number | null;
 }
 
 export interface Progress {
@@ -33,125 +43,150 @@ export interface Progress {
   readonly offset: SourceOffset | null;
 }
 
-export function fieldText(value: unknown): string {
-  return typeof value === "string" ? value : jsonFormText(value);
-}
-
-/** Nanoseconds since 1970 of an ISO timestamp, an HTTP date or a number of milliseconds; otherwise null. */
-export function instantOf(value: unknown): bigint | null {
-  const text = fieldText(value);
-  const [, whole, fraction = ""] = /^(\d{1,19})(?:\.(\d+))?$/.exec(text) ?? [];
-  if (whole !== undefined) return BigInt(whole + fraction.padEnd(6, "0").slice(0, 6));
-  const exact = tryParseTimestamp(text);
-  if (exact !== null) return exact;
-  const ms = Date.parse(text);
-  return Number.isNaN(ms) ? null : BigInt(ms) * 1_000_000n;
-}
-
 /** Where an item is in time: its timestamp if it has one, or else its first field if that is an integer. */
-function positionOf(fields: SourceOffset): bigint | null {
-  if (fields.timestamp !== undefined) return instantOf(fields.timestamp);
+export function positionOf(fields: SourceOffset, timestamps: Timestamps): bigint | null {
+  if (fields.timestamp !== undefined) return timestamps.position(fields.timestamp);
   const text = fieldText(Object.values(fields)[0]);
   return /^-?\d+$/.test(text) ? BigInt(text) : null;
 }
 
-/** Null if the items do not show it. */
-export function directionOf(items: readonly Item[]): Direction | null {
-  const positions = items.map(({ fields }) => positionOf(fields));
-  if (positions.includes(null)) return null;
+/** Null if the items are not sorted, or have fewer than `distinctMin` positions. */
+export function directionOf(items: readonly Item[], distinctMin = 2): Direction | null {
+  const positions = items.map(({ position }) => position);
+  if (positions.includes(null) || new Set(positions).size < distinctMin) return null;
   const rises = positions.some((position, at) => at > 0 && position! > positions[at - 1]!);
   const falls = positions.some((position, at) => at > 0 && position! < positions[at - 1]!);
   return rises === falls ? null : rises ? "ASC" : "DESC";
 }
 
-/**
- * The direction of a whole listing, or null if this page is inconclusive. One updated item before
- * others with equal timestamps looks newest-first, which would end each poll before the new items.
- */
-export function directionFromPage(items: readonly Item[]): Direction | null {
-  const direction = directionOf(items);
-  const distinct = new Set(items.map(({ fields }) => positionOf(fields))).size;
-  return direction === "DESC" && distinct < Math.min(items.length, distinctPositionsMin) ? null : direction;
-}
+const fingerprintsIn = (text: unknown): Set<string> =>
+  new Set(String(text ?? "").match(new RegExp(`.{${fingerprintLength}}`, "g")));
 
+/** Lives for one poll. */
 export class SeenItems {
   /** The fields of the newest item so far. */
-  readonly newest: SourceOffset;
+  newest: SourceOffset;
+  /** The server's time when the poll began. An item can still appear with any timestamp after it. */
+  startMs = Number.POSITIVE_INFINITY;
+  readonly #timestamps: Timestamps;
   /** Least recently listed first. Null for an offset that was written by hand or by another connector. */
-  readonly #fingerprints: ReadonlySet<string> | null;
+  #fingerprints: ReadonlySet<string> | null;
   /** The fingerprints cover all of the last listing. */
-  readonly #isComplete: boolean;
-  readonly #latest: bigint | null;
+  #isComplete: boolean;
+  #floor: bigint | null;
+  readonly #recent: ReadonlySet<string>;
+  readonly #forgotten: unknown;
+  /** The items above the floor in the earlier pieces of this poll. Null before the first piece. */
+  #above: readonly Item[] | null = null;
 
-  constructor(offset: SourceOffset) {
-    const { [seenField]: seen, [latestField]: latest, ...newest } = offset;
-    this.#latest = /^-?\d+$/.test(String(latest)) ? BigInt(String(latest)) : null;
-    this.newest = newest;
-    const pattern = new RegExp(`.{${fingerprintLength}}`, "g");
-    this.#fingerprints = typeof seen === "string" ? new Set(seen.match(pattern)) : null;
+  constructor(offset: SourceOffset, timestamps: Timestamps) {
+    const { [seenField]: seen, [floorField]: floor } = offset;
+    this.newest = Object.fromEntries(Object.entries(offset).filter(([name]) => !name.startsWith("ottla.")));
+    this.#timestamps = timestamps;
+    this.#fingerprints = typeof seen === "string" ? fingerprintsIn(seen) : null;
     this.#isComplete = typeof seen === "string" && !seen.endsWith(partialMark);
+    this.#floor = /^-?\d+$/.test(String(floor)) ? BigInt(String(floor)) : null;
+    this.#recent = fingerprintsIn(offset[recentField]);
+    this.#forgotten = offset[forgottenField];
   }
 
   get isEmpty(): boolean {
-    return Object.keys(this.newest).length === 0;
+    return this.#fingerprints === null && Object.keys(this.newest).length === 0;
   }
 
-  has({ fields, fingerprint }: Item): boolean {
-    if (this.#fingerprints !== null) return this.#fingerprints.has(fingerprint);
-    return Object.entries(fields).every(([name, value]) => {
-      const stored = this.newest[name];
-      const instant = name === "timestamp" ? instantOf(value) : null;
-      return fieldText(value) === fieldText(stored) || (instant !== null && instant === instantOf(stored));
-    });
+  /** Whether the item is among the most recently listed. */
+  has(item: Item): boolean {
+    if (this.#fingerprints !== null) return this.#fingerprints.has(item.fingerprint);
+    return Object.entries(item.fields).every(
+      ([name, value]) =>
+        fieldText(value) === fieldText(this.newest[name]) ||
+        (name === "timestamp" && this.distance(item) === 0n),
+    );
   }
 
-  /** Negative if the item is older than the newest so far, positive if it is newer, and otherwise zero. */
-  compare({ fields }: Item): number {
-    const stored = Object.fromEntries(Object.keys(fields).map((name) => [name, this.newest[name]]));
-    const position = positionOf(fields);
-    const newest = positionOf(stored);
-    return position === null || newest === null ? 0 : Math.sign(Number(position - newest));
+  /** How far the item's position is after that of the newest so far. */
+  distance({ fields, position }: Item): bigint | null {
+    const stored = Object.fromEntries(Object.keys(fields).map((name) => [name, this.newest[name] ?? null]));
+    const newest = positionOf(stored, this.#timestamps);
+    return position === null || newest === null ? null : position - newest;
   }
 
-  /** `items` is the listing as the server returned it. */
-  advance(items: readonly Item[], direction: Direction | null): Progress {
+  isOld(item: Item): boolean {
+    return this.has(item) || (this.distance(item) ?? 0n) < 0n;
+  }
+
+  isPast({ ms }: Item): boolean {
+    return ms === null || ms <= this.startMs;
+  }
+
+  /** `items` is the listing as the server returned it. `asksByTime`: the request contains the timestamp. */
+  advance(items: readonly Item[], direction: Direction | null, asksByTime: boolean): Progress {
+    if (items.length === 0) return { fresh: [], offset: null };
     const ordered = direction === "DESC" ? items.toReversed() : items;
-    const isRemembered = this.#isComplete && items.length <= rememberedMax;
-    const candidates = isRemembered ? ordered : this.#withoutForgotten(ordered);
-    const isCandidate = new Set(candidates);
-    const fresh = ordered.filter((item) => (isCandidate.has(item) || this.#isLater(item)) && !this.has(item));
-    if (fresh.length === 0 && (items.length === 0 || this.#fingerprints !== null))
-      return { fresh, offset: null };
+    const fresh = this.#freshIn(ordered, direction);
+    const last = ordered.at(-1)!.fields;
+    const past = ordered.findLast((item) => this.isPast(item))?.fields ?? this.newest;
+    const newest = asksByTime || past === last ? past : { ...last, timestamp: past.timestamp ?? null };
+    const forgotten =
+      direction === null && items.length > rememberedMax ? items.length - rememberedMax : null;
+    const isSame = (this.#forgotten ?? null) === forgotten && !(asksByTime && this.#isAhead(ordered));
+    if (fresh.length === 0 && this.#fingerprints !== null && isSame) return { fresh, offset: null };
     const listed = new Set(ordered.map(({ fingerprint }) => fingerprint));
     const unlisted = [...(this.#fingerprints ?? [])].filter((fingerprint) => !listed.has(fingerprint));
-    const seen = [...unlisted, ...listed].slice(-rememberedMax).join("");
-    const mark = listed.size > rememberedMax ? partialMark : "";
-    const latest = this.#latestWith(ordered);
-    const memory = {
-      [seenField]: seen + mark,
-      ...(latest === null ? {} : { [latestField]: String(latest) }),
-    };
-    return { fresh, offset: { ...ordered.at(-1)!.fields, ...memory } };
-  }
-
-  /** Such an item has been added or updated, wherever it is listed. */
-  #isLater({ fields }: Item): boolean {
-    const instant = instantOf(fields.timestamp);
-    return instant !== null && this.#latest !== null && instant > this.#latest;
-  }
-
-  #latestWith(items: readonly Item[]): bigint | null {
-    let latest = this.#latest;
-    for (const { fields } of items) {
-      const instant = instantOf(fields.timestamp);
-      if (instant !== null && (latest === null || instant > latest)) latest = instant;
+    this.#fingerprints = new Set([...unlisted, ...listed].slice(-rememberedMax));
+    this.#isComplete = listed.size <= rememberedMax;
+    this.newest = newest;
+    const recent = this.#moveFloor(ordered).filter((item) => !this.has(item));
+    if (recent.length > recentMax) {
+      const remedy = `set ${unitOption}=none if they do not state when an item changed`;
+      throw new ConfigError(`more than ${recentMax} timestamps are in the future; ${remedy}`, unitOption);
     }
-    return latest;
+    const memory = {
+      [seenField]: [...this.#fingerprints].join("") + (this.#isComplete ? "" : partialMark),
+      ...(this.#floor === null ? {} : { [floorField]: String(this.#floor) }),
+      ...(recent.length === 0 ? {} : { [recentField]: recent.map((item) => item.fingerprint).join("") }),
+      ...(forgotten === null ? {} : { [forgottenField]: forgotten }),
+    };
+    return { fresh, offset: { ...newest, ...memory } };
   }
 
-  #withoutForgotten(ordered: readonly Item[]): readonly Item[] {
+  /** Time has passed an item that the offset was held back from. */
+  #isAhead(ordered: readonly Item[]): boolean {
+    const past = ordered.findLast((item) => this.isPast(item));
+    return past !== undefined && (this.distance(past) ?? 1n) > 0n;
+  }
+
+  #freshIn(ordered: readonly Item[], direction: Direction | null): Item[] {
     const first = ordered.findIndex((item) => this.has(item));
-    if (first >= 0) return ordered.slice(first);
-    return directionOf(ordered) === "ASC" ? ordered.filter((item) => this.compare(item) >= 0) : ordered;
+    const isRemembered = this.#above !== null || (this.#isComplete && ordered.length <= rememberedMax);
+    const isSorted = directionOf(ordered) === "ASC";
+    const isForgotten = (item: Item, at: number): boolean =>
+      !isRemembered && (first >= 0 ? at < first : isSorted && this.isOld(item));
+    const isAbove = ({ fields, position }: Item): boolean =>
+      fields.timestamp !== undefined && position !== null && position > (this.#floor ?? position);
+    const unknown = (item: Item): boolean => !this.has(item) && !this.#recent.has(item.fingerprint);
+    const skipped = new Set(ordered.filter((item, at) => isForgotten(item, at) && !isAbove(item)));
+    const skippedMax = this.#isComplete && this.#fingerprints!.size < rememberedMax ? 0 : this.#forgotten;
+    if (direction === null && typeof skippedMax === "number" && skipped.size > skippedMax) {
+      const remedy = `request it sorted by time, and set ${directionOption}`;
+      throw new ConfigError(`new items do not appear at the end of the listing; ${remedy}`, directionOption);
+    }
+    return ordered.filter((item) => unknown(item) && !skipped.has(item));
+  }
+
+  /** Returns the items above the new floor: the latest 1,000, and all that are dated after the poll began. */
+  #moveFloor(items: readonly Item[]): readonly Item[] {
+    const dated = [...(this.#above ?? []), ...items].filter(
+      ({ fields, position }) => fields.timestamp !== undefined && position !== null,
+    );
+    const past = dated.filter((item) => this.isPast(item)).map(({ position }) => position!);
+    past.sort((a, b) => Number(b - a));
+    if (past.length > 0) {
+      const floor = past[rememberedMax] ?? past.at(-1)! - 1n;
+      const kept = this.#floor !== null && this.#floor > floor ? this.#floor : floor;
+      this.#floor = kept > past[0]! ? past[0]! : kept;
+    }
+    this.#above = dated.filter(({ position }) => this.#floor === null || position! > this.#floor);
+    return this.#above;
   }
 }

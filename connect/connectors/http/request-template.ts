@@ -3,7 +3,7 @@ import type { SourceOffset } from "../../connector.ts";
 import { JavaDateFormat } from "../../data/java-date-format.ts";
 import { getField } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
-import { fieldText, instantOf } from "./listing.ts";
+import { fieldText, type Timestamps } from "./timestamps.ts";
 
 const expression =
   /^offset\.(\w+)(?:\?datetime(?:\.iso)?)?(?:\?(long)|\?string(?:\[(?:'([^']*)'|"([^"]*)")\])?)?(?:\?c)?$/;
@@ -28,30 +28,30 @@ export const inBody: Escape = (value, before) => {
 };
 
 /** Throws ConfigError. `option` names the setting. */
-export function fillTemplate(
-  template: string,
-  offset: SourceOffset,
-  option: string,
-  escaped: Escape = (value) => value,
-): string {
-  return template.replace(/\$\{([^}]*)\}/g, (all, inner: string, at: number) => {
-    const [, name, long, single, double] = expression.exec(inner.trim()) ?? [];
-    if (name === undefined) {
-      const forms = "${offset.NAME}, also with ?datetime.iso?long or ?datetime.iso?string['yyyy-MM-dd']";
-      throw new ConfigError(`${option} has the template ${all}, but only ${forms} is supported`, option);
-    }
-    const value = getField(offset, name) ?? "";
-    const pattern = single ?? double;
-    if (long === undefined && pattern === undefined) return escaped(fieldText(value), template.slice(0, at));
-    const instant = instantOf(value);
-    if (instant === null) {
-      const remedy = `set http.offset.initial to something like ${name}=2020-01-01T00:00:00Z`;
-      throw new ConfigError(`${all} in ${option} needs a timestamp in the offset; ${remedy}`, option);
-    }
-    const ms = Number(instant / 1_000_000n);
-    return escaped(
-      pattern === undefined ? String(ms) : new JavaDateFormat(pattern).format(ms),
-      template.slice(0, at),
-    );
-  });
+export type Fill = (template: string, option: string, escaped?: Escape) => string;
+
+export function templateFiller(offset: SourceOffset, timestamps: Timestamps): Fill {
+  return (template, option, escaped = (value) => value) =>
+    template.replace(/\$\{([^}]*)\}/g, (all, inner: string, at: number) => {
+      const [, name, long, single, double] = expression.exec(inner.trim()) ?? [];
+      if (name === undefined) {
+        const forms = "${offset.NAME}, also with ?datetime.iso?long or ?datetime.iso?string['yyyy-MM-dd']";
+        throw new ConfigError(`${option} has the template ${all}, but only ${forms} is supported`, option);
+      }
+      const value = getField(offset, name) ?? "";
+      const pattern = single ?? double;
+      if (long === undefined && pattern === undefined)
+        return escaped(fieldText(value), template.slice(0, at));
+      // A number goes back to the server in the server's own unit.
+      const whole = pattern === undefined ? /^(\d+)(?:\.\d+)?$/.exec(fieldText(value))?.[1] : undefined;
+      const ms = timestamps.ms(value);
+      if (ms === null) {
+        const remedy = `set http.offset.initial to something like ${name}=2020-01-01T00:00:00Z`;
+        throw new ConfigError(`${all} in ${option} needs a timestamp in the offset; ${remedy}`, option);
+      }
+      return escaped(
+        pattern === undefined ? (whole ?? String(ms)) : new JavaDateFormat(pattern).format(ms),
+        template.slice(0, at),
+      );
+    });
 }

@@ -1,8 +1,10 @@
 // core: the options of http-source, under the names of castorm's connector.
 import {
   duration,
+  flag,
   ignored,
   integer,
+  type Option,
   type OptionsOf,
   oneOf,
   secret,
@@ -13,6 +15,12 @@ import { proxyOption } from "./shared-options.ts";
 
 const castorm = "com.github.castorm.kafka.connect.";
 const noPlugins = "Java classes cannot be plugged in.";
+const units = ["seconds", "milliseconds", "microseconds", "nanoseconds", "none"] as const;
+const timestampUnit: Option<(typeof units)[number] | null> = {
+  ...oneOf("The unit of a numeric timestamp. With none, timestamps only order the items.", units, "none"),
+  defaultText: null,
+  defaultValue: null,
+};
 
 export const httpSourceOptions = {
   "http.request.url": text("The URL. ${offset.NAME} is replaced by a field of the offset."),
@@ -39,6 +47,21 @@ export const httpSourceOptions = {
     "",
   ),
   "http.response.next.pointer": text("A JSON pointer to the URL of the next page in the response.", ""),
+  "http.response.cursor.pointer": text("A JSON pointer to the next page's cursor in the response.", null),
+  "http.response.cursor.header": text("The response header that holds the next page's cursor.", null),
+  "http.response.more.pointer": text("A JSON pointer to a flag that is false on the last page.", null),
+  "http.response.last.page.repeats": flag("The server returns its last page for any later page.", false),
+  "http.request.page.first": integer("The number of the first page, to page by number.", null, { min: 0 }),
+  "http.request.page.param": text("The query parameter for the cursor or page number.", null),
+  "http.request.page.body.pointer": text("Where the cursor or page number goes in the JSON body.", null),
+  "http.response.record.timestamp.unit": timestampUnit,
+  "http.response.record.timestamp.parser.pattern": text("The Java pattern of non-ISO timestamps.", null),
+  "http.response.record.timestamp.parser.zone": text("The time zone of timestamps without one.", "UTC"),
+  "behavior.on.gap": oneOf(
+    "What to do if a newest-first listing does not reach back to the last item seen.",
+    ["fail", "ignore"],
+    "fail",
+  ),
   "http.timer.interval.millis": duration(
     "The polling interval in milliseconds. poll.interval.ms overrides it.",
     60_000,
@@ -52,7 +75,7 @@ export const httpSourceOptions = {
   "http.timer.catchup.interval.millis": ignored("Pages are requested without a pause."),
   "http.client.connection.*": ignored("http.client.read.timeout.millis covers the whole request."),
   "http.response.policy.codes.*": ignored("2xx responses are read, 304 is skipped, and others are failures."),
-  "http.response.record.timestamp.parser*": ignored("Timestamps are read as ISO 8601 or epoch milliseconds."),
+  "http.response.record.timestamp.parser*": ignored("Set the unit, pattern or zone of timestamps instead."),
   "http.response.record.mapper": ignored(
     "The value is the item itself, without an envelope.",
     `${castorm}http.record.StringKvSourceRecordMapper`,

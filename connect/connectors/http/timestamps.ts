@@ -1,0 +1,98 @@
+// core: reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
+import { tryParseTimestamp } from "../../data/calendar.ts";
+import { JavaDateFormat } from "../../data/java-date-format.ts";
+import { jsonFormText } from "../../data/json-form.ts";
+import { quoted } from "../../data/quoted.ts";
+import { ConfigError, fullMessage } from "../../errors.ts";
+import type { HttpSourceOptions } from "./source-options.ts";
+
+export const unitOption = "http.response.record.timestamp.unit";
+export const zoneOption = "http.response.record.timestamp.parser.zone";
+const patternOption = "http.response.record.timestamp.parser.pattern";
+const unitDigits = { seconds: 3n, milliseconds: 6n, microseconds: 9n, nanoseconds: 12n, none: 6n };
+const dateMaxMs = 8.64e15;
+const numeric = /^(\d{1,19})(?:\.(\d+))?$/;
+const zoneless = /^\d{4}-\d\d-\d\d(?:[T ][\d:.,]+)?$/;
+/** A month name, a full year and a zone leave nothing to guess, as in the dates of HTTP and email. */
+const spelledOut =
+  /^(?=.*\b[a-z]{3,9},? +\d)(?!.*\d[-/.]\d+[-/.]\d)(?=.* \d{4}\b).*(?:GMT|UTC|[+-]\d\d:?\d\d)/i;
+
+export function fieldText(value: unknown): string {
+  return typeof value === "string" ? value : jsonFormText(value);
+}
+
+export class Timestamps {
+  readonly #options: HttpSourceOptions;
+
+  constructor(options: HttpSourceOptions) {
+    this.#options = options;
+  }
+
+  /** Orders timestamps: nanoseconds for a date, and millionths of a number. Null for other text. */
+  position(value: unknown): bigint | null {
+    const text = fieldText(value);
+    const [, whole, fraction = ""] = numeric.exec(text) ?? [];
+    if (whole !== undefined) return BigInt(whole + fraction.padEnd(6, "0").slice(0, 6));
+    const exact = tryParseTimestamp(text);
+    if (exact !== null || (value ?? "") === "") return exact;
+    const pattern = this.#options[patternOption];
+    const ms = spelledOut.test(text) ? Date.parse(text) : Number.NaN;
+    if (!Number.isNaN(ms)) return BigInt(ms) * 1_000_000n;
+    return pattern === null ? null : BigInt(this.#parse(text, pattern)) * 1_000_000n;
+  }
+
+  /** Milliseconds since 1970. */
+  ms(value: unknown): number | null {
+    const text = fieldText(value);
+    const position = this.position(value);
+    if (position === null) return null;
+    const digits = unitDigits[(numeric.test(text) && this.#options[unitOption]) || "milliseconds"];
+    const ms = Number(position / 10n ** digits);
+    if (this.#options[zoneOption] === "UTC" || !zoneless.test(text)) return ms;
+    return this.#parse(new Date(ms).toISOString(), "yyyy-MM-dd'T'HH:mm:ss.SSS'Z'");
+  }
+
+  /** The timestamp for an item's record. Null if the value is no time. Throws ConfigError if in doubt. */
+  ofRecord(value: unknown): number | null {
+    const unit = this.#options[unitOption];
+    if (unit === "none" || value === undefined) return null;
+    const text = fieldText(value);
+    const ms = this.ms(value);
+    if (ms === null && !Number.isNaN(Date.parse(text))) {
+      const remedy = `set ${patternOption} and ${zoneOption}, or ${unitOption}=none`;
+      throw new ConfigError(`the timestamp ${quoted(text)} is not in ISO 8601; ${remedy}`, patternOption);
+    }
+    if (ms === null || ms < 0 || ms > dateMaxMs) return null;
+    // Without a unit, a number must be milliseconds from 1973 to 5138, or too small for a time in any unit.
+    if (unit !== null || !numeric.test(text) || (ms >= 1e11 && ms < 1e14)) return ms;
+    if (ms < 1e8) return null;
+    const remedy = `set ${unitOption} to its unit, such as seconds, or to none if it is not a time`;
+    throw new ConfigError(`the timestamp ${text} has no known unit; ${remedy}`, unitOption);
+  }
+
+  /** The timestamp `ms` later, in the same form. A number counts as milliseconds. */
+  moved(value: unknown, ms: number): string {
+    const text = fieldText(value);
+    if (numeric.test(text)) return text.replace(/^\d+/, (whole) => String(BigInt(whole) + BigInt(ms)));
+    const [clock] = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)?/.exec(text) ?? [];
+    const date = new Date(Number((this.position(clock ?? text) ?? 0n) / 1_000_000n) + ms);
+    if (clock !== undefined) {
+      const iso = date.toISOString().replace("T", clock[10] ?? "T");
+      return iso.slice(0, clock.length) + text.slice(clock.length);
+    }
+    const pattern = this.#options[patternOption];
+    return pattern === null ? date.toUTCString() : this.#format(pattern).format(date.getTime());
+  }
+
+  #format(pattern: string): JavaDateFormat {
+    return new JavaDateFormat(pattern, this.#options[zoneOption]);
+  }
+
+  #parse(text: string, pattern: string): number {
+    try {
+      return this.#format(pattern).parse(text);
+    } catch (error) {
+      throw new ConfigError(`${fullMessage(error)}; check ${patternOption} and ${zoneOption}`, patternOption);
+    }
+  }
+}
