@@ -359,6 +359,15 @@ describe("a listing that changes", () => {
     expect(await poll()).toEqual(range(gone > 500 ? gone : 0, 2_000));
   });
 
+  it("has no gap if all of its items are updated", async () => {
+    let second = 0;
+    await using server = await startHttp(() => ({
+      body: [0, 1].map((id) => ({ id, at: at((second += 9) - id * 10) })),
+    }));
+    const poll = poller(server.url, dated);
+    expect([await poll(), await poll()].flat()).toEqual([1, 0, 1, 0]);
+  });
+
   it("yields a last piece that is dated before the others", async () => {
     const items = range(0, 10_002).map((id) => ({ id, at: at(id % 10_000) }));
     await using server = await startHttp(({ url }) => page(items, url, 5_000));

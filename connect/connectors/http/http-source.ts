@@ -147,7 +147,10 @@ class Poll {
         yield takeNew();
     }
     direction ??= directionOf([...listed.values()]);
-    if (direction === "DESC") this.#refuseGap([...listed.values()]);
+    // A fixed set of items, all of which were updated, can look newest-first by chance.
+    const isRelisted = ({ fields: { key } }: Item): boolean => key !== undefined && key === seen.newest.key;
+    const isFeed = configured === "DESC" || (direction === "DESC" && !listed.values().some(isRelisted));
+    if (isFeed) this.#refuseGap([...listed.values()]);
     const records = takeNew();
     if (records.length > 0) yield records;
   }
