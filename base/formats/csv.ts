@@ -200,6 +200,8 @@ export interface TableLayout extends Pick<Dialect, "quote"> {
   readonly namesOf?: (cells: number) => readonly string[];
   /** Whether an empty cell is null instead of the empty string. */
   readonly isNull?: (isQuoted: boolean) => boolean;
+  /** If true, a line with the wrong number of cells is a record with a `problem`, and reading continues. */
+  readonly keepsRaggedRows?: boolean;
 }
 
 interface TableOptions extends TableLayout {
@@ -244,7 +246,26 @@ export class CsvTable implements InputParser {
       this.#header = headerOf(names === undefined ? row : { ...row, cells: names });
       if (names === undefined) return;
     }
-    take(this.#record(row, this.#header));
+    take(this.#checkedRecord(row, this.#header, number));
+  }
+
+  #checkedRecord(row: CsvRow, header: Header, lastLine: number): InputRecord {
+    const spare = this.#spare;
+    try {
+      return this.#record(row, header);
+    } catch (problem) {
+      // In a row of several lines, a stray quote may have swallowed good rows.
+      if (!this.#options.keepsRaggedRows || row.line < lastLine) throw problem;
+      this.#spare = spare;
+      const value = JSON.stringify(row.cells);
+      return {
+        line: row.line,
+        value,
+        problem: problem as InputError,
+        names: () => [],
+        field: () => undefined,
+      };
+    }
   }
 
   #record({ line, cells, emptyQuotes }: CsvRow, header: Header): InputRecord {

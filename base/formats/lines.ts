@@ -97,6 +97,8 @@ export interface InputRecord {
   readonly line: number;
   /** The bytes of a text line, or a string in other formats. */
   readonly value: Uint8Array | string;
+  /** Why a row does not fit its table. Only with `keepsRaggedRows`. */
+  readonly problem?: InputError;
   /** Names of columns or fields; empty for a text line. Throws InputError. */
   names(): readonly string[];
   /** A cell, or a field as text; undefined if the record does not have it. Throws InputError. */

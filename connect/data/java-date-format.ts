@@ -2,7 +2,6 @@
 // calendar is Gregorian for all years, whereas SimpleDateFormat switches to the Julian one before 1582.
 import { ConfigError, DataError } from "../errors.ts";
 import { civilFromDays, dayMs, daysFromCivil } from "./calendar.ts";
-import { quoted } from "./quoted.ts";
 
 /**
  * Kafka's transforms use SimpleDateFormat, in which Y is the week-based year, u the day of the week, and
@@ -41,12 +40,33 @@ interface Letters {
   readonly count: number;
 }
 
+/** Decides what a text leaves open. Each function can throw instead. */
+export interface DateChoices {
+  readonly year: (twoDigits: number) => number;
+  /** For a local time that occurs twice, because the clocks go back. */
+  readonly repeated?: (earlier: number, later: number) => number;
+  /** Whether the text can continue after the pattern, with anything that leaves the time as it is. */
+  readonly allowsRest?: boolean;
+}
+
+/** `start` is the value of `option`. Without it, Java and POSIX disagree about the years from 50 to 69. */
+export function fullYear(twoDigits: number, start: number | null, option: string): number {
+  if (start !== null) return start + modulo(twoDigits - start, 100);
+  if (twoDigits < 50 || twoDigits >= 70) return twoDigits + (twoDigits < 50 ? 2000 : 1900);
+  const problem = `The year ${twoDigits} can be 19${twoDigits} or 20${twoDigits}`;
+  throw new ConfigError(`${problem}. Set ${option} to the earliest year of the data, such as 1930.`, option);
+}
+
 /** Throws ConfigError. */
 function parsePattern(pattern: string, dialect: DateDialect): (Letters | string)[] {
+  const letters = pattern.replace(/'[^']*'/g, "");
+  // Next to a month and without a week, the week-based year would give a wrong date around New Year.
+  const ownLetters: typeof jodaLetters =
+    dialect === "Joda" ? jodaLetters : /^[^w]*[MD][^w]*$/.test(letters) ? { Y: "y" } : {};
   return [...pattern.matchAll(/''|'((?:[^']|'')*)'|([A-Za-z])\2*|./gs)].map(([all, literal, given]) => {
     if (all === "'") throw new ConfigError(`the date pattern ${pattern} has an unclosed quote`);
     if (given === undefined) return (literal ?? all).replaceAll("''", "'");
-    const letter = (dialect === "Joda" ? jodaLetters[given] : null) ?? given;
+    const letter = ownLetters[given] ?? given;
     if (!knownLetters.includes(letter) || (letter === "X" && all.length > 3)) {
       throw new ConfigError(`the date pattern ${pattern} contains ${all}; put literal text in single quotes`);
     }
@@ -58,17 +78,17 @@ const modulo = (value: number, divisor: number): number => ((value % divisor) + 
 /** From 1 for Monday to 7 for Sunday. */
 const weekdayOf = (days: number): number => modulo(days + 3, 7) + 1;
 
-/** The first day of a month, in days since 1970. Months outside 1 to 12 roll over into other years. */
-function monthStart(year: number, month: number): number {
-  return daysFromCivil({
-    year: year + Math.floor((month - 1) / 12),
-    month: modulo(month - 1, 12) + 1,
-    day: 1,
-  });
-}
+/** The first day of a month, in days since 1970. */
+const monthStart = (year: number, month: number): number => daysFromCivil({ year, month, day: 1 });
+
+const isNumber = (part?: Letters | string): boolean =>
+  typeof part === "object" && namesOf(part) === null && !"zZX".includes(part.letter);
+
+/** Finer units, and UTC by any name. */
+const harmlessAfterTime = /^(?:[.,:]\d+)* ?(?:Z|UTC|GMT)?(?:[+-]00(?::?00)?)?(?:\[UTC\])?\s*$/;
 
 export class JavaDateFormat {
-  readonly #pattern: string;
+  readonly pattern: string;
   readonly #parts: readonly (Letters | string)[];
   readonly #zone: string;
   readonly #zoneFormat: Intl.DateTimeFormat | null;
@@ -76,7 +96,7 @@ export class JavaDateFormat {
 
   /** Throws ConfigError. `zone` is a name such as Europe/Berlin. */
   constructor(pattern: string, zone = "UTC", dialect: DateDialect = "Joda") {
-    this.#pattern = pattern;
+    this.pattern = pattern;
     this.#parts = parsePattern(pattern, dialect);
     this.#zone = zone;
     this.#hasIsoWeeks = dialect === "Joda";
@@ -119,6 +139,8 @@ export class JavaDateFormat {
     for (const part of this.#parts) {
       if (typeof part === "string") text += part;
       else if ("zZX".includes(part.letter)) text += this.#zoneText(part, offset);
+      else if (part.letter === "S" && /\d[.,]$/.test(text))
+        text += fieldText({ letter: "S", count: 3 }, ms % 1000).padEnd(part.count, "0");
       else text += fieldText(part, timeField(part.letter, ms) ?? this.#dateField(part.letter, days));
     }
     return text;
@@ -149,48 +171,73 @@ export class JavaDateFormat {
     return `${hours}${letter === "X" && count === 3 ? ":" : ""}${two((Math.abs(offset) / 60_000) % 60)}`;
   }
 
-  /**
-   * Returns milliseconds since 1970. Like SimpleDateFormat it is lenient: 30 February is a day in March, and
-   * text after the pattern is ignored. Throws DataError.
-   */
-  parse(text: string): number {
+  /** Returns milliseconds since 1970, or null if the text does not fit or there is no such time. */
+  parse(text: string, choices: DateChoices): number | null {
     const fields = new Map<string, number>();
-    const refuse = (): never => {
-      const value = quoted(text).slice(1, -1);
-      throw new DataError(
-        `Could not parse timestamp: value (${value}) does not match pattern (${this.#pattern})`,
-      );
-    };
-    let rest = text;
+    let hasShortYear = false;
+    let at = 0;
     for (const [index, part] of this.#parts.entries()) {
       if (typeof part === "string") {
-        rest = rest.startsWith(part) ? rest.slice(part.length) : refuse();
+        if (!text.startsWith(part, at)) return null;
+        at += part.length;
         continue;
       }
-      const next = this.#parts[index + 1];
-      // A number that is followed by another has only as many digits as it has letters.
-      const width =
-        typeof next === "object" && namesOf(next) === null && !"zZX".includes(next.letter) ? part.count : 12;
-      rest = rest.replace(/^[ \t]+/, "");
-      const [length, value] = parseField(part, rest, width) ?? refuse();
-      fields.set(fieldAliases[part.letter] ?? part.letter, value);
-      rest = rest.slice(length);
+      while (text[at] === " " || text[at] === "\t") at++;
+      // Where numbers adjoin, only their widths separate them.
+      const width = isNumber(this.#parts[index + 1]) ? part.count : 12;
+      const isFraction = part.letter === "S" && /[.,]/.test(text[at - 1] ?? "");
+      const [length, value] = parseField(part, text.slice(at), width, isFraction) ?? [0, 0];
+      const isPacked = isNumber(part) && isNumber(this.#parts[index - 1]) && part.count === 2;
+      const field = fieldAliases[part.letter] ?? part.letter;
+      if (length === 0 || (fields.get(field) ?? value) !== value) return null;
+      if (field === "y" && length < 4 && !this.pattern.includes("G")) {
+        if (length !== 2 || part.count > 2) return null;
+        hasShortYear = true;
+      } else if (isPacked && length !== 2 && field !== "y") return null;
+      fields.set(field, value);
+      at += length;
     }
-    const hour = fields.get("H") ?? (fields.get("K") ?? 0) + (fields.get("a") ?? 0) * 12;
-    const seconds = hour * 3600 + (fields.get("m") ?? 0) * 60 + (fields.get("s") ?? 0);
-    const local = this.#daysOf(fields) * dayMs + seconds * 1000 + (fields.get("S") ?? 0);
-    if (!(Math.abs(local) <= timeMax - dayMs)) refuse();
-    return local - (fields.get("Z") ?? this.offsetMs(local - this.offsetMs(local)));
+    const rest = text.slice(at);
+    const needsZone = (fields.has("H") || fields.has("h")) && !fields.has("Z");
+    const isHarmless = needsZone ? harmlessAfterTime.test(rest) : !/\bBC/.test(rest);
+    if (rest !== "" && !(choices.allowsRest === true && isHarmless)) return null;
+    // A text that is no date in either century needs no choice.
+    if (hasShortYear && this.#local(new Map(fields).set("y", 2000)) === null && !fields.has("u")) return null;
+    if (hasShortYear) fields.set("y", choices.year(fields.get("y")!));
+    const local = this.#local(fields);
+    if (local === null || fields.has("Z")) return local === null ? null : local - fields.get("Z")!;
+    const times = [local - this.offsetMs(local - dayMs), local - this.offsetMs(local + dayMs)];
+    const [first, second] = times.filter((time) => time + this.offsetMs(time) === local);
+    // A day whose midnight the clocks skip begins an hour later.
+    if (first === undefined) return needsZone ? null : times[0]!;
+    return second === undefined || second === first ? first : (choices.repeated?.(first, second) ?? null);
+  }
+
+  /** The time on the local clock. Null if a field is out of range or contradicts another. */
+  #local(fields: ReadonlyMap<string, number>): number | null {
+    const { H, h, a, m = 0, s = 0, S = 0 } = Object.fromEntries(fields);
+    // Without AM or PM, h can only be the hour of the day.
+    const hour = H ?? (a === undefined ? (h ?? 0) : ((h ?? 0) % 12) + a * 12);
+    const time = ((hour * 60 + m) * 60 + s) * 1000 + S;
+    const fitsHalf = a === undefined || ((h ?? 0) <= 12 && a === Number(hour >= 12));
+    if (!fitsHalf || m > 59 || s > 59 || S > 999 || time > dayMs) return null;
+    // yyyy-mm-dd has minutes where the month should be.
+    if (fields.has("y") && fields.has("d") && !fields.has("M")) return null;
+    const days = this.#daysOf(fields);
+    if (!(Math.abs(days * dayMs) <= timeMax - 2 * dayMs)) return null;
+    const isAsWritten = [..."MdDwWFu"].every(
+      (letter) => !fields.has(letter) || fields.get(letter) === this.#dateField(letter, days),
+    );
+    return isAsWritten ? days * dayMs + time : null;
   }
 
   #daysOf(fields: ReadonlyMap<string, number>): number {
-    const given = fields.get("y") ?? fields.get("Y") ?? 1970;
+    const given = fields.get("y") ?? 1970;
     const year = fields.get("G") === 0 ? 1 - given : given;
     const first = monthStart(year, fields.get("M") ?? 1);
     const weekday = fields.get("u");
     const inWeek = (start: number, week: number): number =>
       start + (week - 1) * 7 + (weekday === undefined ? 0 : modulo(weekday - weekdayOf(start), 7));
-    // Java would ignore the month and day next to Y, and return the first week of the year.
     if (fields.has("d")) return first + fields.get("d")! - 1;
     if (fields.has("D")) return monthStart(year, 1) + fields.get("D")! - 1;
     if (fields.has("w")) return inWeek(this.#firstWeek(monthStart(year, 1)), fields.get("w")!);
@@ -200,7 +247,15 @@ export class JavaDateFormat {
 }
 
 /** Letters that set the same field as another. */
-const fieldAliases: Readonly<Record<string, string>> = { L: "M", k: "H", h: "K", E: "u", z: "Z", X: "Z" };
+const fieldAliases: Readonly<Record<string, string>> = {
+  Y: "y",
+  L: "M",
+  k: "H",
+  K: "h",
+  E: "u",
+  z: "Z",
+  X: "Z",
+};
 
 function timeField(letter: string, ms: number): number | null {
   const hour = Math.floor(ms / hourMs);
@@ -230,8 +285,8 @@ function fieldText(part: Letters, value: number): string {
 
 type ParsedField = readonly [length: number, value: number];
 
-function parseField(part: Letters, text: string, width: number): ParsedField | null {
-  const { letter, count } = part;
+function parseField(part: Letters, text: string, width: number, isFraction: boolean): ParsedField | null {
+  const { letter } = part;
   if ("zZX".includes(letter)) return parseZone(text);
   const named = namesOf(part);
   if (named !== null) {
@@ -240,13 +295,10 @@ function parseField(part: Letters, text: string, width: number): ParsedField | n
     const name = named[0][index]?.toLowerCase();
     return name === undefined ? null : [start.startsWith(name) ? name.length : 3, index + named[1]];
   }
-  const digits = /^-?\d+/.exec(text.slice(0, width))?.[0];
+  const digits = (letter === "y" ? /^-?\d+/ : /^\d+/).exec(text.slice(0, width))?.[0];
   if (digits === undefined) return null;
-  let value = Number(digits);
-  if ((letter === "k" && value === 24) || (letter === "h" && value === 12)) value = 0;
-  // Java's century moves with the clock. A fixed one gives the same result when a topic is read again.
-  if ("yY".includes(letter) && count <= 2 && /^\d\d$/.test(digits)) value += value < 70 ? 2000 : 1900;
-  return [digits.length, value];
+  const value = Number(isFraction ? digits.padEnd(3, "0").slice(0, 3) : digits);
+  return [digits.length, letter === "k" && value === 24 ? 0 : value];
 }
 
 function parseZone(text: string): ParsedField | null {

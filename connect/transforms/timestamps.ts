@@ -1,23 +1,18 @@
 // core: TimestampConverter and TimestampRouter.
-import { dayNanos, floorDivide, secondNanos } from "../data/calendar.ts";
-import { JavaDateFormat } from "../data/java-date-format.ts";
+import { dayNanos, floorDivide } from "../data/calendar.ts";
+import { type DateChoices, fullYear, JavaDateFormat } from "../data/java-date-format.ts";
 import { dateOrCount, temporalNanos, temporalText } from "../data/logical-types.ts";
 import { fitInteger, isNumeric, toDecimal } from "../data/numbers.ts";
 import { quoted } from "../data/quoted.ts";
 import { dateSchema, kindOf, type Schema, timeSchema, timestampSchema } from "../data/schema.ts";
+import { type UnixUnit, unitNanos, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
-import { oneOf, text } from "../options.ts";
+import { integer, oneOf, text } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
 import { entriesOf, fieldsOf, replacesNull, SchemaCache, withFields, withMissing } from "./field-entries.ts";
-import { forParts, transform, type Warn } from "./transform-type.ts";
+import { forParts, transform } from "./transform-type.ts";
 
 const milliNanos = 1_000_000n;
-const units = {
-  seconds: secondNanos,
-  milliseconds: milliNanos,
-  microseconds: 1_000n,
-  nanoseconds: 1n,
-} as const;
 
 const targetSchemas = {
   string: { type: "string" },
@@ -33,18 +28,12 @@ const formatRequired =
 interface Conversion {
   readonly target: keyof typeof targetSchemas;
   readonly format: JavaDateFormat | null;
-  /** Nanoseconds per unit of a Unix time. */
-  readonly unit: bigint;
+  readonly choices: DateChoices;
+  readonly unit: UnixUnit | null;
 }
 
-/** Also warns of two well-known traps in SimpleDateFormat's patterns. Throws ConfigError. */
-function dateFormat(pattern: string, option: string, warn: Warn): JavaDateFormat {
-  const letters = pattern.replace(/'[^']*'/g, "");
-  if (letters.includes("Y") && !letters.includes("w")) {
-    warn(option, "contains Y, the week-based year, which differs around New Year. Did you mean y?");
-  } else if (letters.includes("SSSS")) {
-    warn(option, "contains SSSS, but S counts milliseconds, so .123456 means 123 seconds and 456 ms.");
-  }
+/** Throws ConfigError. */
+function dateFormat(pattern: string, option: string): JavaDateFormat {
   try {
     return new JavaDateFormat(pattern, "UTC", "SimpleDateFormat");
   } catch (error) {
@@ -56,22 +45,28 @@ function dateFormat(pattern: string, option: string, warn: Warn): JavaDateFormat
 }
 
 /** Nanoseconds since 1970. A logical type decides the unit, whatever `unix.precision` says. */
-function readTime(schema: Schema | null, value: unknown, { format, unit }: Conversion): bigint {
+function readTime(schema: Schema | null, value: unknown, { format, choices, unit }: Conversion): bigint {
   const nanos = temporalNanos(value, schema);
   if (nanos !== null) return nanos;
   if (typeof value === "string" && format === null) throw new DataError(formatRequired);
-  if (typeof value === "string") return BigInt(format!.parse(value)) * milliNanos;
+  if (typeof value === "string") {
+    const ms = format!.parse(value, choices);
+    if (ms !== null) return BigInt(ms) * milliNanos;
+    const problem = `value (${quoted(value).slice(1, -1)}) does not match pattern (${format!.pattern})`;
+    throw new DataError(`Could not parse timestamp: ${problem}`);
+  }
   const infinity = temporalText(value, schema);
   if (infinity !== null) throw new DataError(`TimestampConverter cannot convert ${infinity}`);
   if (!isNumeric(value)) throw new DataError(`TimestampConverter does not support ${kindOf(value)}`);
   const { unscaled, scale } = toDecimal(value);
   if (Math.abs(scale) > 400) throw new DataError(`${quoted(String(value))} is not a Unix time`);
-  return (unscaled * unit * 10n ** BigInt(Math.max(-scale, 0))) / 10n ** BigInt(Math.max(scale, 0));
+  const perUnit = unitNanos(Number(String(value)), unit, "unix.precision");
+  return (unscaled * perUnit * 10n ** BigInt(Math.max(-scale, 0))) / 10n ** BigInt(Math.max(scale, 0));
 }
 
 function writeTime(nanos: bigint, { target, format, unit }: Conversion): unknown {
   // Kafka rounds Unix times towards zero.
-  if (target === "unix") return fitInteger(nanos / unit, "int64");
+  if (target === "unix") return fitInteger(nanos / unitNanos(0, unit, "unix.precision"), "int64");
   const ms = nanos / milliNanos;
   if (target === "string") return format!.format(Number(ms));
   if (target === "Timestamp") return dateOrCount(fitInteger(ms, "int64"), timestampSchema);
@@ -86,18 +81,19 @@ const timestampConverterTypes = forParts(
     "target.type": oneOf("The type to convert to.", ["string", "unix", "Date", "Time", "Timestamp"]),
     field: text("The field to convert. If empty, the whole key or value is converted.", ""),
     format: text("The SimpleDateFormat pattern for reading and writing strings, in UTC.", ""),
-    "unix.precision": oneOf(
-      "The unit of Unix times.",
-      ["seconds", "milliseconds", "microseconds", "nanoseconds"],
-      "milliseconds",
-    ),
+    "unix.precision": unixUnit("The unit of Unix times. By default milliseconds."),
+    "two.digit.year.start": integer("The earliest year that yy can stand for.", null),
     ...replacesNull,
   },
-  (options, part, warn) => {
+  (options, part) => {
     const target = options["target.type"];
-    const format = options.format.trim() === "" ? null : dateFormat(options.format, "format", warn);
+    const format = options.format.trim() === "" ? null : dateFormat(options.format, "format");
     if (target === "string" && format === null) throw new ConfigError(formatRequired, "format");
-    const conversion: Conversion = { target, format, unit: units[options["unix.precision"]] };
+    const choices: DateChoices = {
+      year: (digits) => fullYear(digits, options["two.digit.year.start"], "two.digit.year.start"),
+      allowsRest: true,
+    };
+    const conversion: Conversion = { target, format, choices, unit: options["unix.precision"] };
     const convert = (schema: Schema | null, value: unknown): unknown =>
       value === null || value === undefined
         ? null
@@ -129,8 +125,8 @@ const timestampRouter = transform(
     "topic.format": text("The new topic name, with ${topic} and ${timestamp}.", "${topic}-${timestamp}"),
     "timestamp.format": text("The SimpleDateFormat pattern for ${timestamp}, in UTC.", "yyyyMMdd"),
   },
-  (options, warn) => {
-    const format = dateFormat(options["timestamp.format"], "timestamp.format", warn);
+  (options) => {
+    const format = dateFormat(options["timestamp.format"], "timestamp.format");
     return (record) => {
       if (record.timestamp === null) {
         throw new DataError(

@@ -1,5 +1,7 @@
-// adapter: what the file connectors share: errors of the file system, and syncing.
-import { open } from "node:fs/promises";
+// adapter: what the file connectors share: errors of the file system, syncing, and who writes a file.
+import { readdirSync, readlinkSync } from "node:fs";
+import { lstat, open, realpath, stat } from "node:fs/promises";
+import { basename } from "node:path";
 
 /** The code of a system call's error, such as ENOENT, also if it is the cause of another error. */
 export function systemCode(error: unknown): string | null {
@@ -11,6 +13,34 @@ export function systemCode(error: unknown): string | null {
 export function nullIfMissing(error: unknown): null {
   if (systemCode(error) === "ENOENT") return null;
   throw error;
+}
+
+/**
+ * Returns a test for whether a file is open for writing. It knows only the processes that /proc shows: on
+ * Linux, those in the worker's container that belong to its user, or to any user if that is root.
+ */
+export function findWriters(): (path: string) => Promise<boolean> {
+  // /proc is in memory, so synchronous calls do not wait, and they are many times cheaper.
+  const tried = <T>(read: () => T, fallback: T): T => {
+    try {
+      return read();
+    } catch {
+      return fallback;
+    }
+  };
+  const pathsIn = (folder: string): string[] =>
+    tried(() => readdirSync(folder), []).flatMap((name) => (/^\d+$/.test(name) ? `${folder}/${name}` : []));
+  const links = pathsIn("/proc").flatMap((folder) => pathsIn(`${folder}/fd`));
+  // Only the last name is compared, because the writer may have mounted the folder elsewhere.
+  const byName = Map.groupBy(links, (link) => basename(tried(() => readlinkSync(link), "")));
+  return async (path) => {
+    const writes = async (link: string): Promise<boolean> => {
+      const [{ mode }, opened, file] = await Promise.all([lstat(link), stat(link), stat(path)]);
+      return (mode & 0o200) !== 0 && opened.ino === file.ino && opened.dev === file.dev;
+    };
+    const found = byName.get(basename(await realpath(path).catch(() => path))) ?? [];
+    return (await Promise.all(found.map((one) => writes(one).catch(() => false)))).includes(true);
+  };
 }
 
 /** Makes a file, or the names in a folder, survive a power failure. */

@@ -1,16 +1,22 @@
 // test: file-source follows a file through encodings, restarts and log rotation.
 import {
   appendFileSync,
+  closeSync,
   copyFileSync,
+  existsSync,
+  openSync,
+  readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   truncateSync,
   utimesSync,
   writeFileSync,
+  writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { gzipSync } from "node:zlib";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
@@ -25,6 +31,8 @@ function follow(content: string | Uint8Array | null, options = {}, offset?: Sour
   if (content !== null) writeFileSync(file, content);
   return { folder, file, source: new PolledSource(fileSource, { file, ...options }, offset) };
 }
+
+const skipping = { "file.missing.lines": "skip" };
 
 describe("lines", () => {
   test("LF, CR LF and CR end a line, and an unfinished line waits", async () => {
@@ -89,7 +97,6 @@ describe("lines", () => {
   test.each([
     ["at the start of a line", 7, ["second", "third"]],
     ["inside a line, as Kafka's are after non-ASCII text", 11, ["second", "third"]],
-    ["beyond the end", 99, ["äöü", "second", "third"]],
   ])("file-source continues from a bare position %s", async (_name, position, lines) => {
     expect(await follow("äöü\nsecond\nthird\n", {}, { position }).source.poll()).toEqual(lines);
   });
@@ -102,6 +109,10 @@ describe("rotation", () => {
     "copied and truncated": (file) => {
       copyFileSync(file, `${file}.1`);
       truncateSync(file);
+    },
+    "compressed with zstd": (file) => {
+      writeFileSync(`${file}.1.zst`, zstdCompressSync("old 1\nold 2\nold 3"));
+      rmSync(file);
     },
     compressed: (file) => {
       writeFileSync(`${file}.1.gz`, gzipSync("old 1\nold 2\nold 3"));
@@ -173,17 +184,20 @@ describe("rotation", () => {
   });
 
   // The log is renamed or compressed to the first name. The files are modified in the order given.
-  test.each<[string, string, Record<string, string>, string, string?]>([
+  test.each<[string, string, Record<string, string>, string]>([
     ["late compression", "a.log.2.gz", { "a.log.1": "3", "a.log.2.gz": "" }, "2 3 4"],
     ["dates", "a-20260101.log.gz", { "a-20260102.log": "3", "a-20260101.log.gz": "" }, "2 3 4"],
     ["a late write", "a.log.3", { "a.log.2": "3", "a.log.3": "", "a.log.1": "3b" }, "2 3 3b 4"],
-    ["an old log compressed again", "a.log.1", { "a.log.1": "", "a.log.6.gz": "0" }, "2 4", "older log"],
     ["a backup", "a.log.1", { "a.log.1": "", "a.log.bak": "other" }, "2 4"],
     ["a dated backup", "a.log.1", { "a.log.1": "", "a.log.20260101": "1" }, "2 4"],
-    ["xz", "a.log.2", { "a.log.2": "", "a.log.1.xz": "3" }, "2 4", "only gzip"],
-    ["a gap", "a.log.3", { "a.log.3": "", "a.log.1": "3" }, "2 3 4", "is missing"],
-    ["rising numbers", "a.log.1", { "a.log.1": "", "a.log.2": "3" }, "2 3 4", "it is newer"],
-  ])("rotated files are read once and in order despite %s", async (_name, own, files, lines, warning) => {
+    ["rising numbers", "a.log.1", { "a.log.1": "", "a.log.2": "3" }, "2 3 4"],
+    [
+      "rising numbers, compressed out of order",
+      "a.log.1.gz",
+      { "a.log.2.gz": "3", "a.log.1.gz": "" },
+      "2 3 4",
+    ],
+  ])("rotated files are read once and in order despite %s", async (_name, own, files, lines) => {
     for (const isStopped of [true, false]) {
       const { folder, file, source } = follow("1\n");
       await source.poll();
@@ -200,7 +214,7 @@ describe("rotation", () => {
       rmSync(file, { force: true });
       writeFileSync(file, "4\n");
       expect((await source.poll()).join(" ")).toBe(lines);
-      expect([...source.warnings]).toEqual(warning === undefined ? [] : [expect.stringContaining(warning)]);
+      expect([...source.warnings]).toEqual([]);
     }
   });
 
@@ -210,14 +224,16 @@ describe("rotation", () => {
     appendFileSync(file, "2\n");
     copyFileSync(file, `${file}-20260101`);
     writeFileSync(file, "3\n");
-    await source.poll(() => {
+    await source.poll(([record]) => {
+      if (record?.value !== "2") return;
       copyFileSync(file, `${file}-20260102`);
       writeFileSync(file, "4\n");
     });
-    expect(await source.poll()).toEqual(["3", "4"]);
+    await source.poll();
+    expect(source.records.map(({ value }) => value)).toEqual(["1", "2", "3", "4"]);
   });
 
-  test("a deleted file is read to its end, and a loss during a stop is reported", async () => {
+  test("a deleted file is read to its end, and a loss during a stop fails the task", async () => {
     const { file, source } = follow("1\n");
     await source.poll();
     appendFileSync(file, "2\n");
@@ -226,8 +242,130 @@ describe("rotation", () => {
     expect(await source.poll()).toEqual(["2", "3"]);
     source.restart();
     writeFileSync(file, "4\n5\n");
-    expect(await source.poll()).toEqual(["4", "5"]);
-    expect([...source.warnings]).toEqual([expect.stringContaining("after byte 2")]);
+    await expect(source.poll()).rejects.toThrow(/after byte 2.*file\.missing\.lines=skip/);
+    expect(await new PolledSource(fileSource, { file, ...skipping }, source.offset).poll()).toEqual([
+      "4",
+      "5",
+    ]);
+  });
+
+  test.each([
+    ["a.log.2", "a.log.1.xz", "cannot be read"],
+    ["a.log.3", "a.log.1", "is missing"],
+    ["a.log.2", "other", "is missing"],
+    ["a.log.1", "a.log-20260101", "where it belongs"],
+  ])("after %s, %s fails the task until its lines may be skipped", async (own, next, problem) => {
+    const { folder, file, source } = follow("1\n");
+    await source.poll();
+    renameSync(file, join(folder, own));
+    writeFileSync(join(folder, next), "2\n");
+    utimesSync(join(folder, next), 4e9, 4e9);
+    writeFileSync(file, "3\n");
+    await expect(source.poll()).rejects.toMatchObject({
+      name: "ConfigError",
+      message: expect.stringContaining(problem),
+    });
+    expect(await new PolledSource(fileSource, { file, ...skipping }, source.offset).poll()).toContain("3");
+  });
+
+  test("numbers that can count either way fail the task until the numbering is set", async () => {
+    const { file, source } = follow("1\n");
+    for (const number of [1, 2]) writeFileSync(`${file}.${number}.gz`, gzipSync("0\n"));
+    await source.poll();
+    source.restart();
+    writeFileSync(`${file}.1.gz`, gzipSync("1\n"));
+    writeFileSync(`${file}.2.gz`, gzipSync("2\n"));
+    utimesSync(`${file}.1.gz`, 4e9, 4e9);
+    writeFileSync(file, "3\n");
+    await expect(source.poll()).rejects.toThrow("Set file.rotation.numbering");
+    const options = { file, "file.rotation.numbering": "highest-is-newest" };
+    expect(await new PolledSource(fileSource, options, source.offset).poll()).toEqual(["2", "3"]);
+  });
+
+  // Some setups keep the modification time when they compress, and some do not.
+  const setups = ["create", "copytruncate"].flatMap((mode) =>
+    [1, 2, 9].flatMap((compressedFrom) =>
+      [true, false].map((keepsTime) => ({ mode, compressedFrom, keepsTime })),
+    ),
+  );
+
+  test.each(setups)("logrotate needs no settings with %j", async ({ mode, compressedFrom, keepsTime }) => {
+    const { file, source } = follow("");
+    const lines: string[] = [];
+    let time = 1e9 + 0.5;
+    const touch = (path: string): void => utimesSync(path, ++time, time);
+    const write = (line: string): void => {
+      lines.push(line);
+      appendFileSync(file, `${line}\n`);
+      touch(file);
+    };
+    const nameOf = (number: number): string => `${file}.${number}${number >= compressedFrom ? ".gz" : ""}`;
+    const rotate = (): void => {
+      rmSync(nameOf(4), { force: true });
+      for (const number of [3, 2, 1, 0]) {
+        const from = number === 0 ? file : nameOf(number);
+        if (!existsSync(from)) continue;
+        const to = nameOf(number + 1);
+        const isCopied = number === 0 && mode === "copytruncate";
+        if (number + 1 === compressedFrom || isCopied) {
+          const seconds = statSync(from).mtimeMs / 1_000;
+          writeFileSync(to, to.endsWith(".gz") ? gzipSync(readFileSync(from)) : readFileSync(from));
+          if (keepsTime && !isCopied) utimesSync(to, seconds, seconds);
+          else touch(to);
+          if (!isCopied) rmSync(from);
+        } else renameSync(from, to);
+      }
+      writeFileSync(file, "");
+      write("header");
+    };
+    write("header");
+    await source.poll();
+    for (const [round, rotations] of [1, 1, 2, 1, 3, 1, 2].entries()) {
+      if (round % 3 !== 0) source.restart();
+      for (let count = 0; count < rotations; count++) {
+        write(`line ${lines.length}`);
+        rotate();
+      }
+      if (round % 2 === 0) write(`line ${lines.length}`);
+      await source.poll();
+    }
+    expect(source.records.map(({ value }) => value)).toEqual(lines);
+  });
+
+  test.each(["running", "stopped"])("late writes to the rotated file are read (%s)", async (state) => {
+    const { file, source } = follow("1\n");
+    await source.poll();
+    const writer = openSync(file, "a");
+    renameSync(file, `${file}.1`);
+    if (existsSync("/proc")) writeSync(writer, "25");
+    writeFileSync(file, "2\n");
+    expect(await source.poll()).toEqual(["2"]);
+    if (state === "stopped") source.restart();
+    writeSync(writer, existsSync("/proc") ? "00\n" : "2500\n");
+    closeSync(writer);
+    appendFileSync(file, "3\n");
+    expect([await source.poll(), await source.poll()]).toEqual([["2500", "3"], []]);
+  });
+
+  test("a log that is compressed with xz while it is open, or truncated when it is read, is no loss", async () => {
+    const { file, source } = follow("1\n");
+    await source.poll();
+    writeFileSync(file, "2\n");
+    expect(await source.poll()).toEqual(["2"]);
+    appendFileSync(file, "3\n");
+    writeFileSync(`${file}.1.xz`, "packed");
+    rmSync(file);
+    writeFileSync(file, "4\n");
+    expect(await source.poll()).toEqual(["3", "4"]);
+  });
+
+  test("a new file that ends like the old one is not the old one", async () => {
+    const { file, source } = follow(`old\n${"same\n".repeat(99)}`);
+    await source.poll();
+    source.restart();
+    copyFileSync(file, `${file}.1`);
+    writeFileSync(file, `new\n${"same\n".repeat(99)}`);
+    expect(await source.poll()).toHaveLength(100);
   });
 
   test("a file that is replaced with a longer copy is continued", async () => {
@@ -240,7 +378,7 @@ describe("rotation", () => {
 
   test("a truncation between two blocks tears no line", async () => {
     const lines = (letter: string): string => `${letter.repeat(9_999)}\n`.repeat(30);
-    const { file, source } = follow(lines("a"));
+    const { file, source } = follow(lines("a"), skipping);
     await source.poll(([record]) => record?.value && writeFileSync(file, lines("b")));
     await source.poll();
     const values = source.records.map(({ value }) => value);

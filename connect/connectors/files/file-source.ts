@@ -3,6 +3,7 @@ import { createReadStream, fstatSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Socket } from "node:net";
 import { addAbortSignal, type Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isatty, ReadStream } from "node:tty";
 import { isMainThread } from "node:worker_threads";
 import { crc32 } from "node:zlib";
@@ -12,16 +13,17 @@ import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
 import { charset } from "./charset-option.ts";
+import { findWriters } from "./file-access.ts";
 import { formatProblem } from "./format-problem.ts";
 import { contextBytes, type Line, LineDecoder } from "./line-decoder.ts";
+import { FolderChanged, headBytes, LogFile, type LogPosition, rotatedFiles } from "./log-file.ts";
 import {
-  doubtBetween,
-  FolderChanged,
-  LogFile,
-  type LogOffset,
+  filesAfter,
+  type LogHistory,
+  mayHaveChanged,
+  numberings,
   type RotatedFile,
-  rotatedFiles,
-} from "./log-file.ts";
+} from "./rotation-order.ts";
 
 const table = {
   file: filePath("The file to read. Without it, the connector reads standard input.", null, {
@@ -34,10 +36,22 @@ const table = {
     ["fail", "replace"],
     "fail",
   ),
+  "file.rotation.numbering": oneOf(
+    "How rotated files are numbered. auto fails if in doubt.",
+    numberings,
+    "auto",
+  ),
+  "file.missing.lines": oneOf(
+    "What to do if a rotated file is gone or cannot be read: fail the task, or skip its lines and warn.",
+    ["fail", "skip"],
+    "fail",
+  ),
   "batch.size": integer("The maximum number of lines in a batch.", 2_000, { min: 1 }),
   "poll.interval.ms": duration("How often to check for new lines, in milliseconds.", 500),
 };
 
+/** `previous` is the end of the file before, to which a writer may still append. */
+type LogOffset = LogPosition & LogHistory & { readonly previous?: LogPosition };
 type Context = SourceContext<OptionsOf<typeof table>, LogOffset>;
 type Batches = AsyncGenerator<SourceRecord<LogOffset>[]>;
 
@@ -52,11 +66,11 @@ function encodingFor(name: string, head: Uint8Array, { options }: Context): Enco
   }
 }
 
-/** `inode` is null for standard input, which has no offsets. */
+/** `offsetOf` is null for standard input, which has no offsets. */
 function* batchesOf(
   lines: readonly Line[],
   name: string,
-  inode: string | null,
+  offsetOf: ((position: number, checksum: number) => LogOffset) | null,
   { options, warn, reject }: Context,
 ): Generator<SourceRecord<LogOffset>[]> {
   let batch: SourceRecord<LogOffset>[] = [];
@@ -72,8 +86,8 @@ function* batchesOf(
           "(for example to windows-1252), or set file.invalid.bytes=replace.",
       );
     } else if (!isValid) warn(`${name} has invalid bytes, which are replaced with U+FFFD.`);
-    if (inode !== null) {
-      const offset = { position: end, inode, checksum: crc32(context) };
+    if (offsetOf !== null) {
+      const offset = offsetOf(end, crc32(context));
       batch.push(isRejected ? { offset } : { value, valueSchema, offset });
     } else if (!isRejected) batch.push({ value, valueSchema });
   }
@@ -84,9 +98,21 @@ function checkLength({ pendingBytes }: LineDecoder, name: string): void {
   if (pendingBytes > lineBytesMax) throw new DataError(`${name} has a line of more than 64 MiB.`);
 }
 
-async function* readLines(file: LogFile, from: LogOffset, isComplete: boolean, context: Context): Batches {
-  const { position, checksum } = from;
-  const encoding = encodingFor(file.path, await file.bytes(0, 4), context);
+async function* readLines(
+  file: LogFile,
+  { position, checksum }: LogPosition,
+  isComplete: boolean,
+  context: Context,
+  offsetAt: (position: LogPosition) => LogOffset,
+): Batches {
+  const start = await file.bytes(0, headBytes);
+  const encoding = encodingFor(file.path, start, context);
+  const whole = start.length === headBytes ? crc32(start) : null;
+  const offsetOf = (end: number, sum: number): LogOffset => {
+    const at = { position: end, inode: file.inode, checksum: sum };
+    const head = end > start.length ? whole : crc32(start.subarray(0, end));
+    return offsetAt(head === null ? at : { ...at, head });
+  };
   const contextLength = Math.min(position, contextBytes);
   let decoder: LineDecoder | null = null;
   let head: Buffer = Buffer.alloc(0);
@@ -99,17 +125,17 @@ async function* readLines(file: LogFile, from: LogOffset, isComplete: boolean, c
       decoder = new LineDecoder(encoding, position, head.subarray(0, contextLength));
       chunk = head.subarray(contextLength);
     }
-    yield* batchesOf(decoder.push(chunk), file.path, file.inode, context);
+    yield* batchesOf(decoder.push(chunk), file.path, offsetOf, context);
     checkLength(decoder, file.path);
   }
   if (isComplete && decoder !== null)
-    yield* batchesOf(decoder.push(new Uint8Array(0), true), file.path, file.inode, context);
+    yield* batchesOf(decoder.push(new Uint8Array(0), true), file.path, offsetOf, context);
 }
 
-const startOf = ({ inode }: LogFile): LogOffset => ({ position: 0, inode, checksum: 0 });
+const startOf = ({ inode }: LogFile): LogPosition => ({ position: 0, inode, checksum: 0 });
 
 /** Kafka counts characters instead of bytes, so its positions can be in the middle of a line. */
-async function lineStartBefore(file: LogFile, position: number, context: Context): Promise<LogOffset> {
+async function lineStartBefore(file: LogFile, position: number, context: Context): Promise<LogPosition> {
   const { name } = encodingFor(file.path, await file.bytes(0, 4), context);
   const unit = name.startsWith("utf-16") ? 2 : 1;
   for (let end = position - (position % unit); end > 0; ) {
@@ -126,173 +152,250 @@ async function lineStartBefore(file: LogFile, position: number, context: Context
   return startOf(file);
 }
 
-/**
- * The file that each task read last. It stays open between polls, so its end can be read if it is deleted.
- */
-const lastFiles = new WeakMap<AbortSignal, { file: LogFile | null }>();
-
-function lastFileOf(signal: AbortSignal): { file: LogFile | null } {
-  const last = lastFiles.get(signal) ?? { file: null };
-  if (!lastFiles.has(signal)) {
-    lastFiles.set(signal, last);
-    signal.addEventListener("abort", () => void last.file?.close().catch(() => {}), { once: true });
-  }
-  return last;
+/** The files of an offset stay open between polls, so that their ends can be read if they are deleted. */
+interface HeldFiles {
+  file: LogFile | null;
+  /** Undefined until it has been searched for. */
+  previous?: LogFile | null;
 }
+
+const heldFiles = new WeakMap<AbortSignal, HeldFiles>();
 
 /** One poll: the rest of the file that the offset is in, any files rotated since, then the current file. */
 class Poll {
   readonly #path: string;
   readonly #context: Context;
-  readonly #last: { file: LogFile | null };
-  readonly #opened: LogFile[] = [];
-  /** The file that the latest offset is in. */
-  #previous: LogFile | null;
+  readonly #held: HeldFiles;
+  readonly #opened: LogFile[];
+  #offset: LogOffset;
+  /** The file that this poll has left last. */
+  #left: LogFile | null = null;
 
   constructor(path: string, context: Context) {
+    const { signal } = context;
+    const closeHeld = () =>
+      Promise.allSettled(Object.values(heldFiles.get(signal)!).map((file) => file?.close()));
+    if (!heldFiles.has(signal)) signal.addEventListener("abort", closeHeld, { once: true });
     this.#path = path;
     this.#context = context;
-    this.#last = lastFileOf(context.signal);
-    this.#previous = this.#last.file;
-    this.#last.file = null;
-    if (this.#previous !== null) this.#opened.push(this.#previous);
+    this.#offset = context.offset;
+    this.#held = heldFiles.get(signal) ?? { file: null };
+    this.#opened = Object.values(this.#held).filter((file) => file !== null);
+    heldFiles.set(signal, { file: null });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const kept = this.#context.signal.aborted ? null : this.#previous;
-    this.#last.file = kept;
-    await Promise.all(this.#opened.filter((file) => file !== kept).map((file) => file.close()));
+    const kept = this.#context.signal.aborted ? [] : Object.values(this.#held);
+    heldFiles.set(this.#context.signal, this.#held);
+    await Promise.all(this.#opened.filter((file) => !kept.includes(file)).map((file) => file.close()));
   }
 
   async *read(): Batches {
-    const { offset, stalled, warn } = this.#context;
+    const { offset, stalled } = this.#context;
     if (!Number.isSafeInteger(offset.position) || offset.position < 0)
       throw new ConfigError('The stored offset should be {"position": N}, where N is a number of bytes.');
     const current = await this.#open(this.#path, false);
     stalled(current === null ? `${this.#path} does not exist` : null);
-    const file = offset.checksum === undefined ? null : await this.#fileOf(offset, current);
-    if (file !== null) this.#previous = file;
-    if (file === null) {
-      if (current === null) return;
-      const { size, modifiedMs } = await current.status();
+    const { size = 0, modifiedMs = 0 } = (await current?.status()) ?? {};
+    const file = offset.checksum === undefined ? null : await this.#fileOf(current);
+    if (file !== null) {
+      this.#held.file = file;
+      yield* this.#lateLines();
+    }
+    if (file !== null && file !== current) {
+      if (!(yield* this.#afterRotation(file, current))) return;
+    } else if (current === null) return;
+    else if (file === null) {
       const isInside = offset.checksum === undefined && offset.position <= size;
-      if (!isInside) {
-        warn(
-          `${this.#path} was truncated or replaced, and its earlier content was not found. Any lines after ` +
-            `byte ${offset.position} of that content are lost. The new content is read from its start.`,
-        );
-      }
+      if (!isInside) await this.#checkTruncation(current);
       const start = isInside
         ? await lineStartBefore(current, offset.position, this.#context)
         : startOf(current);
-      this.#previous = current;
-      yield [{ offset: start.position === 0 ? { ...start, modifiedMs } : start }];
-      yield* this.#lines(current, start, false);
-    } else if (file === current) yield* this.#lines(current, offset, false);
-    else yield* this.#afterRotation(file, current);
+      this.#offset = { ...start, modifiedMs, older: (await rotatedFiles(this.#path)).length };
+      this.#held.file = current;
+      yield [{ offset: this.#offset }];
+    }
+    this.#offset = { ...this.#offset, modifiedMs };
+    yield* this.#lines(current!, false);
   }
 
-  async *#afterRotation(file: LogFile, current: LogFile | null): Batches {
-    const { offset } = this.#context;
-    const head = (await current?.bytes(0, contextBytes)) ?? Buffer.alloc(0);
-    // The writer may append to the rotated file until it has written to the new one.
-    const hasMovedOn = current !== null && head.length > 0;
-    const later = await this.#rotatedAfter(file, current);
-    for (const [index, next] of [file, ...later].entries()) {
-      const isComplete = hasMovedOn || next.isCompressed || index < later.length;
-      yield* this.#lines(next, index === 0 ? offset : startOf(next), isComplete);
+  /** Lines that were appended to the previous file after the writer seemed to have left it. */
+  async *#lateLines(): Batches {
+    const { previous } = this.#offset;
+    if (previous === undefined) return;
+    if (this.#held.previous === undefined) {
+      const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== this.#held.file?.inode);
+      this.#held.previous = await this.#find(previous, listed, previous.position > contextBytes);
     }
-    // If the log was copied and truncated again meanwhile, the next poll finds that copy.
-    if (hasMovedOn && head.equals(await current.bytes(0, head.length)))
-      yield* this.#lines(current, startOf(current), false);
+    const file = this.#held.previous;
+    if (file === null) return;
+    const { size, isDeleted } = await file.status();
+    if (!file.isCompressed && !isDeleted && size <= previous.position) return;
+    const isComplete = await isClosed(file);
+    const offsetAt = (at: LogPosition): LogOffset => (this.#offset = { ...this.#offset, previous: at });
+    yield* readLines(file, previous, isComplete, this.#context, offsetAt);
+    // Closing it releases its disk space.
+    if (isDeleted && isComplete) delete this.#held.previous;
+  }
+
+  /** Reads the rotated files. Returns true if the current file is next. */
+  async *#afterRotation(
+    file: LogFile,
+    current: LogFile | null,
+  ): AsyncGenerator<SourceRecord<LogOffset>[], boolean> {
+    const head = (await current?.bytes(0, contextBytes)) ?? Buffer.alloc(0);
+    // If the task stops below, it may not find this file again.
+    yield* this.#lines(file, file.isCompressed);
+    const later = await this.#rotatedAfter(file, current);
+    let last = file;
+    for (const next of head.length > 0 ? [...later, current!] : later) {
+      yield* this.#lines(last, await isClosed(last));
+      // If the log was copied and truncated again meanwhile, the next poll finds that copy.
+      if (next === current && !head.equals(await current.bytes(0, head.length))) return false;
+      const { modifiedMs, older, previous: _, ...previous } = this.#offset;
+      const count = next === current ? (await rotatedFiles(this.#path)).length : (older ?? Number.NaN) + 1;
+      const history = {
+        ...(modifiedMs === undefined ? {} : { modifiedMs }),
+        ...(count >= 0 ? { older: count } : {}),
+      };
+      this.#offset = { ...startOf(next), ...history, previous };
+      this.#left = last;
+      last = next;
+    }
+    if (last !== current && last !== file) yield* this.#lines(last, last.isCompressed);
+    return last === current;
+  }
+
+  /** Reads from the offset. */
+  async *#lines(file: LogFile, isComplete: boolean): Batches {
+    const { head: _, ...from } = this.#offset;
+    const offsetAt = (at: LogPosition): LogOffset => (this.#offset = { ...from, ...at });
+    for await (const batch of readLines(file, from, isComplete, this.#context, offsetAt)) {
+      if (this.#left !== null) this.#held.previous = this.#left;
+      this.#held.file = file;
+      yield batch;
+    }
   }
 
   /** The files that were rotated after `file` and before `current`, oldest first. */
   async #rotatedAfter(file: LogFile, current: LogFile | null): Promise<LogFile[]> {
-    const { warn } = this.#context;
+    const all = await rotatedFiles(this.#path);
+    const listed = all.filter(({ inode }) => inode !== current?.inode);
     const { modifiedMs } = await file.status();
-    const listed = await rotatedFiles(this.#path);
     const own = listed.find(({ inode }) => inode === file.inode) ?? (await this.#copyOf(file, listed));
-    const ownIndex = own === null ? -1 : listed.indexOf(own);
-    const later: LogFile[] = [];
-    const unordered = new Set<LogFile>();
-    let before = own;
-    for (const [index, rotated] of listed.entries()) {
-      if (rotated.inode === current?.inode && index > ownIndex) break;
-      if (rotated === own || rotated.inode === current?.inode) continue;
-      const isInSeries = rotated.series === own?.series;
-      const isNewer = rotated.modifiedMs > modifiedMs;
-      if (isInSeries && index < ownIndex) {
-        if (isNewer) warn(`${rotated.path} has changed, but is not read: its name marks it as an older log.`);
-      } else if (isInSeries || (isNewer && rotated.isCertain)) {
-        const doubt = isInSeries ? doubtBetween(before!, rotated) : null;
-        if (doubt !== null) warn(doubt);
-        if (isInSeries) before = rotated;
+    try {
+      const numbering = this.#context.options["file.rotation.numbering"];
+      // The current file has a rotated name too if it was renamed just now, or if the log is a link to it.
+      const after = own && filesAfter(own, all, this.#offset, numbering);
+      if (after?.hasGap) this.#missing(`A file that was rotated after ${own!.path} is missing. Restore it`);
+      const later: LogFile[] = [];
+      for (const rotated of after?.files ?? []) {
+        if (rotated.inode === current?.inode) break;
         const next = await this.#openRotated(rotated);
         if (next !== null) later.push(next);
-        if (next !== null && !isInSeries) unordered.add(next);
+        else this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
       }
+      for (const rotated of listed) {
+        const isPlaced = rotated === own || (after !== null && rotated.series === own!.series);
+        if (isPlaced || !rotated.isCertain || rotated.modifiedMs <= modifiedMs) continue;
+        if (await this.#isCopy(rotated, [file, ...later, current, this.#held.previous])) continue;
+        const problem = `${rotated.path} is newer than the file that was read last, but its name does not say`;
+        this.#missing(`${problem} where it belongs. Name it like the other rotated files, or move it away`);
+      }
+      return later;
+    } catch (error) {
+      // A rotation in progress leaves gaps for a moment.
+      await sleep(200);
+      throw JSON.stringify(await rotatedFiles(this.#path)) === JSON.stringify(all)
+        ? error
+        : new FolderChanged();
     }
-    for (const next of unordered) {
-      const end = await next.end();
-      const others = [file, ...later, current].filter((other) => other !== next);
-      const isCopy = (await Promise.all(others.map((other) => other?.contains(end)))).includes(true);
-      if (isCopy) later.splice(later.indexOf(next), 1);
-      else
-        warn(`${next.path} is read as a rotated file. Its position was inferred from its modification time.`);
-    }
-    return later;
   }
 
   /** The copy that a deleted file has left, usually a compressed one. */
   async #copyOf(file: LogFile, listed: readonly RotatedFile[]): Promise<RotatedFile | null> {
     const { modifiedMs } = await file.status();
     const end = await file.end();
-    for (const rotated of end.position === 0 ? [] : listed) {
-      // Some tools round the time down to a second.
-      if (!rotated.isCertain || rotated.modifiedMs < modifiedMs - 1_000) continue;
-      if ((await (await this.#openRotated(rotated))?.contains(end)) === true) return rotated;
+    const unreadable: RotatedFile[] = [];
+    for (const rotated of listed.filter((one) => one.isCertain && mayHaveChanged(one, modifiedMs))) {
+      const copy = await this.#openRotated(rotated);
+      if (copy === null) unreadable.push(rotated);
+      else if ((await copy.contains(end)) && (await copy.bytes(end.position, 1)).length === 0) return rotated;
+    }
+    return unreadable.length === 1 ? unreadable[0]! : null;
+  }
+
+  async #isCopy(rotated: RotatedFile, files: readonly (LogFile | null | undefined)[]): Promise<boolean> {
+    const end = await (await this.#openRotated(rotated))?.end();
+    return end !== undefined && (await Promise.all(files.map((file) => file?.contains(end)))).includes(true);
+  }
+
+  /** Finds the file that the offset was taken in, or a copy of it. */
+  async #fileOf(current: LogFile | null): Promise<LogFile | null> {
+    const offset = this.#offset;
+    const isInCurrent = (await current?.contains(offset)) === true;
+    const isSame = isInCurrent && current!.inode === offset.inode;
+    if (isSame && (await current!.status()).modifiedMs === offset.modifiedMs) return current;
+    const { file } = this.#held;
+    if (!isSame && file !== null && file.inode !== current?.inode && (await file.contains(offset))) {
+      // Editors and rsync replace a file with a longer copy.
+      const isReplaced = isInCurrent && offset.position > 0 && (await file.status()).isDeleted;
+      if (!isReplaced || !(await current!.contains(await file.end()))) return file;
+    }
+    const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
+    const renamed = await this.#find(offset, listed, false);
+    const { position, modifiedMs, previous } = offset;
+    let first = renamed && { file: renamed, rotated: listed.find(({ inode }) => inode === renamed.inode)! };
+    // Logs that begin alike all contain an early offset, and can reuse its inode. The oldest one counts.
+    for (const rotated of modifiedMs === undefined ? [] : listed) {
+      if (rotated === first?.rotated || !rotated.isCertain || !mayHaveChanged(rotated, modifiedMs)) continue;
+      if (position === 0 && rotated.modifiedMs === modifiedMs) continue;
+      const copy = await this.#openRotated(rotated);
+      if (copy === null || !(await copy.contains(offset))) continue;
+      if (previous !== undefined && previous.position > position && (await copy.contains(previous))) continue;
+      if (await this.#isCopy(rotated, [renamed ?? current])) continue;
+      const numbering = this.#context.options["file.rotation.numbering"];
+      if (first === null || filesAfter(rotated, listed, {}, numbering)?.files.includes(first.rotated))
+        first = { file: copy, rotated };
+    }
+    return first?.file ?? (isInCurrent ? current : await this.#find(offset, listed, true));
+  }
+
+  /** The renamed file that contains the position or, with `takesCopy`, the latest copy that does. */
+  async #find(at: LogPosition, listed: readonly RotatedFile[], takesCopy: boolean): Promise<LogFile | null> {
+    const renamed = listed.filter(({ inode, isCompressed }) => inode === at.inode && !isCompressed);
+    // A backup may end before the log did.
+    const copies = listed.toReversed().sort((one, other) => Number(other.isCertain) - Number(one.isCertain));
+    for (const candidate of takesCopy && at.position > 0 ? [...renamed, ...copies] : renamed) {
+      const file = await this.#openRotated(candidate);
+      if ((await file?.contains(at)) === true) return file;
     }
     return null;
   }
 
-  async *#lines(file: LogFile, from: LogOffset, isComplete: boolean): Batches {
-    for await (const batch of readLines(file, from, isComplete, this.#context)) {
-      this.#previous = file;
-      yield batch;
+  /** The content of the offset is gone. Nothing is missing if the task had just read all of it. */
+  async #checkTruncation(current: LogFile): Promise<void> {
+    const { offset, options, warn } = this.#context;
+    const { file } = this.#held;
+    let isRead =
+      file?.inode === current.inode && Date.now() - file.caughtUpMs < options["poll.interval.ms"] + 5_000;
+    // A copy can end before the offset, because the log is truncated some time after it is copied.
+    for (const rotated of await rotatedFiles(this.#path)) {
+      if (rotated.isCertain && rotated.modifiedMs > (offset.modifiedMs ?? 0))
+        isRead &&= (await (await this.#openRotated(rotated))?.startsLike(offset)) === true;
     }
-  }
-
-  /** Finds the file that the offset was taken in, or a copy of it. */
-  async #fileOf(offset: LogOffset, current: LogFile | null): Promise<LogFile | null> {
-    const isInCurrent = (await current?.contains(offset)) === true;
-    if (isInCurrent && current?.inode === offset.inode) return (await this.#firstCopy(current)) ?? current;
-    const previous = this.#previous;
-    if (previous !== null && previous.inode !== current?.inode && (await previous.contains(offset))) {
-      // Editors and rsync replace a file with a longer copy.
-      const isReplaced = isInCurrent && offset.position > 0 && (await previous.status()).isDeleted;
-      return isReplaced ? current : previous;
-    }
-    const rotated = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
-    const renamed = rotated.filter(({ inode, isCompressed }) => inode === offset.inode && !isCompressed);
-    const copies = rotated.filter(({ isCompressed }) => current !== null || !isCompressed).reverse();
-    // A backup may end before the log did.
-    copies.sort((one, other) => Number(other.isCertain) - Number(one.isCertain));
-    for (const candidate of isInCurrent || offset.position === 0 ? renamed : [...renamed, ...copies]) {
-      const file = await this.#openRotated(candidate);
-      if ((await file?.contains(offset)) === true) return file;
-    }
-    return isInCurrent ? ((await this.#firstCopy(current)) ?? current) : null;
-  }
-
-  /** For an offset at position 0, which every file contains: the first file that was rotated since then. */
-  async #firstCopy(current: LogFile | null): Promise<LogFile | null> {
-    const since = this.#context.offset.modifiedMs;
-    if (since === undefined || current === null || (await current.status()).modifiedMs === since) return null;
-    const first = (await rotatedFiles(this.#path)).find(
-      ({ inode, isCertain, modifiedMs }) => isCertain && inode !== current.inode && modifiedMs > since,
+    if (isRead) return warn(`${this.#path} was truncated, and is read from its start.`);
+    this.#missing(
+      `${this.#path} was truncated or replaced, and no rotated file has the lines after byte ${offset.position}. ` +
+        `Restore or decompress the old content as a rotated file, such as ${this.#path}.1`,
     );
-    return first === undefined ? null : await this.#openRotated(first);
+  }
+
+  #missing(problem: string): void {
+    const option = "file.missing.lines";
+    if (this.#context.options[option] === "fail")
+      throw new ConfigError(`${problem}. To continue without those lines, set ${option}=skip.`, option);
+    this.#context.warn(`Lines may have been skipped: ${problem}.`);
   }
 
   async #open(path: string, isCompressed: boolean): Promise<LogFile | null> {
@@ -302,20 +405,24 @@ class Poll {
     return file;
   }
 
-  /** One unreadable old file must not block the log forever. */
+  /** Null if it cannot be read, which matters only if it has unread lines. */
   async #openRotated({ path, inode, isCompressed }: RotatedFile): Promise<LogFile | null> {
+    if (isCompressed && !/\.(?:gz|zst)$/.test(path)) return null;
     try {
-      if (isCompressed && !path.endsWith(".gz")) throw new Error("only gzip files can be unpacked");
       const file = await this.#open(path, isCompressed);
       if (file?.inode !== inode) throw new FolderChanged();
       await file.bytes(0, 1);
       return file;
     } catch (error) {
       if (error instanceof FolderChanged) throw error;
-      this.#context.warn(`The rotated file ${path} is skipped: ${(error as Error).message}`);
       return null;
     }
   }
+}
+
+/** True if no visible writer can complete the last line of a rotated file. */
+async function isClosed(file: LogFile): Promise<boolean> {
+  return file.isCompressed || !(await findWriters()(file.procPath));
 }
 
 /** In a task's thread, `process.stdin` is always empty. */

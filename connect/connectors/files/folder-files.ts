@@ -28,8 +28,10 @@ export interface FoundFile {
   readonly modifiedMs: number;
   /** Changes when the file is written or replaced. */
   readonly version: string;
-  /** False while the file is younger than `file.minimum.age.ms`. */
-  readonly isReady: boolean;
+  /** Changes only when the file is replaced. */
+  readonly identity: string;
+  /** How long it has been unchanged. */
+  readonly ageMs: number;
 }
 
 export interface Listing {
@@ -48,6 +50,10 @@ export const failedFolder = (options: FolderOptions): string =>
 
 const versionOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>
   crc32(`${ino} ${size} ${mtimeNs} ${ctimeNs}`).toString(36);
+
+/** The time of birth tells files apart that got the same inode. */
+export const identityOf = ({ ino, birthtimeNs }: BigIntStats): string =>
+  (crc32(`${ino} ${birthtimeNs}`) % 36 ** 4).toString(36);
 
 export async function isUnchanged({ path, version }: FoundFile): Promise<boolean> {
   const status = await stat(path, { bigint: true }).catch(nullIfMissing);
@@ -74,12 +80,12 @@ const comparisons: Readonly<Record<SortOrder, (one: FoundFile, other: FoundFile)
   LastModifiedDesc: (one, other) => other.modifiedMs - one.modifiedMs,
 };
 
-function foundFile(path: string, name: string, status: BigIntStats, options: FolderOptions): FoundFile {
+function foundFile(path: string, name: string, status: BigIntStats): FoundFile {
   const modifiedMs = Number(status.mtimeMs);
   // A copy keeps the modification time of another machine, which may be in the future.
-  const ageMs = Date.now() - Math.min(modifiedMs, Number(status.ctimeMs));
-  const isReady = Math.max(0, ageMs) >= options["file.minimum.age.ms"];
-  return { path, name, size: Number(status.size), modifiedMs, version: versionOf(status), isReady };
+  const ageMs = Math.max(0, Date.now() - Math.min(modifiedMs, Number(status.ctimeMs)));
+  const size = Number(status.size);
+  return { path, name, size, modifiedMs, version: versionOf(status), identity: identityOf(status), ageMs };
 }
 
 /** Follows symbolic links that stay inside `files.allowed`. */
@@ -105,7 +111,7 @@ export async function listFiles({ options, checkPath }: ConnectorContext<FolderO
       try {
         if (entry.isSymbolicLink()) checkPath(path);
         const status = await stat(path, { bigint: true });
-        if (status.isFile() && mayBeFile) files.push(foundFile(path, name, status, options));
+        if (status.isFile() && mayBeFile) files.push(foundFile(path, name, status));
         if (!status.isDirectory() || !mayBeFolder) continue;
         const real = await realpath(path);
         if (visited.has(real)) continue;
@@ -133,14 +139,15 @@ async function freeName(wanted: string): Promise<string> {
   return path;
 }
 
-/** Never overwrites a file. A symbolic link is moved, and its target stays where it is. */
-export async function moveInto(folder: string, file: FoundFile): Promise<void> {
+/** Returns the new path. Never overwrites a file. A symbolic link is moved, and its target stays where it is. */
+export async function moveInto(folder: string, file: FoundFile): Promise<string> {
   await mkdir(folder, { recursive: true });
   const target = await freeName(join(folder, basename(file.path)));
   const status = await lstat(file.path);
   if (!status.isSymbolicLink()) {
     try {
-      return await rename(file.path, target);
+      await rename(file.path, target);
+      return target;
     } catch (error) {
       if (systemCode(error) !== "EXDEV") throw error;
     }
@@ -165,6 +172,7 @@ export async function moveInto(folder: string, file: FoundFile): Promise<void> {
   try {
     await syncToDisk(folder);
     await rm(file.path, { force: true });
+    return target;
   } catch (error) {
     await rm(target, { force: true });
     throw error;

@@ -1,5 +1,7 @@
 // core: the options of folder-source, which include all options of the spooldir connectors.
+
 import type { Schema } from "../../data/schema.ts";
+import { unixUnit } from "../../data/unix-unit.ts";
 import {
   type Config,
   duration,
@@ -71,7 +73,11 @@ export const folderOptions = {
   ),
   "error.path": filePath("Where to move invalid files. By default input.path/failed.", null, high),
   "halt.on.error": flag("Whether an invalid file fails the task. If false, it is moved to error.path.", true),
-  "file.minimum.age.ms": duration("How long a file must be unchanged before it is read.", 1_000),
+  "file.minimum.age.ms": integer(
+    "How long a file must be unchanged before it is read. By default 1000, or 10000 if its last line has " +
+      "no line break.",
+    null,
+  ),
   "files.sort.attributes": sortOrderList(`The order in which files are read: ${sortOrders.join(", ")}.`),
   "file.charset": charset("The encoding of files without a byte order mark. By default UTF-8."),
   "file.headers": oneOf(
@@ -131,6 +137,13 @@ export const folderOptions = {
     "yyyy-MM-dd' 'HH:mm:ss",
   ]),
   "parser.timestamp.timezone": text("The time zone of timestamps that have none.", "UTC"),
+  "parser.timestamp.repeated.hour": oneOf(
+    "Which time to use if a local time occurs twice, because the clocks go back.",
+    ["fail", "earlier", "later"],
+    "fail",
+  ),
+  "parser.timestamp.two.digit.year.start": integer("The earliest year that yy can stand for.", null),
+  "parser.timestamp.unit": unixUnit("The unit of JSON numbers. By default milliseconds."),
   "timestamp.mode": oneOf(
     "The record timestamp: the processing time, the file's modification time, or timestamp.field.",
     ["PROCESS_TIME", "FILE_TIME", "FIELD"],

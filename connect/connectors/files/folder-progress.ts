@@ -11,7 +11,21 @@ export interface FileProgress {
   readonly records: number;
   /** CRC-32 of those records. Null if unknown: then the name alone identifies the file. */
   readonly checksum: number | null;
+  /** Of a file that has been read to its end: its identity, then `~` if its last line had no end. */
+  readonly mark?: string;
 }
+
+/** A file that was recently moved or deleted. */
+export type RemovedFile = {
+  readonly name: string;
+  readonly atMs: number;
+  readonly size: number;
+  readonly identity: string;
+  /** Where it was moved. */
+  readonly path: string | null;
+  /** Checksums of the first names in its CSV header. */
+  readonly columns: readonly number[];
+};
 
 export type FolderOffset = {
   /** The file that is being read, relative to the folder. */
@@ -20,11 +34,12 @@ export type FolderOffset = {
   readonly checksum?: number;
   /** The other files that are still in the folder, in a compact form. */
   readonly files?: readonly string[];
+  readonly removed?: readonly RemovedFile[];
   /** Names of files that have been read. Accepted, but never written. */
   readonly done?: readonly string[];
 };
 
-/** An entry takes up to 36 bytes, and the offset has to fit in a record of 1 MiB. */
+/** An entry takes up to 40 bytes, and the offset has to fit in a record of 1 MiB. */
 export const trackedFilesMax = 25_000;
 
 const states = ["open", "done", "failed"] as const;
@@ -32,14 +47,17 @@ const keyLength = 10;
 
 const keyOf = (name: string): string => hash("sha256", name, "base64url").slice(0, keyLength);
 
-function entryOf(key: string, { state, version, records, checksum }: FileProgress): string {
-  return `${key}${states.indexOf(state)}${version}.${records.toString(36)}.${checksum?.toString(36) ?? ""}`;
+function entryOf(key: string, { state, version, records, checksum, mark }: FileProgress): string {
+  const fields = [version, records.toString(36), checksum?.toString(36), mark];
+  return `${key}${states.indexOf(state)}${fields.join(".")}`;
 }
 
 export class FolderProgress {
   readonly #entries = new Map<string, string>();
+  removed: readonly RemovedFile[];
 
-  constructor({ file, records = 0, checksum, files = [], done = [] }: FolderOffset) {
+  constructor({ file, records = 0, checksum, files = [], done = [], removed = [] }: FolderOffset) {
+    this.removed = removed;
     for (const entry of files) this.#entries.set(entry.slice(0, keyLength), entry);
     if (file !== undefined)
       this.set(file, { state: "open", version: "", records, checksum: checksum ?? null });
@@ -53,12 +71,13 @@ export class FolderProgress {
   get(name: string): FileProgress | null {
     const entry = this.#entries.get(keyOf(name));
     if (entry === undefined) return null;
-    const [version = "", records = "0", checksum = ""] = entry.slice(keyLength + 1).split(".");
+    const [version = "", records = "0", checksum = "", mark = ""] = entry.slice(keyLength + 1).split(".");
     return {
       state: states[Number(entry[keyLength])]!,
       version,
       records: Number.parseInt(records, 36),
       checksum: checksum === "" ? null : Number.parseInt(checksum, 36),
+      mark,
     };
   }
 
@@ -86,6 +105,7 @@ export class FolderProgress {
   }
 
   offset(): FolderOffset {
-    return this.#entries.size === 0 ? {} : { files: [...this.#entries.values()] };
+    const files = this.#entries.size === 0 ? {} : { files: [...this.#entries.values()] };
+    return this.removed.length === 0 ? files : { ...files, removed: this.removed };
   }
 }

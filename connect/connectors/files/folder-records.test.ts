@@ -132,7 +132,49 @@ test("a date pattern has to match the whole text, so no offset or fraction is dr
   expect(await values("a.csv", content, { ...schema, ...formats })).toEqual([
     { at: new Date("2024-01-31T11:00:00Z") },
   ]);
-  await expect(values("a.jsonl", '{"at":8700000000000000}', schema)).rejects.toThrow("too far from 1970");
+});
+
+const timed = (options: Record<string, unknown>) => ({
+  "value.schema": struct({ at: { type: "INT64", name: timestampName } }),
+  ...Object.fromEntries(Object.entries(options).map(([name, value]) => [`parser.timestamp.${name}`, value])),
+});
+
+test("a date is read by the format that it fits, or is a bad record", async () => {
+  const content = "at\n2024-01-31\n31-01-2024\n0000-00-00\n2024-31-01\n";
+  const source = sourceOf("a.csv", content, timed({ "date.formats": "yyyy-MM-dd,dd-MM-yyyy" }));
+  source.toleratesErrors = true;
+  expect(await source.poll()).toEqual(Array(2).fill({ at: new Date("2024-01-31") }));
+});
+
+test.each([
+  ["01/02/2024", { "date.formats": "dd/MM/yyyy,MM/dd/yyyy" }, "date.formats", "dd/MM/yyyy", "2024-02-01"],
+  ["01/02/65", { "date.formats": "dd/MM/yy" }, "two.digit.year.start", 1930, "1965-02-01"],
+  ["2024-10-27 02:30:00", { timezone: "Europe/Vienna" }, "repeated.hour", "earlier", "2024-10-27T00:30Z"],
+  [1706659200, {}, "unit", "seconds", "2024-01-31"],
+])("%s fails the task until an option says what it means", async (at, options, name, value, time) => {
+  const source = sourceOf("a.jsonl", JSON.stringify({ at }), { ...timed(options), "halt.on.error": false });
+  source.toleratesErrors = true;
+  const message = expect.stringContaining(`parser.timestamp.${name}`);
+  await expect(source.poll()).rejects.toMatchObject({ name: "ConfigError", message });
+  const settled = timed({ ...options, [name]: value });
+  expect(await values("a.jsonl", JSON.stringify({ at }), settled)).toEqual([{ at: new Date(time) }]);
+});
+
+test("a ragged row is one bad record", async () => {
+  const source = sourceOf("a.csv", "a,b\n1,2,3\n4,5\n6\n7,8\n");
+  source.toleratesErrors = true;
+  expect(await source.poll()).toMatchObject([{ a: "4" }, { a: "7" }]);
+  expect(source.warnings.size).toBe(2);
+});
+
+test.each([
+  ['a,b\n1,"2\n3,4\n', "never closed"],
+  ['a,b\n1,"2\n3,4\n5",6\n', "line 2: it has 3 cells"],
+  ["title\na,b\n1,2\n", "no row fits"],
+])("%j is an invalid file even if errors are tolerated", async (content, problem) => {
+  const source = sourceOf("a.csv", content);
+  source.toleratesErrors = true;
+  await expect(source.poll()).rejects.toThrow(problem);
 });
 
 test("schema generation gives string columns and a struct key", async () => {

@@ -8,14 +8,16 @@ import { InputError } from "../../../base/formats/format-error.ts";
 import type { InputRecord } from "../../../base/formats/lines.ts";
 import { defaultInput, type InputOptions, openInput } from "../../../base/formats/read-input.ts";
 import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
+import { type DateChoices, fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
 import { Decimal, getField, isObject, type Schema, timestampName } from "../../data/schema.ts";
-import { DataError } from "../../errors.ts";
+import { unitNanos } from "../../data/unix-unit.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import type { FoundFile } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
 import { formatProblem } from "./format-problem.ts";
-import { type DateParser, dateParser, structOf } from "./spooldir-schema.ts";
+import { type DateParser, structOf } from "./spooldir-schema.ts";
 
 export interface Row {
   readonly input: InputRecord;
@@ -23,6 +25,8 @@ export interface Row {
   /** How many rows the file has up to and including this one, and their CRC-32. */
   readonly records: number;
   readonly checksum: number;
+  /** The CRC-32 of the rows before it. */
+  readonly before: number;
 }
 
 function layoutOf(options: FolderOptions): TableLayout {
@@ -36,6 +40,7 @@ function layoutOf(options: FolderOptions): TableLayout {
   const nulls = options["csv.null.field.indicator"];
   const isNull = (isQuoted: boolean): boolean => nulls === "BOTH" || isQuoted === (nulls === "EMPTY_QUOTES");
   return {
+    keepsRaggedRows: true,
     quote: options["csv.ignore.quotations"] ? null : String.fromCharCode(options["csv.quote.char"]),
     ...(hasHeader ? {} : { namesOf }),
     ...(nulls === "NEITHER" ? {} : { isNull }),
@@ -60,19 +65,37 @@ function inputFor(path: string, options: FolderOptions): InputOptions {
 
 /** The rows of a file, a few at a time. Throws after the rows before an invalid one. */
 export async function* readRows(path: string, options: FolderOptions): AsyncGenerator<readonly Row[]> {
-  const file = await openInput(inputFor(path, options));
+  const given = inputFor(path, options);
+  const file = await openInput(given);
   let records = 0;
+  let ragged = 0;
   let checksum = 0;
   try {
     for await (const inputs of file.records) {
       yield inputs.map((input) => {
+        const before = checksum;
         checksum = crc32("\n", crc32(input.value, checksum));
-        return { input, format: file.format.kind, records: ++records, checksum };
+        if (input.problem !== undefined) ragged++;
+        return { input, format: file.format.kind, records: ++records, checksum, before };
       });
     }
+    // Without a header or a schema, the first row always fits.
+    const free = Number(given.layout?.namesOf !== undefined && options["value.schema"] === null);
+    if (ragged > 1 && records - ragged <= free)
+      throw new Error("no row fits its first line; check csv.skip.lines and csv.separator.char");
   } finally {
     file.close();
   }
+}
+
+/** True if `checksum` covers only a beginning of the row. In a CSV row, that ends in the last cell. */
+export function wasCutOff({ input: { value }, format, before }: Row, checksum: number): boolean {
+  const end = format === "csv" ? '"}\n' : "\n";
+  let sum = before;
+  return Buffer.from(value).some((byte) => {
+    sum = crc32(Uint8Array.of(byte), sum);
+    return crc32(end, sum) === checksum;
+  });
 }
 
 /** The message of an error, starting with the path of the file. */
@@ -81,15 +104,40 @@ export function problemIn(path: string, error: unknown): string {
   return message.startsWith(path) ? message : `${path}${error instanceof InputError ? "," : ":"} ${message}`;
 }
 
-function dateFormats(options: FolderOptions): DateParser[] {
+/** Throws ConfigError, and so does the parser if a value can be two different times. */
+function dateParser(options: FolderOptions): DateParser {
   const zone = options["parser.timestamp.timezone"];
-  return options["parser.timestamp.date.formats"].map((pattern) => dateParser(pattern, zone));
+  const formats = options["parser.timestamp.date.formats"].map((one) => new JavaDateFormat(one, zone));
+  const century = "parser.timestamp.two.digit.year.start";
+  const hour = "parser.timestamp.repeated.hour";
+  const choices: DateChoices = {
+    year: (digits) => fullYear(digits, options[century], century),
+    repeated(earlier, later) {
+      if (options[hour] !== "fail") return options[hour] === "earlier" ? earlier : later;
+      throw new ConfigError(`The time occurs twice in ${zone}. Set ${hour} to earlier or later.`, hour);
+    },
+  };
+  return (value) => {
+    const text = String(value);
+    const unit = options["parser.timestamp.unit"];
+    const isCount = typeof value !== "string";
+    const times = isCount && unit !== null ? [] : formats.map((format) => format.parse(text, choices));
+    const [time, other] = new Set(times.filter((one) => one !== null));
+    if (other !== undefined) {
+      const patterns = [time!, other].map((one) => formats[times.indexOf(one)]!.pattern).join(" and ");
+      const remedy = "Remove one of them from parser.timestamp.date.formats";
+      throw new ConfigError(`${quoted(text)} fits both ${patterns}, as different times. ${remedy}.`);
+    }
+    if (time !== undefined) return time;
+    if (!isCount) throw new DataError(`${quoted(text)} matches none of parser.timestamp.date.formats`);
+    return Number((BigInt(value) * unitNanos(Number(value), unit, "parser.timestamp.unit")) / 1_000_000n);
+  };
 }
 
 /** Problems of the options that say how rows become records. */
 export function recordProblems(options: FolderOptions): Problems {
   try {
-    dateFormats(options);
+    dateParser(options);
   } catch (error) {
     const { message } = error as Error;
     const isZone = message.includes(options["parser.timestamp.timezone"]);
@@ -118,7 +166,7 @@ function keySchemaOf(options: FolderOptions): Schema | null {
 export class RecordMaker {
   readonly #file: FoundFile;
   readonly #context: ConnectorContext<FolderOptions>;
-  readonly #formats: readonly DateParser[];
+  readonly #parseDate: DateParser;
   readonly #keySchema: Schema | null;
   readonly #spooldirHeaders: Readonly<Record<string, unknown>> | null;
   #valueSchema: Schema | null;
@@ -128,7 +176,7 @@ export class RecordMaker {
     const { options } = context;
     this.#file = file;
     this.#context = context;
-    this.#formats = dateFormats(options);
+    this.#parseDate = dateParser(options);
     this.#keySchema = keySchemaOf(options);
     this.#valueSchema = options["value.schema"];
     this.#spooldirHeaders = options["file.headers"] === "spooldir" ? spooldirHeaders(file) : null;
@@ -137,12 +185,13 @@ export class RecordMaker {
   /** Throws if the row cannot become a record. */
   record({ input, format, records }: Row): Omit<SourceRecord, "offset"> {
     const { options } = this.#context;
+    if (input.problem !== undefined) throw input.problem;
     const text = typeof input.value === "string" ? input.value : utf8Text(input.value, input.line);
     try {
       const row = format === "text" ? text : parseJson(text);
       if (format === "csv" && !this.#hasCheckedColumns) this.#checkColumns(input.names());
       const given = options["value.schema"];
-      const value = given === null ? row : structOf(row, given, this.#formats);
+      const value = given === null ? row : structOf(row, given, this.#parseDate);
       if (format === "csv" && options["schema.generation.enabled"])
         this.#valueSchema ??= stringStruct(options["schema.generation.value.name"], input.names());
       const more = this.#spooldirHeaders === null ? {} : { ...this.#spooldirHeaders, "file.offset": records };
@@ -154,6 +203,8 @@ export class RecordMaker {
         headers: { "file.name": this.#file.name, "file.line": String(input.line), ...more },
       };
     } catch (error) {
+      if (error instanceof ConfigError)
+        throw new ConfigError(`${this.#file.path}, line ${input.line}: ${error.message}`, error.option);
       throw new InputError(input.line, (error as Error).message);
     }
   }
@@ -171,7 +222,7 @@ export class RecordMaker {
   #key(row: unknown): Pick<SourceRecord, "key" | "keySchema"> {
     const { options, warn } = this.#context;
     const keySchema = this.#keySchema;
-    if (keySchema !== null) return { key: structOf(row, keySchema, this.#formats), keySchema };
+    if (keySchema !== null) return { key: structOf(row, keySchema, this.#parseDate), keySchema };
     if (options["key.fields"].length === 0) return {};
     const parts = options["key.fields"].map((name) => {
       const part = isObject(row) ? getField(row, name) : undefined;

@@ -1,19 +1,23 @@
 // test: which files folder-source reads, how often, and when it moves them.
 import {
   appendFileSync,
+  closeSync,
   existsSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
+  writeSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import type { SourceOffset } from "../../connector.ts";
@@ -48,7 +52,7 @@ describe("each record once", () => {
     put("a.csv", "id\n5\n6\n7\n");
     expect(await source.poll()).toEqual(rows(5, 6, 7));
     expect(left()).toEqual(["failed/a.csv", "finished/a.csv"]);
-    expect(source.offset).toEqual({});
+    expect(source.offset.files).toBeUndefined();
   });
 
   test("after a halt, a corrected file is continued and a different one is read from its start", async () => {
@@ -105,8 +109,87 @@ describe("each record once", () => {
 
   test("the offset of the most files that can be tracked fits in a record", () => {
     const progress = new FolderProgress({});
-    progress.set("n".repeat(255), { state: "done", version: "1z141z3", records: 1e9, checksum: 2 ** 32 - 1 });
-    expect((JSON.stringify(progress.offset().files![0]).length + 1) * trackedFilesMax).toBeLessThan(1e6);
+    const read = { version: "1z141z3", records: 1e6, checksum: 2 ** 32 - 1, mark: "zzzz~" };
+    progress.set("n".repeat(255), { state: "done", ...read });
+    expect((JSON.stringify(progress.offset().files![0]).length + 1) * trackedFilesMax).toBeLessThanOrEqual(
+      1e6,
+    );
+  });
+});
+
+describe("uploads that pause", () => {
+  const seesWriters = skipWhen(existsSync("/proc/self/fd") ? null : "/proc");
+  const stop = (text: string) => ({ name: "ConfigError", message: expect.stringContaining(text) });
+
+  test.for(["MOVE", "DELETE", "NONE"])("%s waits for a writer", seesWriters, async (policy) => {
+    const { folder, source } = watch({}, { "cleanup.policy": policy });
+    const writer = openSync(join(folder, "a.csv"), "w");
+    for (const part of ["", "id\n1\n", "25", '00\n"3\n', '4"']) {
+      writeSync(writer, part);
+      await source.poll();
+      source.restart();
+    }
+    closeSync(writer);
+    await source.poll();
+    expect(source.records.map(({ value }) => value)).toEqual(rows(1, 2500, "3\n4"));
+    expect(existsSync(join(folder, "a.csv"))).toBe(policy === "NONE");
+  });
+
+  test("by default a last line without an end waits longer, and no file overtakes it", async () => {
+    const { folder } = watch({ "a.csv": "id\n25", "b.csv": "id\n1\n" });
+    const source = new PolledSource(folderSource, { "input.path": folder });
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 2_000 });
+    onTestFinished(() => void vi.useRealTimers());
+    expect(await source.poll()).toEqual([]);
+    vi.setSystemTime(Date.now() + 10_000);
+    expect(await source.poll()).toEqual(rows(25, 1));
+    vi.setSystemTime(Date.now() + 3_600_000);
+    await source.poll();
+    expect(source.offset).toEqual({});
+  });
+
+  test("a finished file that grows fails the task until it is moved back", async () => {
+    const { folder, source } = watch({ "a.csv": "id\n1\n" });
+    await source.poll();
+    source.restart();
+    appendFileSync(join(folder, "finished/a.csv"), "2\n");
+    await expect(source.poll()).rejects.toMatchObject(stop("has grown"));
+    renameSync(join(folder, "finished/a.csv"), join(folder, "a.csv"));
+    expect(await source.poll()).toEqual(rows(1, 2));
+  });
+
+  test("a deleted file that grows fails the task", async () => {
+    const { folder, source } = watch({ "a.csv": "id\n1\n" }, { "cleanup.policy": "DELETE" });
+    // Opened after the search for writers, like a writer that /proc does not show.
+    let writer = 0;
+    await source.poll(() => (writer ||= openSync(join(folder, "a.csv"), "a")));
+    writeSync(writer, "2\n");
+    closeSync(writer);
+    await expect(source.poll()).rejects.toMatchObject(stop("Upload it again"));
+  });
+
+  test.each([
+    ["MOVE", "lacks the header"],
+    ["DELETE", "lacks the header"],
+    ["NONE", "has grown in line 2"],
+  ])("with %s, the rest of a row fails the task until the file is renamed", async (policy, problem) => {
+    const { folder, put, source } = watch({ "a.csv": "id\n25" }, { "cleanup.policy": policy });
+    await source.poll();
+    source.restart();
+    appendFileSync(join(folder, "a.csv"), "00\n3\n");
+    await expect(source.poll()).rejects.toMatchObject(stop(problem));
+    rmSync(join(folder, "a.csv"));
+    put("b.csv", "id\n2500\n3\n");
+    expect(await source.poll()).toEqual(rows(2500, 3));
+  });
+
+  test("after a crash during cleanup, a new file with the same first rows is read in full", async () => {
+    const { put, source } = watch({ "a.csv": "id\n1\n" });
+    const offsets: SourceOffset[] = [];
+    await source.poll(() => offsets.push(source.offset));
+    source.offset = offsets.at(-2)!;
+    put("a.csv", "id\n1\n2\n");
+    expect(await source.poll()).toEqual(rows(1, 2));
   });
 });
 

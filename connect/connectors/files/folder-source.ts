@@ -13,7 +13,7 @@ import {
 } from "../../connector.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { javaPattern } from "../../transforms/java-pattern.ts";
-import { systemCode } from "./file-access.ts";
+import { findWriters, systemCode } from "./file-access.ts";
 import {
   type FoundFile,
   failedFolder,
@@ -24,13 +24,23 @@ import {
 } from "./folder-files.ts";
 import { type FolderOptions, folderOptions } from "./folder-options.ts";
 import { type FileProgress, type FolderOffset, FolderProgress, trackedFilesMax } from "./folder-progress.ts";
-import { problemIn, RecordMaker, type Row, readRows, recordProblems } from "./folder-records.ts";
+import { problemIn, RecordMaker, type Row, readRows, recordProblems, wasCutOff } from "./folder-records.ts";
+import {
+  checkHeader,
+  checkRemoved,
+  continuedUpload,
+  endsOf,
+  removeAndWatch,
+  stillWatched,
+} from "./folder-uploads.ts";
 
 type Context = SourceContext<FolderOptions, FolderOffset>;
 type Batches = AsyncGenerator<SourceRecord<FolderOffset>[]>;
 
 /** How long a poll waits for its offset to be stored. After that, the next poll cleans up. */
 const storeWaitMs = 2_000;
+/** The defaults of `file.minimum.age.ms`. */
+const ageMs = { ended: 1_000, open: 10_000 };
 
 function dayOf(ms: number): string {
   const date = new Date(ms);
@@ -45,6 +55,9 @@ class Poll {
   readonly #leaving = new Set<FoundFile>();
   /** The reasons for the task's status. */
   readonly #problems: string[] = [];
+  /** Uploads in progress, for the task's status. */
+  readonly #uploads: string[] = [];
+  #writers: ReturnType<typeof findWriters> | null = null;
   /** An offset that was stored and has not been acted on. */
   #stored: FolderOffset | null = null;
 
@@ -59,6 +72,7 @@ class Poll {
 
   async *read(): Batches {
     const { options, signal, stalled, warn } = this.#context;
+    await checkRemoved(this.#progress.removed, signal);
     const { files, problems, isComplete } = await listFiles(this.#context);
     this.#problems.push(...problems);
     const hasShrunk = isComplete && this.#progress.keepOnly(files.map(({ name }) => name));
@@ -70,15 +84,18 @@ class Poll {
     let failure: DataError | null = null;
     try {
       for (const file of files) {
-        if (file.isReady) yield* this.#take(file);
+        const isOld = file.ageMs >= (options["file.minimum.age.ms"] ?? ageMs.ended);
+        if (isOld && (yield* this.#take(file)) === "wait") break;
         yield* this.#cleanUp();
       }
     } catch (error) {
       if (!(error instanceof DataError)) throw error;
       failure = error;
     }
+    const watched = this.#progress.removed;
+    this.#progress.removed = await stillWatched(watched, signal);
     // The offset that this poll started with may not have been stored yet.
-    if (this.#leaving.size > 0) yield this.#offset();
+    if (this.#leaving.size > 0 || this.#progress.removed.length < watched.length) yield this.#offset();
     for (
       let waitedMs = 0;
       this.#leaving.size > 0 && waitedMs < storeWaitMs && !signal.aborted;
@@ -88,8 +105,9 @@ class Poll {
       yield* this.#cleanUp();
     }
     for (const problem of this.#problems) warn(problem);
-    const [first = null, ...others] = this.#problems;
-    stalled(others.length === 0 ? first : `${first} (and ${others.length} more; see the log)`);
+    const reasons = [...this.#problems, ...this.#uploads];
+    const [first = null, ...others] = reasons;
+    stalled(others.length === 0 ? first : `${first} (and ${others.length} more)`);
     if (failure !== null) throw failure;
     const pauseMs = options["empty.poll.wait.ms"] - options["poll.interval.ms"];
     if (files.length === 0 && pauseMs > 0 && !this.#isPreview)
@@ -100,7 +118,8 @@ class Poll {
     return [{ offset: this.#progress.offset() }];
   }
 
-  async *#take(file: FoundFile): Batches {
+  /** "wait" keeps later files from overtaking this one. */
+  async *#take(file: FoundFile): AsyncGenerator<SourceRecord<FolderOffset>[], "wait" | undefined> {
     const { options, checkPath, warn } = this.#context;
     const { name, path, version } = file;
     const known = this.#progress.get(name);
@@ -109,33 +128,46 @@ class Poll {
       if (!this.#problems.includes(problem)) this.#problems.push(problem);
       return;
     }
+    const isKept = options["cleanup.policy"] === "NONE";
+    if (known?.version === version && isKept && known.state !== "failed") return;
+    this.#writers ??= findWriters();
+    const isOpen = await this.#writers(path);
+    if (isOpen && !isKept) this.#uploads.push(`${path} is still open for writing`);
     if (known?.version !== version) {
       let state: FileProgress["state"] = "done";
+      let mark: string | null = null;
       try {
         checkPath(path);
-        yield* this.#records(file, known);
+        const ends = await endsOf(file, options);
+        if (isOpen && ends.lastLine !== "ended") return;
+        const isYoung = file.ageMs < (options["file.minimum.age.ms"] ?? ageMs.open);
+        if (ends.lastLine === "open" && isYoung && !this.#isPreview)
+          return file.size > 0 ? "wait" : undefined;
+        mark = file.identity + (ends.lastLine === "open" ? "~" : "");
+        checkHeader(file, ends, this.#progress.removed);
+        // After a crash, the offset can still list a file that has been removed.
+        const isNew = !isKept && known?.mark && known.mark.replace("~", "") !== file.identity;
+        yield* this.#records(file, isNew ? null : known);
       } catch (error) {
+        if (error instanceof ConfigError && mark !== null) throw error;
         // A file that is still being written looks invalid.
-        if (!(await isUnchanged(file))) return;
-        if (systemCode(error) !== null || error instanceof ConfigError) {
+        if ((isOpen && mark !== null) || !(await isUnchanged(file))) return;
+        if (systemCode(error) !== null || mark === null) {
           this.#problems.push(`${path} cannot be read: ${(error as Error).message}`);
           return;
         }
-        if (options["halt.on.error"]) throw new DataError(problemIn(path, error));
-        warn(`${problemIn(path, error).replace(/\.$/, "")}. The file belongs in ${failedFolder(options)}.`);
+        const problem = problemIn(path, error).replace(/\.$/, "");
+        if (options["halt.on.error"])
+          throw new DataError(`${problem}. Correct the file, or set halt.on.error=false to set it aside.`);
+        warn(`${problem}. The file belongs in ${failedFolder(options)}.`);
         state = "failed";
       }
       if (!(await isUnchanged(file))) return;
-      const read = this.#progress.get(name);
-      this.#progress.set(name, {
-        state,
-        version,
-        records: read?.records ?? 0,
-        checksum: read?.checksum ?? 0,
-      });
+      const { records = 0, checksum } = this.#progress.get(name) ?? {};
+      this.#progress.set(name, { state, version, records, checksum: checksum ?? 0, mark });
       yield this.#offset();
     }
-    const leaves = options["cleanup.policy"] !== "NONE" || this.#progress.get(name)?.state === "failed";
+    const leaves = !isOpen && (!isKept || this.#progress.get(name)?.state === "failed");
     if (leaves && !this.#isPreview) this.#leaving.add(file);
   }
 
@@ -162,6 +194,7 @@ class Poll {
             batch.push({ ...maker.record(row), offset });
           } catch (error) {
             if (batch.length > 0) yield batch;
+            if (error instanceof ConfigError) throw error;
             batch = [{ offset }];
             reject(problemIn(file.path, error));
           }
@@ -181,15 +214,19 @@ class Poll {
   }
 
   /** True if the file starts with the records that were read under its name. */
-  async #startsWith(file: FoundFile, { records, checksum }: FileProgress): Promise<boolean> {
+  async #startsWith(file: FoundFile, { records, checksum, mark }: FileProgress): Promise<boolean> {
     if (records === 0) return false;
     try {
       for await (const rows of readRows(file.path, this.#context.options)) {
         const last = rows.find((row) => row.records === records);
-        if (last !== undefined) return checksum === null || last.checksum === checksum;
+        if (last === undefined) continue;
+        if (checksum === null || last.checksum === checksum) return true;
+        if (mark !== `${file.identity}~` || !wasCutOff(last, checksum)) return false;
+        const problem = `has grown in line ${last.input.line}, which has been read`;
+        throw continuedUpload(file.path, problem, "Rename the file to read it from its start");
       }
     } catch (error) {
-      if (systemCode(error) !== null) throw error;
+      if (systemCode(error) !== null || error instanceof ConfigError) throw error;
     }
     return false;
   }
@@ -203,7 +240,10 @@ class Poll {
       this.#leaving.delete(file);
       try {
         if (!(await isUnchanged(file))) continue;
-        await this.#remove(file);
+        // An altered offset can list a file as read that was never opened, and so never checked.
+        this.#context.checkPath(file.path);
+        const remove = (): Promise<string | null> => this.#remove(file);
+        this.#progress.removed = await removeAndWatch(file, this.#context, this.#progress.removed, remove);
       } catch (error) {
         this.#problems.push(`${file.path} has been read but cannot be removed: ${(error as Error).message}`);
         continue;
@@ -214,17 +254,17 @@ class Poll {
     }
   }
 
-  async #remove(file: FoundFile): Promise<void> {
+  /** Returns the path to watch. A failed file has none, because the user may correct it there. */
+  async #remove(file: FoundFile): Promise<string | null> {
     const { options, checkPath } = this.#context;
-    // An altered offset can list a file as read that was never opened, and so never checked.
-    checkPath(file.path);
     const policy = options["cleanup.policy"];
     const hasFailed = this.#progress.get(file.name)?.state === "failed";
-    if (policy === "DELETE" && !hasFailed) return await rm(file.path, { force: true });
+    if (policy === "DELETE" && !hasFailed) return await rm(file.path, { force: true }).then(() => null);
     const finished = join(finishedFolder(options), policy === "MOVEBYDATE" ? dayOf(file.modifiedMs) : "");
     const folder = hasFailed ? failedFolder(options) : finished;
     checkPath(folder);
-    await moveInto(folder, file);
+    const path = await moveInto(folder, file);
+    return hasFailed ? null : path;
   }
 }
 

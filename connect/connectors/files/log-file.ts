@@ -1,23 +1,25 @@
-// adapter: an open log file, and its rotated files. An offset names its file by the
-// inode and by a checksum of the bytes before the position, so it survives both renaming and copying.
+// adapter: an open log file, and its rotated files. An offset names its file by the inode and by checksums
+// of the bytes at the start and before the position, so it survives both renaming and copying.
 import { type FileHandle, lstat, open, readdir, realpath, stat } from "node:fs/promises";
-import { basename, dirname, extname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pipeline, Readable } from "node:stream";
-import { crc32, createGunzip } from "node:zlib";
+import { crc32, createGunzip, createZstdDecompress } from "node:zlib";
 import { nullIfMissing, systemCode } from "./file-access.ts";
 import { contextBytes } from "./line-decoder.ts";
+import { type RotatedFile, readName } from "./rotation-order.ts";
 
 /** Kafka's FileStreamSource, and users who set an offset, give only the position. */
-export type LogOffset = {
+export type LogPosition = {
   /** In bytes. */
   readonly position: number;
   readonly inode?: string;
   /** CRC-32 of the `contextBytes` bytes before the position. */
   readonly checksum?: number;
-  /** The file's modification time. Only at position 0, where there are no bytes to identify the file by. */
-  readonly modifiedMs?: number;
+  /** CRC-32 of the first `headBytes` bytes, as far as they are before the position. */
+  readonly head?: number;
 };
 
+export const headBytes = 1024;
 const blockBytes = 256 * 1024;
 
 const msOf = (nanoseconds: bigint): number => Number(nanoseconds / 1_000n) / 1_000;
@@ -29,6 +31,9 @@ export class LogFile {
   readonly #handle: FileHandle;
   /** The end of a compressed file that has been read, so that polling does not unpack it again. */
   #tail: { readonly from: number; readonly bytes: Buffer } | null = null;
+
+  /** When a read last reached the end of the file. */
+  caughtUpMs = 0;
 
   private constructor(path: string, inode: string, isCompressed: boolean, handle: FileHandle) {
     this.path = path;
@@ -50,6 +55,11 @@ export class LogFile {
   async status(): Promise<{ size: number; modifiedMs: number; isDeleted: boolean }> {
     const { size, mtimeNs, nlink } = await this.#handle.stat({ bigint: true });
     return { size: Number(size), modifiedMs: msOf(mtimeNs), isDeleted: nlink === 0n };
+  }
+
+  /** On Linux, a path that leads to the file whatever its name has become. */
+  get procPath(): string {
+    return `/proc/self/fd/${this.#handle.fd}`;
   }
 
   async close(): Promise<void> {
@@ -82,13 +92,18 @@ export class LogFile {
   }
 
   /** True if the offset was taken in this file or in a copy of it. */
-  async contains({ position, checksum }: LogOffset): Promise<boolean> {
-    const context = await this.contextAt(position);
-    return context.length === Math.min(position, contextBytes) && crc32(context) === checksum;
+  async contains(offset: LogPosition): Promise<boolean> {
+    if (offset.head !== undefined && !(await this.startsLike(offset))) return false;
+    const context = await this.contextAt(offset.position);
+    return context.length === Math.min(offset.position, contextBytes) && crc32(context) === offset.checksum;
+  }
+
+  async startsLike({ position, head }: LogPosition): Promise<boolean> {
+    return crc32(await this.bytes(0, Math.min(position, headBytes))) === head;
   }
 
   /** An offset that only copies of this file, and files that continue it, contain. */
-  async end(): Promise<LogOffset> {
+  async end(): Promise<LogPosition> {
     let position = this.isCompressed ? 0 : (await this.status()).size;
     if (this.isCompressed) for await (const chunk of this.#unpacked(0)) position += chunk.length;
     return { position, checksum: crc32(await this.contextAt(position)) };
@@ -99,7 +114,11 @@ export class LogFile {
     let overlap: Buffer = Buffer.alloc(0);
     for (let position = from; ; ) {
       const block = await this.bytes(position - overlap.length, blockBytes);
-      if (block.length <= overlap.length || !block.subarray(0, overlap.length).equals(overlap)) return;
+      if (!block.subarray(0, overlap.length).equals(overlap)) return;
+      if (block.length === overlap.length) {
+        this.caughtUpMs = Date.now();
+        return;
+      }
       yield block.subarray(overlap.length);
       position += block.length - overlap.length;
       overlap = block.subarray(-contextBytes);
@@ -111,12 +130,14 @@ export class LogFile {
       yield this.#tail.bytes.subarray(from - this.#tail.from);
       return;
     }
-    const gunzip = createGunzip({ chunkSize: blockBytes });
+    const unpack = (this.path.endsWith(".zst") ? createZstdDecompress : createGunzip)({
+      chunkSize: blockBytes,
+    });
     // The loop below gets the errors.
-    pipeline(Readable.from(this.#packed()), gunzip, () => {});
+    pipeline(Readable.from(this.#packed()), unpack, () => {});
     let position = 0;
     let last: Buffer = Buffer.alloc(0);
-    for await (const chunk of gunzip as AsyncIterable<Buffer>) {
+    for await (const chunk of unpack as AsyncIterable<Buffer>) {
       if (position + chunk.length > from) yield chunk.subarray(Math.max(0, from - position));
       position += chunk.length;
       last = Buffer.concat([last, chunk.subarray(-contextBytes)]).subarray(-contextBytes);
@@ -137,43 +158,10 @@ export class LogFile {
 /** Files were renamed during the search, so it may have missed some. */
 export class FolderChanged extends Error {}
 
-export interface RotatedFile {
-  readonly path: string;
-  readonly inode: string;
-  readonly modifiedMs: number;
-  readonly isCompressed: boolean;
-  /** False for a name such as app-2.log or app.log.bak, which may be another log or a backup. */
-  readonly isCertain: boolean;
-  /** The same for files whose names differ only in their number or date. */
-  readonly series: string;
-  /** The number, date or word that rotation added to the name. */
-  readonly mark: string;
-  readonly createdMs: number;
-}
-
-/** What rotation adds to a name: a number, a date or a word. */
-const rotationMark = /^[._-](?:\d[\dT._-]*|old|bak)$/;
-const numberMark = /^\d{1,5}$/;
-/** A date that starts with its year, or a Unix time. */
-const dateMark = /^(?:20\d\d\D?\d\d|1\d{9})/;
 const compressedEnding = /\.(?:gz|xz|bz2|zst|lz4|lzma|lzo|br|zip|Z)$/;
 
-/** Null if `name` is not a rotated name of `log`. */
-function readName(name: string, log: string): Pick<RotatedFile, "isCertain" | "series" | "mark"> | null {
-  for (const extension of ["", extname(log)]) {
-    const stem = log.slice(0, log.length - extension.length);
-    const added = name.slice(stem.length, name.length - extension.length);
-    if (!name.startsWith(stem) || !name.endsWith(extension) || !rotationMark.test(added)) continue;
-    const mark = added.slice(1);
-    const kind = numberMark.test(mark) ? "number" : dateMark.test(mark) ? "date" : mark.replace(/\d/g, "0");
-    const isCertain = extension === "" ? mark !== "bak" : /\d{4}\D?\d\d/.test(mark);
-    return { isCertain, series: `${stem}${added[0]}<${kind}>${extension}`, mark };
-  }
-  return null;
-}
-
 /**
- * The rotated files of a log, oldest first. For a symbolic link, also those beside its target. Throws
+ * The rotated files of a log, by modification time. For a symbolic link, also those beside its target. Throws
  * FolderChanged.
  */
 export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
@@ -192,38 +180,10 @@ export async function rotatedFiles(path: string): Promise<RotatedFile[]> {
       if (status === null) throw new FolderChanged();
       if (!status.isFile()) continue;
       const inode = String(status.ino);
-      const times = { modifiedMs: msOf(status.mtimeNs), createdMs: msOf(status.birthtimeNs) };
-      found.set(inode, { path: file, inode, isCompressed, ...times, ...parts });
+      found.set(inode, { path: file, inode, isCompressed, modifiedMs: msOf(status.mtimeNs), ...parts });
     }
   }
-  // Times only decide how different series interleave, because compressing or copying a file changes them.
-  const byTime = [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs);
-  const groups = Map.groupBy(byTime, ({ series }) => series);
-  const ordered = new Map([...groups].map(([series, files]) => [series, oldestFirst(files)]));
-  return byTime.map(({ series }) => ordered.get(series)!.shift()!);
-}
-
-/** Orders one series by its names. If they have no order, it stays as it is. */
-function oldestFirst(files: RotatedFile[]): RotatedFile[] {
-  const { mark } = files[0]!;
-  if (!numberMark.test(mark) && !dateMark.test(mark)) return files;
-  const rising = files.toSorted((one, other) => one.mark.localeCompare(other.mark, "en", { numeric: true }));
-  if (!numberMark.test(mark)) return rising;
-  // logrotate gives the oldest file the highest number, but Log4j 2 the lowest.
-  const newer = rising.slice(1).filter((higher, index) => {
-    const lower = rising[index]!;
-    const isLater = higher.modifiedMs > lower.modifiedMs && higher.createdMs >= lower.createdMs;
-    return isLater && (lower.isCompressed || !higher.isCompressed);
-  });
-  return 2 * newer.length > rising.length - 1 ? rising : rising.reverse();
-}
-
-/** Why the order of two neighbours in a series may be wrong or incomplete, or null. */
-export function doubtBetween(older: RotatedFile, newer: RotatedFile): string | null {
-  if (dateMark.test(older.mark)) return null;
-  const step = numberMark.test(older.mark) ? Number(newer.mark) - Number(older.mark) : null;
-  if (step === null || step > 0) return `${newer.path} is read after ${older.path} because it is newer.`;
-  return step < -1 ? `A rotated file between ${older.path} and ${newer.path} is missing.` : null;
+  return [...found.values()].sort((one, other) => one.modifiedMs - other.modifiedMs);
 }
 
 async function namesIn(folder: string): Promise<string[]> {

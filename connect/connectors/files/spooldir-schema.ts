@@ -1,6 +1,6 @@
 // core: the schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
 // their types. An integer or a decimal that does not fit its type is an error.
-import { JavaDateFormat } from "../../data/java-date-format.ts";
+import { dayMs } from "../../data/calendar.ts";
 import { jsonText, parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
 import {
@@ -15,22 +15,13 @@ import {
   timeName,
   timestampName,
 } from "../../data/schema.ts";
-import { DataError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 
 const integerBits: Partial<Record<SchemaType, number>> = { int8: 8, int16: 16, int32: 32, int64: 64 };
 const plainTypes = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"];
-const dayMs = 86_400_000;
 
-/** Returns milliseconds since 1970. Throws DataError. */
-export type DateParser = (text: string) => number;
-
-/** Java ignores what follows a pattern, such as an offset. A final NUL makes it match the whole text. */
-export function dateParser(pattern: string, zone: string): DateParser {
-  // Reports an invalid pattern as it was written.
-  new JavaDateFormat(pattern, zone);
-  const format = new JavaDateFormat(`${pattern}\0`, zone);
-  return (text) => format.parse(`${text}\0`);
-}
+/** Returns milliseconds since 1970 of a text or a Unix time. Throws DataError or ConfigError. */
+export type DateParser = (value: string | number | bigint) => number;
 
 /** The names of the fields as they are written. An object would list names such as "2024" first. */
 function fieldNames(text: string): string[] {
@@ -70,7 +61,10 @@ function fieldSchema(field: string, json: unknown): Schema {
   const { defaultValue = null } = given;
   if (defaultValue === null) return schema;
   try {
-    return { ...schema, default: typed(defaultValue, schema, []) };
+    return {
+      ...schema,
+      default: typed(defaultValue, schema, (ms) => (typeof ms === "number" ? ms : Number.NaN)),
+    };
   } catch {
     throw new Error(`a schema in which the default of ${quoted(field)} has the field's type`);
   }
@@ -95,28 +89,16 @@ export function readSpooldirSchema(text: string): Schema | null {
   return { type: "struct", ...commonOf(json), fields };
 }
 
-function timeOf(value: unknown, { name }: Schema, formats: readonly DateParser[]): Date {
-  if (typeof value === "number" && name === timestampName && Number.isInteger(value)) {
-    const date = new Date(value);
-    if (Number.isNaN(date.getTime())) throw new DataError(`${value} milliseconds is too far from 1970`);
-    return date;
-  }
-  for (const parse of formats) {
-    let ms: number;
-    try {
-      ms = parse(String(value));
-    } catch {
-      continue;
-    }
-    const fits = name === timestampName || (name === dateName ? ms % dayMs === 0 : ms >= 0 && ms < dayMs);
-    if (fits) return new Date(ms);
-    const kind = name === dateName ? "midnight" : "a time of day";
-    throw new DataError(`${quoted(String(value))} is not ${kind} in UTC`);
-  }
-  throw new DataError(`${quoted(String(value))} matches none of parser.timestamp.date.formats`);
+function timeOf(value: unknown, text: string, { name }: Schema, parse: DateParser): Date {
+  const isCount = name === timestampName && (typeof value === "bigint" || Number.isInteger(value));
+  const date = new Date(parse(isCount ? (value as number | bigint) : text));
+  const ms = date.getTime();
+  if (Number.isNaN(ms)) throw new DataError(`${quoted(text)} is too far from 1970`);
+  if (name === timestampName || (name === dateName ? ms % dayMs === 0 : ms >= 0 && ms < dayMs)) return date;
+  throw new DataError(`${quoted(text)} is not ${name === dateName ? "midnight" : "a time of day"} in UTC`);
 }
 
-function typed(value: unknown, schema: Schema, formats: readonly DateParser[]): unknown {
+function typed(value: unknown, schema: Schema, parseDate: DateParser): unknown {
   const isScalar = typeof value !== "object" || value instanceof Decimal;
   const whole = isScalar ? String(value) : jsonText(value);
   if (value !== null && schema.type === "string") return whole;
@@ -127,7 +109,7 @@ function typed(value: unknown, schema: Schema, formats: readonly DateParser[]): 
   }
   if (schema.name === decimalName) return Decimal.parse(text).withScale(Number(schema.parameters?.scale));
   if (schema.name === timestampName || schema.name === dateName || schema.name === timeName)
-    return timeOf(typeof value === "number" ? value : text, schema, formats);
+    return timeOf(value, text, schema, parseDate);
   const bits = integerBits[schema.type];
   if (bits !== undefined) {
     const integer = /^[+-]?\d{1,30}$/.test(text) ? BigInt(text) : null;
@@ -146,13 +128,14 @@ function typed(value: unknown, schema: Schema, formats: readonly DateParser[]): 
 export function structOf(
   row: unknown,
   schema: Schema,
-  formats: readonly DateParser[],
+  parseDate: DateParser,
 ): Readonly<Record<string, unknown>> {
   if (!isObject(row)) throw new DataError("a schema requires rows or JSON objects");
   const entries = (schema.fields ?? []).map(({ field, schema: type }) => {
     try {
-      return [field, typed(getField(row, field) ?? null, type, formats)];
+      return [field, typed(getField(row, field) ?? null, type, parseDate)];
     } catch (error) {
+      if (error instanceof ConfigError) throw error;
       throw new DataError(`the field ${quoted(field)}: ${(error as Error).message}`);
     }
   });

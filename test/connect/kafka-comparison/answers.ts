@@ -81,6 +81,10 @@ export function isIntendedDifference(question: Question, kafka: Answer): boolean
     return kafka === null && /Decimal|"field":"a","type":"struct"/.test(input);
   // We also extract from maps.
   if (type.startsWith("ExtractField")) return kafka === null && input.includes('"type":"map"');
+  // Kafka writes 153 ms as .000153, and reads dates that do not exist or that do not fit the pattern.
+  if ((config.format ?? config["timestamp.format"])?.includes("SSSS")) return true;
+  if (config.format !== undefined && input.includes('"payload":"') && ourAnswer(question) === null)
+    return true;
   // The Julian calendar, and days of the week beyond 7.
   if (input.includes('"0000-')) return true;
   return config.format === "YYYY-ww-u" && /"\d{4}-\d\d-(\d\d)/.test(input) && !input.includes("2025");

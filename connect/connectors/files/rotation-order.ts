@@ -1,0 +1,108 @@
+// core: which rotated files of a log are newer than a given one, and in which order. Dates in the names
+// settle that. Numbers do not: logrotate gives the oldest file the highest number, but Log4j 2 the lowest.
+import { extname } from "node:path";
+import { ConfigError } from "../../errors.ts";
+
+export interface RotatedFile {
+  readonly path: string;
+  readonly inode: string;
+  readonly modifiedMs: number;
+  readonly isCompressed: boolean;
+  /** False for a name such as app-2.log or app.log.bak, which may be another log or a backup. */
+  readonly isCertain: boolean;
+  /** The same for files whose names differ only in their number or date. */
+  readonly series: string;
+  /** The number, date or word that rotation added to the name. */
+  readonly mark: string;
+}
+
+/** What was known about the rotated files while a file was the current log. */
+export type LogHistory = {
+  /** The log's modification time. Compression can make an older file look newer, but not the reverse. */
+  readonly modifiedMs?: number;
+  /** At most this many rotated files are older. */
+  readonly older?: number;
+};
+
+export const numberings = ["auto", "highest-is-oldest", "highest-is-newest"] as const;
+
+/** What rotation adds to a name: a number, a date or a word. */
+const rotationMark = /^[._-](?:\d[\dT._-]*|old|bak)$/;
+const numberMark = /^\d{1,5}$/;
+/** A date that starts with its year, or a Unix time. */
+const dateMark = /^(?:20\d\d\D?\d\d|1\d{9})/;
+
+/** Null if `name` is not a rotated name of `log`. */
+export function readName(
+  name: string,
+  log: string,
+): Pick<RotatedFile, "isCertain" | "series" | "mark"> | null {
+  for (const extension of ["", extname(log)]) {
+    const stem = log.slice(0, log.length - extension.length);
+    const added = name.slice(stem.length, name.length - extension.length);
+    if (!name.startsWith(stem) || !name.endsWith(extension) || !rotationMark.test(added)) continue;
+    const mark = added.slice(1);
+    const kind = numberMark.test(mark) ? "number" : dateMark.test(mark) ? "date" : mark.replace(/\d/g, "0");
+    const isCertain = extension === "" ? mark !== "bak" : /\d{4}\D?\d\d/.test(mark);
+    return { isCertain, series: `${stem}${added[0]}<${kind}>${extension}`, mark };
+  }
+  return null;
+}
+
+/** Some compressors round the time down to a second. */
+export const mayHaveChanged = ({ modifiedMs }: RotatedFile, sinceMs = 0): boolean =>
+  modifiedMs + (modifiedMs % 1_000 === 0 ? 999 : 0) >= sinceMs;
+
+/** True if the times agree with this order. A file that is compressed before its successor has no say. */
+const fitsTimes = (oldestFirst: readonly RotatedFile[]): boolean =>
+  oldestFirst.slice(1).every((newer, index) => {
+    const older = oldestFirst[index]!;
+    return older.isCompressed === newer.isCompressed
+      ? older.modifiedMs <= newer.modifiedMs
+      : older.isCompressed;
+  });
+
+/**
+ * The files of the series of `own` that are newer, oldest first, and whether there is a gap in their numbers.
+ * Null if the names have no order. Throws ConfigError if the numbers can count either way.
+ */
+export function filesAfter(
+  own: RotatedFile,
+  listed: readonly RotatedFile[],
+  { modifiedMs, older = Number.POSITIVE_INFINITY }: LogHistory,
+  numbering: (typeof numberings)[number],
+): { files: RotatedFile[]; hasGap: boolean } | null {
+  const rising = listed
+    .filter(({ series }) => series === own.series)
+    .sort((one, other) => one.mark.localeCompare(other.mark, "en", { numeric: true }));
+  const lower = rising.slice(0, rising.indexOf(own));
+  const higher = rising.slice(lower.length + 1);
+  if (dateMark.test(own.mark)) return { files: higher, hasGap: false };
+  if (!numberMark.test(own.mark)) return null;
+  const isChanged = (file: RotatedFile): boolean =>
+    mayHaveChanged(file, Math.min(modifiedMs ?? 0, own.modifiedMs));
+  let falls = numbering === "highest-is-oldest";
+  let rises = numbering === "highest-is-newest";
+  if (numbering === "auto") {
+    falls = lower.every(isChanged) && higher.filter(isChanged).length <= older;
+    rises = higher.every(isChanged) && lower.filter(isChanged).length <= older;
+  }
+  // Alone, a file with a high number is the latest of a count whose other files were moved away.
+  if (falls && rises && rising.length === 1) return { files: [], hasGap: own.mark === "2" && older === 0 };
+  if (falls && rises) {
+    // logrotate keeps the times when it compresses, so its older files do not look changed.
+    const isSuspect = own.isCompressed && modifiedMs !== undefined && lower.length === 0;
+    [falls, rises] = [!isSuspect && fitsTimes(rising.toReversed()), fitsTimes(rising)];
+  }
+  if (falls === rises) {
+    const other = higher[0] ?? lower.at(-1)!;
+    throw new ConfigError(
+      `It is not certain whether ${other.path} is older or newer than ${own.path}. ` +
+        "Set file.rotation.numbering to highest-is-oldest (logrotate) or highest-is-newest (Log4j 2).",
+      "file.rotation.numbering",
+    );
+  }
+  const files = rises ? higher : lower.reverse();
+  const last = Number((files.at(-1) ?? own).mark);
+  return { files, hasGap: Math.abs(last - Number(own.mark)) !== files.length || (falls && last > 1) };
+}
