@@ -347,7 +347,7 @@ describe("rotation", () => {
     expect([await source.poll(), await source.poll()]).toEqual([["2500", "3"], []]);
   });
 
-  test("a log that is compressed with xz while it is open, or truncated when it is read, is no loss", async () => {
+  test("neither xz while the log is open nor a truncation after it was read loses a line", async () => {
     const { file, source } = follow("1\n");
     await source.poll();
     writeFileSync(file, "2\n");

@@ -299,7 +299,7 @@ class Poll {
         const isPlaced = rotated === own || (after !== null && rotated.series === own!.series);
         if (isPlaced || !rotated.isCertain || rotated.modifiedMs <= modifiedMs) continue;
         if (await this.#isCopy(rotated, [file, ...later, current, this.#held.previous])) continue;
-        const problem = `${rotated.path} is newer than the file that was read last, but its name does not say`;
+        const problem = `${rotated.path} is newer than the last file read, but its name does not say`;
         this.#missing(`${problem} where it belongs. Name it like the other rotated files, or move it away`);
       }
       return later;
@@ -386,8 +386,8 @@ class Poll {
     }
     if (isRead) return warn(`${this.#path} was truncated, and is read from its start.`);
     this.#missing(
-      `${this.#path} was truncated or replaced, and no rotated file has the lines after byte ${offset.position}. ` +
-        `Restore or decompress the old content as a rotated file, such as ${this.#path}.1`,
+      `${this.#path} was truncated or replaced, and no rotated file has the lines after byte ` +
+        `${offset.position}. Restore or decompress the old content, for example as ${this.#path}.1`,
     );
   }
 

@@ -139,7 +139,7 @@ async function freeName(wanted: string): Promise<string> {
   return path;
 }
 
-/** Returns the new path. Never overwrites a file. A symbolic link is moved, and its target stays where it is. */
+/** Returns the new path, and never overwrites a file. A symbolic link is moved without its target. */
 export async function moveInto(folder: string, file: FoundFile): Promise<string> {
   await mkdir(folder, { recursive: true });
   const target = await freeName(join(folder, basename(file.path)));
