@@ -100,6 +100,37 @@ describe.concurrent("the contract suite", { timeout: 300_000 }, () => {
     await expect(checkOwnSource("repeating", from)).rejects.toThrow(/seed \d+\): 1 repeated/);
   });
 
+  it("fails a source that loses what is written while it is stopped for a disturbance", async () => {
+    const body = `start: { line: 0 }, async *read({ offset }) {
+      const all = lines().map((line, at) => ({ value: JSON.parse(line), offset: { line: at + 1 } }));
+      const skips = isFirstRead && existsSync(file + ".altered");
+      isFirstRead = false;
+      yield all.slice(offset.line).map((record) => (skips ? { offset: record.offset } : record));
+    }`;
+    const { file, options } = ownConnector("altered", "source", body);
+    const check = checkSource({
+      ...options,
+      timeoutMs: 15_000,
+      write: (changes) => appendFileSync(file, changes.map((item) => `${JSON.stringify(item)}\n`).join("")),
+      disturbances: { "a change": (isStopped) => isStopped && writeFileSync(`${file}.altered`, "") },
+    });
+    await expect(check).rejects.toThrow(/After a change while stopped .* missing/);
+  });
+
+  it("fails a sink that cannot take a replay after a reset", async () => {
+    const body = `async write(records) {
+      if (records.some(({ offset, value }) => offset === 0 && lines().includes(JSON.stringify(value))))
+        throw new Error("duplicate key");
+      appendFileSync(file, records.map(({ value }) => JSON.stringify(value) + "\\n").join(""));
+    }`;
+    const { file, options } = ownConnector("reset", "sink", body);
+    const lines = (): string[] => readFileSync(file, "utf8").split("\n").slice(0, -1);
+    const read = () => lines().map((line) => JSON.parse(line) as ContractChange);
+    await expect(checkSink({ ...options, timeoutMs: 15_000, reset: true, read })).rejects.toThrow(
+      "After a reset",
+    );
+  });
+
   it("fails a sink that takes a refusal for bad records", async () => {
     const rejecting = 'for (const record of records) await reject(record, "read-only")';
     await expect(checkOwnSink("dropping", rejecting, 15_000)).rejects.toThrow(/After a refusal .* missing/);

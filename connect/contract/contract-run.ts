@@ -1,6 +1,6 @@
 // adapter: one run of the contract suite. It feeds generated changes to a connector while it stops the
-// connector, makes the external system reject it, cuts it off and kills it, in that order. The phases that
-// must not repeat anything come first, so that any repetition in them is the connector's fault.
+// connector, makes the external system reject it, cuts it off, kills it and resets it, in that order. The
+// phases that must not repeat anything come first, so that any repetition in them is the connector's fault.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
@@ -33,6 +33,13 @@ export interface ContractOptions extends Partial<Pick<ConnectionOptions, "ssl" |
   readonly outage?: ContractFault;
   /** Makes the external system reject requests, as with a revoked privilege or a read-only database. */
   readonly refusal?: ContractFault;
+  /**
+   * What else the connector must survive, by name, such as `ALTER TABLE`. Each function is called twice:
+   * while the connector runs, and while it is stopped.
+   */
+  readonly disturbances?: Readonly<Record<string, (isStopped: boolean) => unknown>>;
+  /** Ends with a reset of the offsets, which may repeat changes, but must not lose or undo any. */
+  readonly reset?: boolean;
   /** Forbids duplicates even after the worker is killed. */
   readonly exactlyOnce?: boolean;
   /**
@@ -55,7 +62,7 @@ export interface ContractOptions extends Partial<Pick<ConnectionOptions, "ssl" |
 export interface ContractReport {
   readonly seed: number;
   readonly changes: number;
-  /** Changes that arrived more than once where the contract allows it. */
+  /** Changes that arrived more than once where the contract allows it, not counting the reset. */
   readonly repeated: number;
 }
 
@@ -99,7 +106,7 @@ export class ContractRun {
   }
 
   async run(): Promise<ContractReport> {
-    const { rounds = 1, refusal, outage, exactlyOnce = false } = this.#options;
+    const { rounds = 1, refusal, outage, disturbances = {}, exactlyOnce = false } = this.#options;
     this.#worker.start();
     await this.#untilRunning();
     await this.#write();
@@ -110,10 +117,22 @@ export class ContractRun {
     if (refusal !== undefined) await this.#during("a refusal", () => this.#suffer(refusal));
     if (this.#ends.outageMayRepeat && !exactlyOnce) await this.#allowRepetition();
     if (outage !== undefined) await this.#during("an outage", () => this.#suffer(outage));
+    for (const [name, disturb] of Object.entries(disturbances)) {
+      await this.#during(name, async () => void (await disturb(false)));
+      await this.#during(`${name} while stopped`, () => this.#stop("stop", () => disturb(true)));
+    }
     if (!exactlyOnce) await this.#allowRepetition();
     for (let kill = 0; kill < 2 * rounds; kill++) await this.#during("SIGKILL", () => this.#stop("SIGKILL"));
     await this.#during("the last stop", () => this.#stop("stop"));
-    return { seed: this.#seed, changes: this.#model.count, repeated: this.#repeated };
+    const repeated = this.#repeated;
+    if (this.#options.reset === true) {
+      this.#mayRepeat = true;
+      await this.#during("a reset", () => this.#stop("stop", () => this.#worker.command("reset")));
+      // The destination looks right before the replay too, so every partition gets a change that follows it.
+      await this.#ends.write(Array.from({ length: 60 }, () => this.#model.next()));
+      await this.#verify();
+    }
+    return { seed: this.#seed, changes: this.#model.count, repeated };
   }
 
   /** Restart once more, to expose any duplicates that the connector has yet to deliver. */
@@ -150,7 +169,7 @@ export class ContractRun {
     await this.#ends.write(Array.from({ length: 1 + this.#random.below(12) }, () => this.#model.next()));
   }
 
-  async #stop(how: (typeof gracefulStops)[number] | "SIGKILL"): Promise<void> {
+  async #stop(how: (typeof gracefulStops)[number] | "SIGKILL", meanwhile?: () => unknown): Promise<void> {
     const worker = this.#worker;
     if (how === "SIGTERM" || how === "SIGKILL") {
       await worker.end(how);
@@ -165,6 +184,7 @@ export class ContractRun {
         const isDone = connector?.state === state && tasks.every((task) => task.state === "PAUSED");
         return isDone ? null : `the connector is not ${state}`;
       });
+      await meanwhile?.();
       await worker.command("resume");
     }
     await this.#untilRunning();

@@ -74,8 +74,9 @@ export class WorkerProcess implements AsyncDisposable {
     return response === null ? {} : (JSON.parse(response) as Status);
   }
 
-  async command(name: "stop" | "pause" | "resume" | "restart"): Promise<void> {
+  async command(name: "stop" | "pause" | "resume" | "restart" | "reset"): Promise<void> {
     if (name === "restart") await this.#request("POST", "restart?includeTasks=true");
+    else if (name === "reset") await this.#request("DELETE", "offsets");
     else await this.#request("PUT", name);
   }
 

@@ -30,7 +30,7 @@ function member(group: string, connectors: Readonly<Record<string, Connector>>, 
 }
 
 describe("a group of workers", () => {
-  it("shows a task's warnings and last progress on every worker, and keeps the time through failures", async () => {
+  it("shows a task's warnings and last progress on every worker; the time outlasts a failure", async () => {
     let isBroken = false;
     const leaky = source({
       start: { isDone: false },

@@ -7,7 +7,7 @@ import { RestartRules } from "./restart-rules.ts";
 import type { StatusNotes } from "./status-reporter.ts";
 import type { ConnectorTaskFailure, HostedTask, TaskHost, TaskSpec } from "./task-host.ts";
 
-/** Warnings, and a reason whose wording keeps changing, are written to the status topic at most this often. */
+/** Warnings, and a reason whose wording keeps changing, go to the status topic at most this often. */
 const rewordMs = 3_000;
 /** The same for the time of progress. Every worker reads the whole topic when it starts. */
 const progressMs = 60_000;

@@ -212,8 +212,8 @@ export class TransactionalSourceWriter implements SourceWriter {
       if (offsets.size > 0) await transaction.enqueueAll(offsetsTopic, offsetRecords(offsets));
     });
     task.metrics.recordsWritten += records.length;
-    if (records.length > 0) task.metrics.lastProgressMs = task.env.clock.wallMs();
     task.metrics.commits++;
+    if (records.length > 0) task.metrics.lastProgressMs = task.env.clock.wallMs();
     onStored(offsets);
   }
 

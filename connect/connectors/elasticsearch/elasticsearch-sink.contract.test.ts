@@ -37,6 +37,7 @@ describe.concurrent("the contract", { ...skipWhen(missingOpensearch), timeout: 3
       changes: "deletes",
       stores: "table",
       outage,
+      reset: true,
       refusal: { begin: () => block(true), end: () => block(false) },
       read: async () => [...(await server.documents(method)).values()] as ContractChange[],
     });

@@ -12,8 +12,10 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { csvRowsOf } from "../../../base/formats/csv.ts";
 import { Cluster } from "../../../testing/index.ts";
@@ -93,7 +95,7 @@ describe.concurrent("the file connectors keep the contract", { timeout: 300_000 
     const report = await checkSource({
       ...options,
       outage,
-      ...(policy === "MOVE" ? { refusal: blocked } : { exactlyOnce: true }),
+      ...(policy === "MOVE" ? { refusal: blocked } : { exactlyOnce: true, reset: true }),
       config: {
         "connector.class": "folder-source",
         "input.path": mounted,
@@ -111,6 +113,27 @@ describe.concurrent("the file connectors keep the contract", { timeout: 300_000 
         renameSync(path("next.tmp"), path(`${String(files++).padStart(5, "0")}.jsonl`));
       },
     });
+    expect(report.changes).toBeGreaterThan(20);
+  });
+
+  it("folder-source, with default settings and uploads that pause in the middle of a row", async () => {
+    const { mounted, path, options } = volume("folder-slow");
+    const uploads: Promise<void>[] = [];
+    const upload = async (name: string, bytes: Buffer, pauseMs: number): Promise<void> => {
+      await using file = await open(path(name), "w");
+      await file.write(bytes.subarray(0, -3));
+      await sleep(pauseMs);
+      await file.write(bytes.subarray(-3));
+    };
+    const report = await checkSource({
+      ...options,
+      config: { "connector.class": "folder-source", "input.path": mounted },
+      write(changes) {
+        const pauseMs = uploads.length % 5 === 0 ? 2_500 : 0;
+        uploads.push(upload(`${uploads.length}.jsonl`, Buffer.from(jsonLines(changes)), pauseMs));
+      },
+    });
+    await Promise.all(uploads);
     expect(report.changes).toBeGreaterThan(20);
   });
 

@@ -12,15 +12,21 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.stop());
 
-/** A server behind a relay. During a refusal it responds as it would to an expired token. */
+/** A server behind a relay, which fails now and then. During a refusal, the token has expired. */
 async function startService(stack: AsyncDisposableStack, reply: (request: SeenRequest) => Reply) {
   let isRefusing = false;
-  const server = stack.use(await startHttp((request) => (isRefusing ? { status: 401 } : reply(request))));
+  let requests = 0;
+  const server = stack.use(
+    await startHttp((request) => {
+      if (isRefusing) return { status: 401 };
+      return ++requests % 25 === 0 ? { status: 503 } : reply(request);
+    }),
+  );
   const outage = stack.use(await Relay.start(server.port));
   const refusal = { begin: () => (isRefusing = true), end: () => (isRefusing = false) };
   return {
     url: `http://127.0.0.1:${outage.port}`,
-    faults: { bootstrap: cluster.bootstrap, outage, refusal },
+    faults: { bootstrap: cluster.bootstrap, outage, refusal, reset: true },
   };
 }
 

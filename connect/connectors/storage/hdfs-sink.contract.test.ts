@@ -1,5 +1,6 @@
 // test: hdfs-sink keeps the contract on Hadoop.
 import { expect, it } from "vitest";
+import { flap } from "../../../test/connect/flap.ts";
 import { missingHdfs, startHdfs } from "../../../test/connect/servers/hdfs.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { Cluster } from "../../../testing/index.ts";
@@ -24,6 +25,7 @@ it("hdfs-sink stores each record exactly once", { ...skipWhen(missingHdfs), time
     },
     outage: relay,
     refusal: { begin: setOwner("other"), end: setOwner("writer") },
+    disturbances: { "a server that fails now and then": () => flap(relay) },
     exactlyOnce: true,
     read: async () =>
       [...(await server.files(folder, (name) => !name.startsWith("_"))).values()].flatMap((bytes) =>

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { missingS3, type S3Server, startS3 } from "../../../test/connect/servers/s3.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { Cluster } from "../../../testing/index.ts";
-import { type ContractChange, checkSink, checkSource, Relay } from "../../index.ts";
+import { type ContractChange, type ContractFault, checkSink, checkSource, Relay } from "../../index.ts";
 
 describe("the contract on S3", { ...skipWhen(missingS3), timeout: 300_000 }, () => {
   let server: S3Server;
@@ -29,9 +29,9 @@ describe("the contract on S3", { ...skipWhen(missingS3), timeout: 300_000 }, () 
     return rows.map(({ id, text }) => ({ id: Number(id), text }));
   }
 
-  async function changesIn(Bucket: string): Promise<ContractChange[]> {
+  async function changesIn(Bucket: string, Prefix: string): Promise<ContractChange[]> {
     const changes: ContractChange[] = [];
-    for await (const page of paginateListObjectsV2({ client: server.client }, { Bucket })) {
+    for await (const page of paginateListObjectsV2({ client: server.client }, { Bucket, Prefix })) {
       for (const { Key = "", ETag = "" } of page.Contents ?? []) {
         if (!changesByEtag.has(ETag)) changesByEtag.set(ETag, await changesOf(Bucket, Key));
         changes.push(...changesByEtag.get(ETag)!);
@@ -40,19 +40,7 @@ describe("the contract on S3", { ...skipWhen(missingS3), timeout: 300_000 }, () 
     return changes;
   }
 
-  it.each([
-    ["json", { "flush.size": 7 }],
-    [
-      "parquet",
-      {
-        "flush.size": 50,
-        "format.class": "ParquetFormat",
-        "partitioner.class": "TimeBasedPartitioner",
-        "path.format": "HH/mm/ss",
-      },
-    ],
-  ])("s3-sink stores each record exactly once in %s files", async (topic, config) => {
-    const bucket = await server.createBucket();
+  async function checkFiles(bucket: string, topic: string, config: object, refusal?: ContractFault) {
     await using relay = await Relay.start(server.port);
     const report = await checkSink({
       bootstrap: cluster.bootstrap,
@@ -64,11 +52,25 @@ describe("the contract on S3", { ...skipWhen(missingS3), timeout: 300_000 }, () 
         ...config,
       },
       outage: relay,
-      refusal: server.denial("s3:PutObject", bucket),
+      ...(refusal && { refusal }),
       exactlyOnce: true,
-      read: () => changesIn(bucket),
+      read: () => changesIn(bucket, `topics/${topic}/`),
     });
     expect(report.repeated).toBe(0);
+  }
+
+  it("two s3-sinks store each record exactly once in one bucket, as JSON and as Parquet", async () => {
+    const bucket = await server.createBucket();
+    const parquet = {
+      "flush.size": 50,
+      "format.class": "ParquetFormat",
+      "partitioner.class": "TimeBasedPartitioner",
+      "path.format": "HH/mm/ss",
+    };
+    await Promise.all([
+      checkFiles(bucket, "json", { "flush.size": 7 }, server.denial("s3:PutObject", bucket)),
+      checkFiles(bucket, "parquet", parquet),
+    ]);
   });
 
   it.each([false, true])("s3-source reads every line (exactly once: %s)", async (exactlyOnce) => {
@@ -88,6 +90,7 @@ describe("the contract on S3", { ...skipWhen(missingS3), timeout: 300_000 }, () 
       outage: relay,
       refusal: server.denial("s3:GetObject", Bucket),
       exactlyOnce,
+      reset: true,
       async write(changes) {
         const Key = `topics/t/partition=${++count % 3}/${count}.json`;
         const Body = changes.map((change) => `${JSON.stringify(change)}\n`).join("");

@@ -59,6 +59,10 @@ for (const name of ["PostgreSQL", "MariaDB", "MySQL", "SQLite"] as const) {
           for (const { id, text } of changes) await db.sql(upsert, [id, text]);
         },
         ...(relay === null ? {} : { outage: relay, refusal }),
+        disturbances: {
+          "a new column": (isStopped) => db.sql(`ALTER TABLE ${table} ADD COLUMN note_${isStopped} INT`),
+        },
+        reset: true,
       });
       expect(report.changes).toBeGreaterThan(0);
     });
