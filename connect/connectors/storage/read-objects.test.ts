@@ -5,6 +5,7 @@ import {
   endSweep,
   fromNameOffset,
   type ListedObject,
+  missedCount,
   type ObjectOffset,
   startSweep,
   visit,
@@ -54,7 +55,9 @@ it("reads the last version of every object, and no version twice", () => {
           if (visited.isUnread) read.push(bucket.get(key)!.id);
           offset = visited.offset;
         }
-        if (keys.length <= visits) offset = endSweep(offset);
+        if (keys.length > visits) return;
+        expect(missedCount(offset)).toBe(0);
+        offset = endSweep(offset);
       };
       for (const [version, { upload, passedMs, visits }] of steps.entries()) {
         if (upload !== null)
@@ -68,7 +71,7 @@ it("reads the last version of every object, and no version twice", () => {
       }
       expect(read).toEqual([...new Set(read)]);
       expect(read).toEqual(expect.arrayContaining([...bucket.values()].map(({ id }) => id)));
-      expect(offset).toEqual({ before: nowMs - lagMs, recent: {}, uploads: {} });
+      expect(offset).toEqual({ before: nowMs - lagMs, count: bucket.size, recent: {}, uploads: {} });
     }),
     { numRuns: 300 },
   );

@@ -16,6 +16,7 @@ import { objectLines } from "./object-lines.ts";
 import {
   endSweep,
   fromNameOffset,
+  missedCount,
   type ObjectOffset,
   startSweep,
   uploadsMax,
@@ -84,6 +85,7 @@ interface Selection {
   readonly prefix: string;
   readonly isJson: boolean;
   readonly isAvro: boolean;
+  readonly isWanted: (key: string) => boolean;
   /** Null if the object is not read. */
   readonly topicOf: (key: string) => string | null;
 }
@@ -120,11 +122,13 @@ function selectionOf(given: Options): Selection {
       `${quoted(key)} is not in a folder that can name a topic. Set topic or topic.regex.list.`,
     );
   };
+  const isWanted = (key: string): boolean => !keysOrHeaders.test(key) && routed?.(key) !== null;
   return {
     prefix,
     isJson: format.toLowerCase() === "json",
     isAvro: format.toLowerCase() === "avro",
-    topicOf: (key) => (keysOrHeaders.test(key) ? null : (routed ?? ofFolder)(key)),
+    isWanted,
+    topicOf: (key) => (isWanted(key) ? (routed ?? ofFolder)(key) : null),
   };
 }
 
@@ -201,7 +205,7 @@ async function withSweep(
   const { uploads, timeMs } = await bucket.uploads(prefix);
   const horizonMs = timeMs - context.options["upload.duration.max.ms"];
   const slow = (uploads ?? []).filter(({ startedMs }) => startedMs < horizonMs);
-  const risk = "A multipart upload that takes longer than upload.duration.max.ms may be missed.";
+  const risk = "A multipart upload that takes longer than upload.duration.max.ms stops the task.";
   if (uploads === null) context.warn(`${risk} Grant s3:ListBucketMultipartUploads.`);
   if (slow.length > uploadsMax)
     context.warn(`${risk} Abort the abandoned uploads: there are over ${uploadsMax}.`);
@@ -225,8 +229,8 @@ async function startingOffset(
 }
 
 /** What an offset remembers besides its watermark. */
-const listsOf = ({ recent = {}, uploads = {}, sweep, reading, object }: ObjectOffset): string =>
-  JSON.stringify([recent, uploads, sweep, reading, object]);
+const listsOf = ({ recent = {}, uploads = {}, sweep, reading, object, count }: ObjectOffset): string =>
+  JSON.stringify([recent, uploads, sweep, reading, object, count]);
 
 /** Yields the unread objects in the rest of the listing, and returns the offset after them. */
 async function* finishSweep(
@@ -238,13 +242,26 @@ async function* finishSweep(
   let offset = start;
   let hasRead = false;
   for await (const object of bucket.objects(selection.prefix, start.sweep?.after)) {
-    const visited = visit(offset, object);
+    const isCounted =
+      selection.isWanted(object.key) &&
+      object.modifiedMs >= context.options["file.discovery.starting.timestamp"];
+    const visited = visit(offset, object, isCounted);
     if (!visited.isUnread) offset = visited.offset;
     else if (selection.topicOf(object.key) !== null) {
       const reading = { key: object.key, etag: object.etag, lines: 0 };
       offset = yield* readObject(context, bucket, selection, { ...visited.offset, reading });
       hasRead = true;
     }
+  }
+  if (missedCount(offset) > 0) {
+    // The finished sweep is stored, so that a restart stops here too.
+    yield [{ offset }];
+    throw new ConfigError(
+      `${missedCount(offset)} objects have appeared with a time before ${offset.before}, up to which all ` +
+        "count as read. Raise upload.duration.max.ms. Then stop the connector, and set its offset to " +
+        '{"before": MILLISECONDS} to read the objects from that time on.',
+      "upload.duration.max.ms",
+    );
   }
   offset = endSweep(offset);
   // An idle connector keeps its watermark instead of storing an offset at every poll.

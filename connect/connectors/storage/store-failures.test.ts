@@ -126,6 +126,23 @@ describe("S3", { timeout: 30_000 }, () => {
     await expect(write(server.url)).rejects.toThrow("Grant s3:GetObject");
   });
 
+  it("is not read past an object that appears with an old time, until the offset is set back", async () => {
+    const keys = ["b"];
+    const entry = (key: string): string =>
+      `<Contents><Key>topics/t/${key}</Key><LastModified>2000-01-01T00:00:00Z</LastModified></Contents>`;
+    await using server = await serve((_method, { searchParams }) => {
+      if (searchParams.has("uploads")) return [200, "<ListMultipartUploadsResult/>"];
+      const listing = `<ListBucketResult>${keys.map(entry).join("")}</ListBucketResult>`;
+      return [200, searchParams.has("list-type") ? listing : "1"];
+    });
+    const options = s3At(server.url);
+    const offset = (await tryOut(s3Source, { options })).offset!;
+    expect((await tryOut(s3Source, { options, offset })).records).toEqual([]);
+    keys.unshift("a");
+    await expect(tryOut(s3Source, { options, offset })).rejects.toThrow("Raise upload.duration.max.ms");
+    expect((await tryOut(s3Source, { options, offset: { before: 0 } })).records).toHaveLength(2);
+  });
+
   it("is read by its own clock, and without the right to list uploads", async () => {
     const date = "Sat, 01 Jan 2000 01:00:00 GMT";
     const listing =

@@ -36,16 +36,6 @@ function testIds(create: Create): void {
     expect(await new Poller(db, { ...byId, "incrementing.initial": 7 }).ids()).toHaveLength(3);
   });
 
-  it("warns if the ids have restarted below the offset", async () => {
-    await using db = await create("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2)");
-    const poller = new Poller(db, byId);
-    expect([await poller.ids(), await poller.ids()]).toEqual([[1, 2], []]);
-    expect([...poller.warnings].join()).not.toContain("below the offset");
-    await db.sql("DELETE FROM t; INSERT INTO t VALUES (1)");
-    expect(await poller.ids()).toEqual([]);
-    expect([...poller.warnings].join()).toContain("below the offset 2");
-  });
-
   it("reads a query with repeated ids, placeholder look-alikes, a comment and a LIMIT suffix", async () => {
     await using db = await create(`CREATE TABLE t (id INT, price$5 INT);
       INSERT INTO t VALUES (1, 1), (2, 2), (2, 3), (2, 4), (2, 5), (3, 6)`);
@@ -68,6 +58,8 @@ function testIds(create: Create): void {
     const poller = new Poller(db, { ...byId, "table.whitelist": "v", "validate.non.null": false });
     expect(await poller.ids()).toEqual([1]);
     expect([...poller.warnings].join()).toContain("is null or invalid");
+    const query = new Poller(db, { ...byId, query: "SELECT * FROM t" });
+    await expect(query.ids()).rejects.toThrow("validate.non.null=false");
   });
 
   it("names what is wrong before the connector starts", async () => {
@@ -95,6 +87,57 @@ function testIds(create: Create): void {
     const values = Array.from({ length: 2_500 }, (_, index) => `(${index})`).join();
     await db.sql(`CREATE TABLE ${name(db)} (id INT); INSERT INTO ${name(db)} VALUES ${values}`);
     expect(new Set(await new Poller(db, { mode: "bulk" }).ids()).size).toBe(2_500);
+  });
+}
+
+function testReplacedTables(create: Create, name: string): void {
+  const id = { PostgreSQL: "SERIAL PRIMARY KEY", SQLite: "INTEGER PRIMARY KEY" }[name];
+  const table = `CREATE TABLE t (id ${id ?? "INT AUTO_INCREMENT PRIMARY KEY"}, note TEXT)`;
+  const insert = (notes: string): string =>
+    `INSERT INTO t (note) VALUES ${[...notes].map((note) => `('${note}')`).join()}`;
+
+  it("stops when the ids restart, also once they have passed the offset, until it is altered", async () => {
+    await using db = await create(`${table}; ${insert("abc")}`);
+    const poller = new Poller(db, byId);
+    expect(await poller.ids()).toEqual([1, 2, 3]);
+    const empty = { PostgreSQL: "TRUNCATE t RESTART IDENTITY", SQLite: "DELETE FROM t" }[name];
+    await db.sql(`${empty ?? "TRUNCATE t"}; ${insert("d")}`);
+    await poller.ids().catch(() => {});
+    await db.sql(insert("efg"));
+    await expect(poller.ids()).rejects.toThrow("the offset 3 would skip rows");
+    poller.offset = { incrementing: 0 };
+    expect(await poller.ids()).toEqual([1, 2, 3, 4]);
+  });
+
+  it("stops when a longer table replaces it", async () => {
+    await using db = await create(`${table}; ${insert("ab")}`);
+    const poller = new Poller(db, byId);
+    await poller.ids();
+    const { offset } = poller;
+    // MySQL dates a table to the second.
+    const outcome = async (): Promise<string> => {
+      await db.sql(`DROP TABLE t; ${table}; ${insert("xyz")}`);
+      poller.offset = offset;
+      return await poller.ids().then(String, String);
+    };
+    await expect.poll(outcome, { timeout: 30_000, interval: 300 }).toContain("has been replaced");
+  });
+
+  it("continues after updates, deletions, a new column and a copy of the same rows", async () => {
+    await using db = await create(`${table}; ${insert("abc")}`);
+    const poller = new Poller(db, { ...byId, "validate.non.null": false });
+    await poller.ids();
+    for (const sql of [
+      "UPDATE t SET note = 'changed'",
+      name === "SQLite" ? "VACUUM" : "DELETE FROM t WHERE id = 3",
+      "ALTER TABLE t ADD size INT DEFAULT 7",
+      "CREATE TABLE u AS SELECT * FROM t WHERE id > 1; DROP TABLE t; ALTER TABLE u RENAME TO t",
+    ]) {
+      await db.sql(sql);
+      expect([await poller.ids(), await poller.ids()]).toEqual([[], []]);
+    }
+    await db.sql("INSERT INTO t (id) VALUES (4)");
+    expect(await poller.ids()).toEqual([4]);
   });
 }
 
@@ -182,6 +225,7 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       return db;
     };
     testIds(create);
+    testReplacedTables(create, name);
     testTimes(create, kind);
 
     it("names its source partitions as stored offsets do", async () => {
@@ -193,7 +237,31 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       expect(await new Poller(db, { ...byId, query: "SELECT 1" }).partitions()).toEqual([{ query: "query" }]);
     });
 
-    if (name !== "PostgreSQL") {
+    if (name === "PostgreSQL") {
+      it("stops when a second table of the same name appears, until the names are qualified", async () => {
+        await using db = await create("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1)");
+        const poller = new Poller(db, { ...byId, "table.whitelist": "t" });
+        expect(await poller.ids()).toEqual([1]);
+        await db.sql(`CREATE SCHEMA old; CREATE TABLE old.t (id INT PRIMARY KEY);
+          GRANT USAGE ON SCHEMA old TO reader; GRANT SELECT ON old.t TO reader`);
+        await expect(poller.ids()).rejects.toThrow("SCHEMA.TABLE");
+        expect(await new Poller(db, byId).check()).toHaveProperty(["table.whitelist"]);
+        for (const more of [{ "table.whitelist": "public.t,old.t" }, { "schema.pattern": "%" }]) {
+          expect(await new Poller(db, { ...byId, ...more }).partitions()).toHaveLength(2);
+        }
+      });
+
+      it("waits while the server's clocks are set back, unless db.timezone is set", async () => {
+        await using db = await create(timed(kind.local, ["2020-01-17 09:00:00"]));
+        // Summer time, three hours ahead of UTC, ends now.
+        const end = new Date(Date.now() + 3 * 3_600_000);
+        const day = Math.floor((end.getTime() - Date.UTC(end.getUTCFullYear(), 0)) / 86_400_000);
+        const zone = `AAA-2BBB,${(day + 180) % 365},${day}/${end.toISOString().slice(11, 16)}`;
+        await db.sql(`ALTER DATABASE ${db.name} SET timezone = '${zone}'`);
+        expect(await new Poller(db, { ...byTime, "db.timezone": null }).ids()).toEqual([]);
+        expect(await new Poller(db, byTime).ids()).toEqual([1]);
+      });
+    } else {
       it("reads a date in a text column only once its day is over", async () => {
         const today = (): string => new Date().toISOString().slice(0, 10);
         const day = today();
@@ -234,6 +302,19 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       const poller = new Poller(db, { ...byTime, "batch.max.rows": 50_000 });
       const ids = await poller.ids();
       expect([ids.length, new Set(ids).size, poller.offset.timestamp]).toEqual([100_010, 100_010, 1_001]);
+    });
+
+    it("reads Unix seconds, unless it would have to compare them or microseconds with the clock", async () => {
+      await using db = await create(timed("INTEGER", ["1579248000"]));
+      expect(await new Poller(db, byTime).ids()).toEqual([1]);
+      const delayed = new Poller(db, { ...byTime, "timestamp.delay.interval.ms": 5 });
+      await expect(delayed.ids()).rejects.toThrow("holds 1579248000,");
+      const query = "SELECT id, datetime(at, 'unixepoch') AS at FROM t";
+      expect(await new Poller(db, { ...byTime, query, "timestamp.initial": 1e12 }).ids()).toEqual([1]);
+      for (const at of ["unixepoch() + 3600", "1579248000000000"]) {
+        await db.sql(`UPDATE t SET at = ${at}`);
+        await expect(new Poller(db, byTime).ids()).rejects.toThrow("milliseconds");
+      }
     });
 
     it("does not create a missing file", async () => {

@@ -104,7 +104,8 @@ async function check(caller: Caller): Promise<Problems> {
   await using opened = await open(caller);
   const { database } = opened;
   const all = isQuery ? [] : await database.tables();
-  const { tables, missing } = selectTables(all, options);
+  const { tables, missing, ambiguity } = selectTables(all, options);
+  if (ambiguity !== null) return { "table.whitelist": ambiguity };
   if (missing.length > 0) return { "table.whitelist": missingText(missing, all) };
   for (const table of isQuery ? [null] : tables) {
     try {
@@ -119,7 +120,7 @@ async function check(caller: Caller): Promise<Problems> {
   return {};
 }
 
-/** While there is nothing to read, a partition without an offset shows the reason in the task's status. */
+/** If there is nothing to read, a partition without an offset shows the reason in the task's status. */
 async function partitions(caller: Caller): Promise<SourcePartition[]> {
   if (queryOf(caller.options) !== "") return [{ query: "query" }];
   await using opened = await open(caller);
@@ -127,14 +128,11 @@ async function partitions(caller: Caller): Promise<SourcePartition[]> {
   const all = await database.tables().catch((error: unknown) => {
     throw databaseError(database.connection, error);
   });
-  const { tables, missing } = selectTables(all, caller.options);
+  const { tables, missing, ambiguity } = selectTables(all, caller.options);
+  if (ambiguity !== null) return [{ refused: ambiguity }];
   const found = tables.map((table) => ({ protocol: "1", table: tableText(table) }));
-  if (missing.length > 0) {
-    return [
-      ...found,
-      { waiting: `the table ${missing.join(", ")} does not exist, or is hidden from the user` },
-    ];
-  }
+  const absent = `the table ${missing.join(", ")} does not exist, or is hidden from the user`;
+  if (missing.length > 0) return [...found, { waiting: absent }];
   return found.length > 0
     ? found
     : [{ waiting: "no table that the user can read matches the configuration" }];
@@ -162,6 +160,7 @@ export const jdbcSource: Source = source<typeof sourceOptions, TableOffset>({
   aliases,
   async *read(context) {
     const { options, partition } = context;
+    if (typeof partition.refused === "string") throw new ConfigError(partition.refused, "table.whitelist");
     if (typeof partition.waiting === "string") return context.stalled(partition.waiting);
     await using opened = await open(context);
     const { database } = opened;

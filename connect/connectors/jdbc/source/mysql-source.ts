@@ -1,6 +1,6 @@
 // shell: the catalog and the open transactions of MySQL and MariaDB.
 import { formatTimestamp } from "../../../data/calendar.ts";
-import type { DatabaseRow, RawRow } from "../database.ts";
+import type { DatabaseRow, RawRow, TableName } from "../database.ts";
 import type { MysqlDatabase, MysqlField } from "../mysql-database.ts";
 import { quoteName } from "../sql.ts";
 import type {
@@ -13,6 +13,7 @@ import type {
   SourceColumn,
   SourceDatabase,
   Table,
+  TableOrigin,
 } from "./source-database.ts";
 
 const readCommitted = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED";
@@ -96,6 +97,11 @@ function shortestFloat(raw: unknown): number {
 
 const zeroDateAsNull = (raw: unknown): unknown => (String(raw).startsWith("0000-00-00") ? null : raw);
 
+function ifDenied(error: { code?: string }): null {
+  if (error.code?.endsWith("ACCESS_DENIED_ERROR")) return null;
+  throw error;
+}
+
 const hiddenWarning =
   "The user lacks the PROCESS privilege, so the connector cannot see open transactions. It waits for " +
   "rows that are written but not yet committed. It can miss a row that is written more than a second " +
@@ -173,12 +179,33 @@ export class MysqlSource implements SourceDatabase {
     });
   }
 
+  /** The next id in information_schema can be a day old, unlike that of SHOW CREATE TABLE. */
+  async origin({ table }: TableName, column: string): Promise<TableOrigin | null> {
+    const [row] = await this.connection.query(
+      `SELECT UNIX_TIMESTAMP(create_time) AS created, (SELECT extra FROM information_schema.columns
+         WHERE table_schema = DATABASE() AND table_name = $1 AND column_name = $2 LIMIT 1) AS extra
+       FROM information_schema.tables
+       WHERE table_schema = DATABASE() AND table_name = $1 AND table_type <> 'VIEW'`,
+      [table, column],
+    );
+    if (row === undefined) return null;
+    const show = `SHOW CREATE TABLE ${quoteName("mysql", table)}`;
+    const shown = /auto_increment/.test(String(row.extra))
+      ? this.connection.rawRows(show).catch(ifDenied)
+      : null;
+    const options = /^\) ENGINE=\w+(?: AUTO_INCREMENT=(\d+))?/m.exec(String((await shown)?.[0]?.[1]));
+    return { storage: String(row.created), nextId: options === null ? null : BigInt(options[1] ?? 1) };
+  }
+
   async time(): Promise<DatabaseTime> {
     const [row] = await this.connection.query(
       `SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', NOW(6)) AS now,
-         TIMESTAMPDIFF(SECOND, NOW(), CONVERT_TZ(NOW(), '+00:00', @@global.time_zone)) AS seconds`,
+         TIMESTAMPDIFF(SECOND, NOW(), CONVERT_TZ(NOW(), '+00:00', @@global.time_zone)) AS seconds,
+         TIMESTAMPDIFF(MINUTE, CONVERT_TZ(NOW() - INTERVAL 1 HOUR, '+00:00', @@global.time_zone),
+           CONVERT_TZ(NOW() + INTERVAL 1 HOUR, '+00:00', @@global.time_zone)) < 120 AS back`,
     );
-    return { now: BigInt(String(row!.now)), zoneOffset: BigInt(String(row!.seconds ?? 0)) * 1_000_000n };
+    const zoneOffset = BigInt(String(row!.seconds ?? 0)) * 1_000_000n;
+    return { now: BigInt(String(row!.now)), zoneOffset, isSetBack: Number(row!.back) === 1 };
   }
 
   timeExpression({ type, expression }: SourceColumn): string | null {
@@ -211,10 +238,7 @@ export class MysqlSource implements SourceDatabase {
         await database.query("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
         state = "marked";
       }
-      const rows = await database.query(listing).catch((error: { code?: string }) => {
-        if (error.code?.endsWith("ACCESS_DENIED_ERROR")) return null;
-        throw error;
-      });
+      const rows = await database.query(listing).catch(ifDenied);
       if (state === "marked") {
         if (rows?.every(({ own }) => own === 0)) return "outdated";
         await database.query("ROLLBACK");

@@ -13,6 +13,7 @@ import type {
   SourceColumn,
   SourceDatabase,
   Table,
+  TableOrigin,
   TableType,
 } from "./source-database.ts";
 
@@ -179,13 +180,25 @@ export class PostgresSource implements SourceDatabase {
     return quoteTable("postgresql", table);
   }
 
+  /** RESTART IDENTITY gives the sequence a new file, and VACUUM FULL does not. */
+  async origin(table: TableName, column: string): Promise<TableOrigin | null> {
+    const [row] = await this.connection.query(
+      `SELECT concat(oid, '-', pg_relation_filenode(coalesce(pg_get_serial_sequence($1, $2)::regclass, oid)))
+         AS storage FROM pg_class WHERE oid = $1::regclass AND relkind IN ('r', 'p')`,
+      [this.#name(table), column],
+    );
+    return row === undefined ? null : { storage: String(row.storage), nextId: null };
+  }
+
   async time(): Promise<DatabaseTime> {
     const [row] = await this.connection.query(
       `SELECT (extract(epoch FROM now()) * 1000000)::bigint AS now,
-         extract(epoch FROM (now() AT TIME ZONE reset_val) - now()::timestamp)::int AS seconds
+         extract(epoch FROM (now() AT TIME ZONE reset_val) - now()::timestamp)::int AS seconds,
+         timezone(reset_val, now() + '1h') - timezone(reset_val, now() - interval '1h') < '2h' AS back
        FROM pg_settings WHERE name = 'TimeZone'`,
     );
-    return { now: BigInt(String(row!.now)), zoneOffset: BigInt(String(row!.seconds)) * 1_000_000n };
+    const zoneOffset = BigInt(String(row!.seconds)) * 1_000_000n;
+    return { now: BigInt(String(row!.now)), zoneOffset, isSetBack: row!.back === true };
   }
 
   timeExpression({ type, expression }: SourceColumn): string | null {

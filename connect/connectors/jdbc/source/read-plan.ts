@@ -110,9 +110,9 @@ export class ReadPlan {
   /** Like the Java connectors, accepts any case, and a qualified name such as `o.id` for a query. */
   #column(name: string, option: string): SourceColumn {
     const bare = name.trim().split(".").at(-1)!.toLowerCase();
+    const similar = this.#columns.filter((column) => column.name.toLowerCase() === bare);
     const found =
-      this.#columns.find((column) => column.name === name) ??
-      this.#columns.find((column) => column.name.toLowerCase() === bare);
+      this.#columns.find((column) => column.name === name) ?? (similar.length === 1 ? similar[0] : undefined);
     if (found !== undefined) return found;
     const known = this.#columns.map((column) => column.name).join(", ");
     throw new ConfigError(`${this.name} has no column ${name}; it has ${known}`, option);
@@ -188,6 +188,22 @@ export class ReadPlan {
       : `SELECT 1 FROM ${this.relation.from} WHERE ${tests.join(" OR ")} LIMIT 1`;
   }
 
+  /**
+   * In SQLite, selects an integer that cannot be milliseconds. Seconds sort correctly, so they do harm only
+   * if they are in the future, or with `usesClock`. Null for other databases.
+   */
+  wrongUnit(usesClock: boolean): string | null {
+    if (this.#dialect !== "sqlite") return null;
+    const time = this.#coalesced();
+    const isWrong = `${time} > 2.5e14 OR ${time} BETWEEN ${usesClock ? "1e8" : "unixepoch() + 2"} AND 1e11`;
+    return `${this.#select([time], [`typeof(${time}) = 'integer'`, `(${isWrong})`])} LIMIT 1`;
+  }
+
+  /** The first timestamp column that is not null, as it is stored. */
+  #coalesced(): string {
+    return `COALESCE(${this.timeColumns.map(({ name }) => `q.${quoteName(this.#dialect, name)}`).join(", ")}, NULL)`;
+  }
+
   #compareTime(operator: "=" | ">" | ">=" | "<" | "<=", time: bigint): string {
     if (time > beforeAllTimes) return `${this.#time} ${operator} ${this.#sql.timeLiteral(time)}`;
     if (this.#dialect === "postgresql") return `${this.#time} ${operator} '-infinity'`;
@@ -221,8 +237,7 @@ export class ReadPlan {
     const isPast = this.#compareTime("<", time);
     if (!this.timeColumns.some(mayHoldText)) return [isPast];
     // Only its length shows that a text is a date, as in 2026-01-17.
-    const columns = this.timeColumns.map(({ name }) => `q.${quoteName(this.#dialect, name)}`);
-    const hasTimeOfDay = `length(COALESCE(${columns.join(", ")}, NULL)) <> 10`;
+    const hasTimeOfDay = `length(${this.#coalesced()}) <> 10`;
     return [isPast, `(${hasTimeOfDay} OR ${this.#compareTime("<", date)})`];
   }
 

@@ -49,6 +49,15 @@ export interface DatabaseTime {
   readonly now: bigint;
   /** How far the server's default time zone is ahead of UTC. */
   readonly zoneOffset: bigint;
+  /** Whether that zone sets its clocks back within an hour of now. */
+  readonly isSetBack: boolean;
+}
+
+export interface TableOrigin {
+  /** Changes when the table is replaced, and may change for harmless reasons too. It has no spaces. */
+  readonly storage: string;
+  /** The id that the database would give a new row, if that is known. */
+  readonly nextId: bigint | null;
 }
 
 /** The rows that must all be committed before they are read. */
@@ -72,6 +81,8 @@ export interface SourceDatabase {
   readonly connection: Database;
   tables(): Promise<readonly Table[]>;
   columns(relation: Relation): Promise<readonly SourceColumn[]>;
+  /** Null for a view. `column` is the incrementing one. */
+  origin(table: TableName, column: string): Promise<TableOrigin | null>;
   time(): Promise<DatabaseTime>;
   /** The SQL for comparing and sorting a column as a time, or null if its type does not allow that. */
   timeExpression(column: SourceColumn): string | null;

@@ -79,7 +79,10 @@ export const sourceOptions = {
     "How long a poll waits for open transactions. Rows that commit later are lost. By default, no limit.",
     null,
   ),
-  "validate.non.null": flag("Reject nullable incrementing and timestamp columns.", true),
+  "validate.non.null": flag(
+    "Reject nullable incrementing and timestamp columns. With false, rows with a null there are left out.",
+    true,
+  ),
   "key.columns": list("The columns that form the record's key. By default, records have no key.", []),
   "numeric.mapping": oneOf("Whether to map decimals to integers and floats.", numericMappings, "none"),
   "numeric.precision.mapping": flag("Deprecated form of numeric.mapping=precision_only.", false),

@@ -1,5 +1,6 @@
 // shell: SQLite's catalog, and its single writer.
 import { DataError } from "../../../errors.ts";
+import type { TableName } from "../database.ts";
 import { quoteName } from "../sql.ts";
 import type { SqliteDatabase } from "../sqlite-database.ts";
 import type {
@@ -11,6 +12,7 @@ import type {
   SourceColumn,
   SourceDatabase,
   Table,
+  TableOrigin,
 } from "./source-database.ts";
 
 /** Follows SQLite's rules for a column's affinity, and then the usual content of the remaining types. */
@@ -90,9 +92,26 @@ export class SqliteSource implements SourceDatabase {
     });
   }
 
+  /** Without AUTOINCREMENT, an INTEGER PRIMARY KEY continues after the highest id that is left. */
+  async origin({ table }: TableName, column: string): Promise<TableOrigin | null> {
+    const [row] = await this.connection.query(
+      `SELECT schema_version AS version, CASE WHEN sql NOT LIKE '%AUTOINCREMENT%'
+           AND sql NOT LIKE '%WITHOUT ROWID%' AND $2 || ' INTEGER' =
+           (SELECT group_concat(name || ' ' || upper(type)) FROM pragma_table_info($1) WHERE pk > 0)
+         THEN (SELECT max(${quoteName("sqlite", column)}) FROM ${quoteName("sqlite", table)}) END AS highest
+       FROM sqlite_schema, pragma_schema_version WHERE name = $1 AND type = 'table'`,
+      [table, column],
+    );
+    if (row === undefined) return null;
+    return {
+      storage: String(row.version),
+      nextId: row.highest === null ? null : BigInt(String(row.highest)) + 1n,
+    };
+  }
+
   async time(): Promise<DatabaseTime> {
     const [row] = await this.connection.query(`SELECT ${microsOf("'now'")} AS now`);
-    return { now: BigInt(String(row!.now)), zoneOffset: 0n };
+    return { now: BigInt(String(row!.now)), zoneOffset: 0n, isSetBack: false };
   }
 
   /** An integer counts milliseconds. Anything else is read as SQLite's date functions read it. */

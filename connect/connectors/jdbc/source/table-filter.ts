@@ -46,6 +46,19 @@ export interface Selection {
   readonly tables: readonly Table[];
   /** The names in `table.whitelist` that match no table, or only tables that other options rule out. */
   readonly missing: readonly string[];
+  /** Why the tables must not be read, if some share a name. */
+  readonly ambiguity: string | null;
+}
+
+/** Tables of one name share a topic, which only qualified names or a pattern can ask for. */
+function namesakesIn(tables: readonly Table[], options: SourceOptions): Table[] {
+  const whitelist = options["table.whitelist"];
+  if (options["schema.pattern"] || options["table.include.list"].length > 0) return [];
+  const groups =
+    whitelist.length > 0
+      ? whitelist.map((name) => tables.filter((table) => isNamed(table, name)))
+      : [...Map.groupBy(tables, ({ table }) => table).values()];
+  return groups.filter((group) => group.length > 1).flat();
 }
 
 /** Throws ConfigError. */
@@ -70,8 +83,14 @@ export function selectTables(all: readonly Table[], options: SourceOptions): Sel
     whitelist.every(
       (name) => !isNamed(table, name) || tables.some((other) => other.isReadable && isNamed(other, name)),
     );
+  const found = tables.filter((table) => !isShadowed(table));
+  const namesakes = namesakesIn(found, options);
+  const ambiguity =
+    `the tables ${namesakes.slice(0, 10).map(tableText).join(", ")} have the same name as another. List ` +
+    "those to read in table.whitelist as SCHEMA.TABLE, or set schema.pattern.";
   return {
-    tables: tables.filter((table) => !isShadowed(table)),
+    tables: found,
+    ambiguity: namesakes.length > 0 ? ambiguity : null,
     missing: whitelist.filter((name) => !tables.some((table) => isNamed(table, name))),
   };
 }

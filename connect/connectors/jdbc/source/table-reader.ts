@@ -4,7 +4,7 @@
 // appear out of order. A poll therefore notes the last position that it can see, waits for the transactions
 // that are open at that moment, and only then reads up to that position.
 import type { SourceContext, SourceRecord } from "../../../connector.ts";
-import { DataError } from "../../../errors.ts";
+import { ConfigError, DataError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
 import type { TimeZone } from "../time-zone.ts";
 import type { CommitWaiter } from "./commit-waiter.ts";
@@ -22,6 +22,7 @@ import {
 import type { ReadPlan, TimeLimits } from "./read-plan.ts";
 import type { DatabaseTime, Scope, SourceDatabase } from "./source-database.ts";
 import type { SourceOptions } from "./source-options.ts";
+import { markOf, restartedMark } from "./table-mark.ts";
 
 type Records = readonly SourceRecord<TableOffset>[];
 type Context = Pick<SourceContext<SourceOptions, TableOffset>, "options" | "offset" | "warn" | "reject">;
@@ -41,6 +42,7 @@ export class TableReader {
   readonly #holdsInstants: boolean;
   /** The zone of the timestamp column's wall-clock times, if it is known and not UTC. */
   readonly #zone: TimeZone | null;
+  #mark: string | undefined;
 
   constructor(database: SourceDatabase, plan: ReadPlan, context: Context, waiter: CommitWaiter) {
     this.#database = database;
@@ -78,19 +80,29 @@ export class TableReader {
     const plan = this.#plan;
     const { connection } = this.#database;
     const time = plan.timeColumns.length === 0 ? null : await this.#database.time();
+    const { offset, warn } = this.#context;
+    if (time?.isSetBack && this.#isZoneUnknown(time)) {
+      return warn(`${plan.name} is not read while the server's clocks are set back. Set db.timezone.`);
+    }
+    await this.#checkPositions();
+    if (time === null) this.#mark = await markOf(this.#database, plan, offset);
     const { start, isDerived } = await this.#start(time);
-    if (isDerived) yield [{ offset: offsetOf(start, this.#zone) }];
-    await this.#warnOfNulls();
+    if (this.#mark === restartedMark) return yield [{ offset: this.#offsetAt(start) }];
+    if (isDerived) yield [{ offset: this.#offsetAt(start) }];
     const [row] = await connection.rawRows(plan.top(start, time === null ? null : this.#timeLimits(time)));
     const top = plan.positionOf(row!);
-    if (top.time === null && top.id === null) return await this.#warnOfRestartedIds();
+    if (top.time === null && top.id === null) {
+      if (offset.incrementing != null && time === null && this.#mark !== offset.table_mark)
+        yield [{ offset: this.#offsetAt(start) }];
+      return;
+    }
     if (time !== null) await this.#waiter.sleep(this.#settlingMs(top.time!, time));
     const instant = this.#holdsInstants && top.time !== beforeAllTimes ? top.time : null;
     const scope: Scope =
       time === null
         ? { by: "id", table: plan.relation.table, column: plan.idColumn!.name }
         : { by: "time", instant };
-    const isSettled = await this.#waiter.outlast(this.#database.watch(scope, this.#context.warn));
+    const isSettled = await this.#waiter.outlast(this.#database.watch(scope, warn));
     if (!isSettled) await this.#waiter.sleep(graceMs);
     yield* this.#rowsBetween(start, top, !isSettled);
   }
@@ -141,8 +153,7 @@ export class TableReader {
     if (this.#isZoneUnknown(time)) {
       this.#context.warn(
         `The timestamp column of ${this.#plan.name} has no time zone, and the server's is not UTC. Set ` +
-          "db.timezone to the zone in which the column is written. Otherwise its times are taken as UTC, " +
-          "and rows can be missed when clocks are set back.",
+          "db.timezone to the zone in which the column is written. Otherwise its times are taken as UTC.",
       );
     }
     const delay = BigInt(this.#context.options["timestamp.delay.interval.ms"]) * 1_000n;
@@ -162,26 +173,31 @@ export class TableReader {
     return 1_000 + marginMs + Math.max(0, missingMs);
   }
 
-  async #warnOfNulls(): Promise<void> {
-    const sql = this.#plan.unpositioned();
-    if (sql === null || (await this.#database.connection.rawRows(sql)).length === 0) return;
-    this.#context.warn(
-      `${this.#plan.name} has rows whose id or timestamp is null or invalid. They are never read.`,
+  /** Throws ConfigError if a row's id or timestamp does not say when to read it. */
+  async #checkPositions(): Promise<void> {
+    const plan = this.#plan;
+    const { options } = this.#context;
+    const first = async (sql: string | null): Promise<RawRow | undefined> =>
+      sql === null ? undefined : (await this.#database.connection.rawRows(sql))[0];
+    if (await first(plan.unpositioned())) {
+      const problem = `${plan.name} has rows whose id or timestamp is null or invalid.`;
+      if (options["validate.non.null"]) {
+        throw new ConfigError(`${problem} Correct them, or set validate.non.null=false to leave them out.`);
+      }
+      this.#context.warn(`${problem} They are not read.`);
+    }
+    const initial = options["timestamp.initial"] ?? options["timestamp.initial.ms"] ?? 0;
+    const usesClock = initial !== 0 || options["timestamp.delay.interval.ms"] > 0;
+    const wrong = await first(plan.timeColumns.length === 0 ? null : plan.wrongUnit(usesClock));
+    if (wrong === undefined) return;
+    throw new ConfigError(
+      `The timestamp column of ${plan.name} holds ${wrong[0]}, which does not look like milliseconds since ` +
+        "1970. Set query, or name a view, that converts it, as with datetime(COLUMN, 'unixepoch').",
     );
   }
 
-  /** A query is not checked, because its condition may well hide the rows that have been read. */
-  async #warnOfRestartedIds(): Promise<void> {
-    const plan = this.#plan;
-    const { incrementing } = this.#context.offset;
-    if (incrementing == null || plan.timeColumns.length > 0 || plan.relation.table === null) return;
-    const [row] = await this.#database.connection.rawRows(plan.top({ time: null, id: null }, null));
-    const { id } = plan.positionOf(row!);
-    if (id === null || id >= BigInt(incrementing)) return;
-    this.#context.warn(
-      `The highest id in ${plan.name} is below the offset ${incrementing}. If the ids have restarted, as ` +
-        "after TRUNCATE, new rows up to that id are not read until you reset the offset.",
-    );
+  #offsetAt(position: Position): TableOffset {
+    return { ...offsetOf(position, this.#zone), ...(this.#mark && { table_mark: this.#mark }) };
   }
 
   /** With `looksAhead`, each page is first read with uncommitted rows, and ends before the first of those. */
@@ -218,7 +234,7 @@ export class TableReader {
     for await (const rows of this.#stream(this.#plan.rowsAt(position))) {
       yield rows.flatMap((row) => this.#recordOf(row) ?? []);
     }
-    yield [{ offset: offsetOf(position, this.#zone) }];
+    yield [{ offset: this.#offsetAt(position) }];
   }
 
   /** Of the rows with the same position, only the last has an offset. */
@@ -228,7 +244,7 @@ export class TableReader {
       const record = this.#recordOf(row);
       const next = positions[index + 1];
       if (next !== undefined && comparePositions(positions[index]!, next) === 0) return record ?? [];
-      return { ...record, offset: offsetOf(positions[index]!, this.#zone) };
+      return { ...record, offset: this.#offsetAt(positions[index]!) };
     });
   }
 

@@ -1,0 +1,55 @@
+// shell: notices in incrementing mode that a table's ids have restarted, so that the offset would skip rows.
+//
+// The offset carries a mark of the table's storage and its newest row. New storage alone proves nothing, as
+// after ALTER TABLE or a restore, and neither does a changed row. Both together mean another table.
+import { crc32 } from "node:zlib";
+import { ConfigError } from "../../../errors.ts";
+import type { RawRow } from "../database.ts";
+import type { TableOffset } from "./positions.ts";
+import type { ReadPlan } from "./read-plan.ts";
+import type { SourceDatabase } from "./source-database.ts";
+
+/** Replaces the mark, so that the task stays stopped when the new ids have passed the offset. */
+export const restartedMark = "restarted";
+
+/** 16 bits for each value: enough to tell rows apart, and too few to reveal them. */
+const hashesOf = (row: RawRow): string[] =>
+  row.map((raw) => (crc32(raw instanceof Uint8Array ? raw : String(raw)) & 0xffff).toString(36));
+
+/** Columns may have been added or dropped. */
+const isSameRow = (one: readonly string[], other: readonly string[]): boolean =>
+  one.every((hash) => other.includes(hash)) || other.every((hash) => one.includes(hash));
+
+/** The mark for this poll's offsets, or undefined for a view or a query. Throws ConfigError. */
+export async function markOf(
+  database: SourceDatabase,
+  plan: ReadPlan,
+  { incrementing, table_mark: stored }: TableOffset,
+): Promise<string | undefined> {
+  const { table } = plan.relation;
+  const origin = table === null ? null : await database.origin(table, plan.idColumn!.name);
+  if (origin === null) return undefined;
+  const rows = (after: bigint | null, upTo: bigint, size: number): Promise<readonly RawRow[]> =>
+    database.connection.rawRows(plan.page({ time: null, id: after }, { time: null, id: upTo }, size));
+  const [top] = await database.connection.rawRows(plan.top({ time: null, id: null }, null));
+  const { id: highest } = plan.positionOf(top!);
+  if (incrementing != null) {
+    const last = BigInt(incrementing);
+    const [storage = origin.storage, id = "", ...hashes] = stored?.split(" ") ?? [];
+    const isReplaced = async (): Promise<boolean> =>
+      (await rows(null, last, 1)).length > 0 &&
+      !(await rows(BigInt(id) - 1n, BigInt(id), plan.pageSize)).some((row) =>
+        isSameRow(hashesOf(row), hashes),
+      );
+    if (stored === restartedMark || (storage !== origin.storage && (await isReplaced()))) {
+      throw new ConfigError(
+        `${plan.name} has been replaced, or its ids have restarted, so the offset ${last} would skip rows. ` +
+          'Stop the connector, and set the offset to {"incrementing": ID}, with the id after which to read.',
+      );
+    }
+    const isBelow = highest === null || highest < last;
+    if (isBelow && origin.nextId !== null && origin.nextId <= last) return restartedMark;
+  }
+  const [newest] = highest === null ? [] : await rows(highest - 1n, highest, 1);
+  return newest === undefined ? stored : [origin.storage, highest, ...hashesOf(newest)].join(" ");
+}
