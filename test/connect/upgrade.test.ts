@@ -195,6 +195,11 @@ describe(`connectors of the release ${commit}`, skipWhen(missing), () => {
       await expectUpTo(3, bootstrap, working);
       await feed(bootstrap, pipelines, [4, 5, 6]);
       await expectUpTo(6, bootstrap, working);
+      // A request that the stop interrupts is repeated, although its rows have arrived.
+      const committed = async () => (await workers.ask("GET", "/connectors/webhook/offsets")).body;
+      await expect
+        .poll(committed, { timeout: 120_000, interval: 500 })
+        .toMatchObject({ offsets: [{ offset: { kafka_offset: 6 } }] });
       await workers.end(port, "SIGTERM");
     }
     await using current = await runCluster({ brokers: 1, path });
