@@ -133,6 +133,11 @@ export const sourceOptions = {
     "SHORT",
     duration("How long to wait before polling again once the source has caught up.", 5_000),
   ),
+  "key.format.change.topics": common(
+    "Topics whose keys may change format",
+    "LONG",
+    list("Topics in which a key may be serialized differently than before, and change partition.", [], low),
+  ),
   "topic.creation.groups": inGroup("Topic Creation")(
     "Topic Groups",
     "LONG",

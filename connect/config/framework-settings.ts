@@ -41,6 +41,7 @@ interface SourceSettings {
   /** The value of `offsets.storage.topic`. */
   readonly ownOffsetsTopic: string | null;
   readonly creationOf: (topic: string) => TopicCreation;
+  readonly keyChangeTopics: readonly string[];
 }
 
 export interface FrameworkSettings extends SinkSettings, SourceSettings {
@@ -199,6 +200,7 @@ function readSource(
     transactionIntervalMs: Math.min(intervalMs ?? defaultIntervalMs, 2_147_483_647),
     ownOffsetsTopic,
     creationOf: readCreation(config, values["topic.creation.groups"], policy, report),
+    keyChangeTopics: values["key.format.change.topics"],
   };
 }
 
@@ -310,6 +312,7 @@ export function readFrameworkSettings(
     transactionIntervalMs: 0,
     ownOffsetsTopic: null,
     creationOf: () => defaultCreation,
+    keyChangeTopics: [],
     ...(kind === "sink"
       ? readSink(config, toleratesErrors, report)
       : readSource(config, policy, clients, report)),

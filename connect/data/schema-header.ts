@@ -13,9 +13,11 @@ import { isObject, type Schema } from "./schema.ts";
 
 export const keySchemaHeader = "__ottla.key.schema";
 export const valueSchemaHeader = "__ottla.value.schema";
+/** The magic byte and schema id that replaced the key's own when its partition was chosen. */
+export const keyPrefixHeader = "__ottla.key.prefix";
 
 export function isSchemaHeader(name: string): boolean {
-  return name === valueSchemaHeader || name === keySchemaHeader;
+  return name === valueSchemaHeader || name === keySchemaHeader || name === keyPrefixHeader;
 }
 
 const checksumLength = 8;

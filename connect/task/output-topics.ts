@@ -11,11 +11,11 @@ import {
 import { type AdminClient, createTopicIfMissing } from "../../client/shells.ts";
 import { BatchWriter } from "../../proto/batch/build.ts";
 import type { TopicCreation } from "../config/framework-settings.ts";
-import { DataError, retriable } from "../errors.ts";
+import { DataError, isTransient, retriable } from "../errors.ts";
 import type { ErrorPolicy } from "./error-policy.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { StageError } from "./stage-error.ts";
-import type { TaskDeps } from "./task.ts";
+import { type TopicDeps, TopicKeys } from "./topic-keys.ts";
 
 /** Upper bounds for what the encoding adds to a record in a batch of its own, and to each header. */
 const recordOverheadBytes = 160;
@@ -36,54 +36,96 @@ export async function createTopic(admin: AdminClient, name: string, creation: To
   await admin.waitForTopic(name);
 }
 
+interface TopicLimits {
+  readonly bytesMax: number;
+  /** The age at which retention deletes a record, going by the record's own timestamp. */
+  readonly ageMaxMs: number;
+  readonly isCompacted: boolean;
+}
+
+interface OpenTopic {
+  limits: TopicLimits;
+  /** Null until a record has a key. */
+  keys: TopicKeys | "unchecked" | null;
+  hasWarned: boolean;
+}
+
+/** The broker's refusal then fails the task, which starts by reading the limits again. */
+const unknownLimits: TopicLimits = { bytesMax: Infinity, ageMaxMs: Infinity, isCompacted: false };
+
 export class OutputTopics {
-  readonly #task: TaskDeps;
-  readonly #admin: AdminClient;
+  readonly #deps: TopicDeps;
   readonly #errors: ErrorPolicy;
   readonly #producer: ProducerSettings;
-  /** The `max.message.bytes` of each topic that is known to exist. */
-  readonly #limits = new Map<string, number>();
-  readonly #opening = new Map<string, Promise<void>>();
+  readonly #topics = new Map<string, OpenTopic>();
+  readonly #pending = new Map<string, Promise<void>>();
 
-  constructor(task: TaskDeps, admin: AdminClient, errors: ErrorPolicy) {
-    this.#task = task;
-    this.#admin = admin;
+  constructor(deps: TopicDeps, errors: ErrorPolicy) {
+    this.#deps = deps;
     this.#errors = errors;
-    this.#producer = readProducerOptions({ ...task.connection, ...task.settings.clients.producer });
+    this.#producer = readProducerOptions({ ...deps.task.connection, ...deps.task.settings.clients.producer });
   }
 
-  /** A quick test that most records pass. For the others, call `admit`. */
-  isAdmitted({ topic, key, value, headers = [], timestamp = 0, partition = 0 }: ConvertedRecord): boolean {
+  /** A quick test that most records pass. Returns the record to send, or null if it needs `admit`. */
+  admitted(given: ConvertedRecord): ConvertedRecord | null {
+    const open = this.#topics.get(given.topic);
+    const record = open === undefined ? null : placed(open, given);
+    if (open === undefined || record === null) return null;
+    this.#checkAge(open, record);
+    const { key, value, headers = [], timestamp = 0, partition = 0 } = record;
     let bytes = recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
     for (const header of headers) {
       bytes += headerOverheadBytes + 3 * header.key.length + (header.value?.length ?? 0);
     }
-    return (
-      bytes <= Math.min(this.#limits.get(topic) ?? 0, this.#producer.maxRequestBytes) &&
+    const isPlain =
+      bytes <= Math.min(open.limits.bytesMax, this.#producer.maxRequestBytes) &&
       headers.length <= fewHeaders &&
       Number.isSafeInteger(timestamp) &&
       Number.isSafeInteger(partition) &&
-      Math.min(timestamp, partition) >= 0
-    );
+      Math.min(timestamp, partition) >= 0;
+    return isPlain ? record : null;
   }
 
-  /** Resolves when the record's topic exists. Rejects with StageError if the record can never be written. */
-  async admit(record: ConvertedRecord): Promise<void> {
-    const { topic } = record;
-    if (!this.#limits.has(topic)) await this.#open(topic);
+  /**
+   * Resolves with the record to send once its topic exists. Rejects with StageError if it can never be
+   * written, and with ConfigError if the format of its key has changed.
+   */
+  async admit(given: ConvertedRecord): Promise<ConvertedRecord> {
+    const { topic } = given;
+    if (!this.#topics.has(topic)) await this.#once(`write to the topic ${topic}`, () => this.#open(topic));
+    const open = this.#topics.get(topic)!;
+    if (given.key !== null && open.keys === null) {
+      await this.#once(`read the keys of the topic ${topic}`, async () => {
+        open.keys = (await TopicKeys.open(this.#deps, topic, open.limits.isCompacted)) ?? "unchecked";
+      });
+    }
+    const record = placed(open, given) ?? (await (open.keys as TopicKeys).check(given));
     const bytes = this.#batchBytes(record);
-    if (bytes <= this.#limits.get(topic)!) return;
+    this.#checkAge(open, record);
+    if (bytes <= open.limits.bytesMax) return record;
     // The limit may have been raised since it was read.
-    const limit = await this.#errors
-      .retries(`read the settings of the topic ${topic}`)
-      .run(() => this.#readLimit(topic), this.#errors.wait);
-    if (bytes <= limit) return;
+    await this.#once(`read the settings of the topic ${topic}`, async () => {
+      open.limits = await this.#readLimits(topic);
+    });
+    const limit = open.limits.bytesMax;
+    if (bytes <= limit) return record;
     throw badRecord(record, `it has ${bytes} bytes, and max.message.bytes of the topic ${topic} is ${limit}`);
+  }
+
+  #checkAge(open: OpenTopic, { topic, timestamp }: ConvertedRecord): void {
+    if (timestamp === undefined || timestamp < 0 || open.hasWarned) return;
+    if (this.#deps.task.env.clock.wallMs() - timestamp <= open.limits.ageMaxMs) return;
+    open.hasWarned = true;
+    this.#deps.warn(
+      `a record for ${topic} has the timestamp ${new Date(timestamp).toISOString()}, which is older than the ` +
+        "topic's retention.ms, so Kafka may delete it within minutes. If the timestamp is right, raise " +
+        "retention.ms or set message.timestamp.type=LogAppendTime on the topic",
+    );
   }
 
   /** The size of a batch with only this record, which is what the broker compares with the limit. */
   #batchBytes(record: ConvertedRecord): number {
-    const { clock, codecs } = this.#task.env;
+    const { clock, codecs } = this.#deps.task.env;
     const { maxRequestBytes, compression } = this.#producer;
     const batch = new BatchWriter(1_024);
     try {
@@ -97,35 +139,49 @@ export class OutputTopics {
     return batch.finish({ codecs, compression }).length;
   }
 
-  #open(topic: string): Promise<void> {
-    const opening =
-      this.#opening.get(topic) ??
+  /** Retries `work`, and shares it between the source partitions that need it at the same time. */
+  #once(action: string, work: () => Promise<void>): Promise<void> {
+    const pending =
+      this.#pending.get(action) ??
       this.#errors
-        .retries(`write to the topic ${topic}`)
-        .run(() => this.#prepare(topic), this.#errors.wait)
-        .finally(() => this.#opening.delete(topic));
-    this.#opening.set(topic, opening);
-    return opening;
+        .retries(action)
+        .run(work, this.#errors.wait)
+        .finally(() => this.#pending.delete(action));
+    this.#pending.set(action, pending);
+    return pending;
   }
 
-  async #prepare(topic: string): Promise<void> {
-    const { settings, onTopic } = this.#task;
-    if (!(await topicExists(this.#admin, topic))) {
-      if (settings.policy.createsTopics) await createTopic(this.#admin, topic, settings.creationOf(topic));
+  async #open(topic: string): Promise<void> {
+    const { task, admin } = this.#deps;
+    const { settings, onTopic } = task;
+    if (!(await topicExists(admin, topic))) {
+      if (settings.policy.createsTopics) await createTopic(admin, topic, settings.creationOf(topic));
       else throw retriable("it does not exist, and the worker has topic.creation.enable=false");
     }
-    // Without a limit, the broker's refusal fails the task, which then starts by reading the limit again.
-    await this.#readLimit(topic).catch(() => this.#limits.set(topic, Number.POSITIVE_INFINITY));
+    const limits = await this.#readLimits(topic).catch((error: unknown) => {
+      if (isTransient(error)) throw error;
+      return unknownLimits;
+    });
+    this.#topics.set(topic, { limits, keys: null, hasWarned: false });
     onTopic(topic);
   }
 
-  async #readLimit(topic: string): Promise<number> {
-    const [found] = await this.#admin.describeConfigs([{ type: "topic", name: topic }]);
-    const value = found?.configs.find(({ name }) => name === "max.message.bytes")?.value;
-    const limit = Number(value ?? Number.POSITIVE_INFINITY);
-    this.#limits.set(topic, limit);
-    return limit;
+  async #readLimits(topic: string): Promise<TopicLimits> {
+    const [found] = await this.#deps.admin.describeConfigs([{ type: "topic", name: topic }]);
+    const setting = (key: string) => found?.configs.find(({ name }) => name === key)?.value;
+    const policy = setting("cleanup.policy") ?? "";
+    const retentionMs = Number(setting("retention.ms") ?? -1);
+    const expires = policy.includes("delete") && setting("message.timestamp.type") === "CreateTime";
+    return {
+      bytesMax: Number(setting("max.message.bytes") ?? Infinity),
+      ageMaxMs: expires && retentionMs >= 0 ? retentionMs : Infinity,
+      isCompacted: policy.includes("compact"),
+    };
   }
+}
+
+function placed({ keys }: OpenTopic, record: ConvertedRecord): ConvertedRecord | null {
+  return record.key === null || keys === "unchecked" ? record : (keys?.place(record) ?? null);
 }
 
 function badRecord({ value }: ConvertedRecord, reason: string): StageError {

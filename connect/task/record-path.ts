@@ -6,7 +6,7 @@ import type { RecordSteps } from "../config/record-steps.ts";
 import type { Sink, SourceRecord } from "../connector.ts";
 import type { Converter, ReadContext } from "../data/converter.ts";
 import { excerptText } from "../data/json-form.ts";
-import type { Data } from "../data/schema.ts";
+import type { Data, Schema } from "../data/schema.ts";
 import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
 import { ConfigError, fullMessage, SchemaMissingError } from "../errors.ts";
 import type { ConnectRecord, Header, PartName, SinkRecord } from "../record.ts";
@@ -26,6 +26,7 @@ export interface ConvertedRecord {
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly headers: RawHeader[] | undefined;
+  readonly keySchema?: Schema | null;
 }
 
 /** A record as it was consumed. */
@@ -205,6 +206,7 @@ export class RecordPath {
       key: writePart(key, "key", { schema: record.keySchema, value: record.key }, topic, headers),
       value: writePart(value, "value", { schema: record.valueSchema, value: record.value }, topic, headers),
       headers: headers.length === 0 ? undefined : headers,
+      keySchema: record.keySchema,
     };
   }
 
@@ -217,7 +219,7 @@ export class RecordPath {
     for (const item of record.headers) {
       if (!isSchemaHeader(item.key) || !(this.#restoresTypes || isPlainMarker(item.value))) continue;
       if (item.key === keySchemaHeader) keyHeader = item.value;
-      else valueHeader = item.value;
+      else if (item.key === valueSchemaHeader) valueHeader = item.value;
     }
     const keyData = record.key === null ? nothing : read(key, "KEY_CONVERTER", record.key, record, keyHeader);
     const valueData =

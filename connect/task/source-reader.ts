@@ -257,10 +257,8 @@ export class SourceReader {
         result = this.#deps.errors.convertAgain(error, () => this.#convert(record)).then((again) => again);
       }
       if (result instanceof Promise) return this.#takeSlowly(record, result);
-      converted = result;
-      if (converted !== null && !this.#deps.topics.isAdmitted(converted)) {
-        return this.#takeSlowly(record, converted);
-      }
+      converted = result && this.#deps.topics.admitted(result);
+      if (result !== null && converted === null) return this.#takeSlowly(record, result);
     }
     this.#add(converted, record.offset);
     return null;
@@ -296,7 +294,7 @@ export class SourceReader {
     try {
       converted = await converting;
       if (converted !== null) {
-        await stalls.during(`waiting for the topic ${converted.topic}`, topics.admit(converted));
+        converted = await stalls.during(`waiting for the topic ${converted.topic}`, topics.admit(converted));
       }
     } catch (error) {
       if (!(error instanceof StageError)) throw error;

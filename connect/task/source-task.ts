@@ -1,9 +1,11 @@
 // shell: a source task. It loads its offsets, reads its source partitions concurrently, and writes their
 // records to topics. Whether it stops or fails, it stores the offsets of everything that Kafka acknowledged.
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
+import { hasBrokerCode } from "../../client/core.ts";
 import { AdminClient, ProducerClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
 import type { Source } from "../connector.ts";
+import { ConfigError } from "../errors.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
@@ -34,6 +36,9 @@ const foreverMs = 2_147_483_647;
 /** The share of the stop timeout after which a connector that ignores its signal is abandoned. */
 const abandonShare = 0.8;
 const closeMs = 500;
+const timestampRemedy =
+  "Kafka refuses a record's timestamp. If the timestamp is right, raise message.timestamp.after.max.ms or " +
+  "message.timestamp.before.max.ms on the topic, and restart the task";
 
 export class SourceTask implements RunningTask {
   readonly ended: Promise<void>;
@@ -68,7 +73,8 @@ export class SourceTask implements RunningTask {
   }
 
   readonly #fail = (error: Error): void => {
-    this.#failure ??= error;
+    const isOutOfBounds = [error, error.cause].some((one) => hasBrokerCode(one, "INVALID_TIMESTAMP"));
+    this.#failure ??= isOutOfBounds ? new ConfigError(timestampRemedy, null, error) : error;
     this.stop();
   };
 
@@ -151,8 +157,8 @@ export class SourceTask implements RunningTask {
     const storedNames = new Map(partitions.map(({ key, partition, found }) => [key, found ?? { partition }]));
     const writer = this.#writer(storedNames, producer, own);
     const errors = new ErrorPolicy(task, stalls, signal);
-    const topics = new OutputTopics(task, admin, errors);
     const context = connectorContext(task, signal);
+    const topics = new OutputTopics({ task, admin, schemas: this.#schemas, warn: context.warn }, errors);
     const deps = {
       task,
       context,

@@ -1,0 +1,116 @@
+// core: compares how keys are serialized. Kafka partitions and compacts by a key's bytes, so a key whose
+// bytes change leaves its older records behind, where they can be read after the newer ones.
+import { idPrefixBytes } from "../../proto/schemas/framing.ts";
+import { fromUtf8 } from "../data/bytes.ts";
+import type { Converter } from "../data/converter.ts";
+import { stringClass } from "../data/converters.ts";
+import { type Data, isObject, kindOf, type Schema } from "../data/schema.ts";
+import { keyPrefixHeader, keySchemaHeader } from "../data/schema-header.ts";
+import { DataError } from "../errors.ts";
+import type { ReadBytes } from "./record-path.ts";
+
+export type Keyed = Pick<ReadBytes, "topic" | "headers"> & { readonly key: Uint8Array };
+
+export interface KeyForm {
+  /** What kind of converter wrote the key. */
+  readonly encoding: string;
+  /** True if the converter in use is known to write such keys. */
+  readonly isOwn: boolean;
+  /** Keys of different types are never the same key. Null if the converter cannot read the key. */
+  readonly type: string | null;
+  /** The schema id, or the schema in the envelope. */
+  readonly frame: string;
+  /** The fields of a plain JSON key. */
+  readonly fields: readonly (readonly [string, unknown])[];
+  /** With a registry: equal if equal keys have the same bytes after the schema id. */
+  readonly layout: string | null;
+  /** With a registry: the schema id with which the key was hashed to its partition. */
+  readonly prefix: Uint8Array;
+}
+
+const plainText = "text or plain JSON";
+const encodings: readonly (readonly [RegExp, string])[] = [
+  [/^\{"schema":.*,"payload":/s, "JSON in an envelope"],
+  [/^".*"$/s, "JSON strings"],
+  [/^Struct\{/, "the text of Java's Struct"],
+  [/^[^\0]*$/, plainText],
+];
+
+function encodingOf(text: string | null, { className, registry }: Converter, data: Data | null): string {
+  const isBinary = registry !== undefined || className.includes(".converters.");
+  if (text === null || (isBinary && data !== null)) return "binary";
+  return encodings.find(([pattern]) => pattern.test(text))?.[1] ?? "binary";
+}
+
+/** Avro, Protobuf and JSON write an integer alike, whatever its width. */
+function layoutOf(schema: Schema | undefined): unknown {
+  if (schema === undefined) return null;
+  const { type, name, optional, parameters = {}, fields, items, keys, values } = schema;
+  return [
+    type === "struct" ? fields?.map((one) => [one.field, layoutOf(one.schema)]) : name,
+    type.replace(/^int\d+/, "int"),
+    optional === true ? schema.default === undefined : null,
+    Object.entries(parameters).filter(([key]) => !/^__debezium|\.doc\b|\.default\b|precision$/.test(key)),
+    [items, keys, values].map(layoutOf),
+  ];
+}
+
+function attempt<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DataError || error instanceof SyntaxError) return null;
+    throw error;
+  }
+}
+
+/** Await the converter's `readyToRead` first. */
+export function keyFormOf(record: Keyed, converter: Converter): KeyForm {
+  const header = (name: string) => record.headers.findLast(({ key }) => key === name)?.value;
+  const data = attempt(() => converter.read(record.key, header(keySchemaHeader), record));
+  const text = fromUtf8(record.key);
+  const encoding = encodingOf(text, converter, data);
+  const envelope = encoding === encodings[0]![1] ? text!.slice(0, text!.indexOf(',"payload":')) : "";
+  const json: unknown = envelope === "" && text?.startsWith("{") ? attempt(() => JSON.parse(text)) : null;
+  const value = json ?? data?.value;
+  const shape = isObject(value) ? `{${Object.keys(value).sort()}}` : kindOf(value);
+  const hasId = converter.registry !== undefined;
+  const id = Buffer.from(record.key.subarray(0, idPrefixBytes));
+  return {
+    encoding,
+    isOwn: converter.className === stringClass && encoding === plainText,
+    type: data === null ? null : ((data.schema?.type === "struct" ? data.schema.name : null) ?? shape),
+    frame: hasId ? id.toString("hex") : envelope,
+    fields: Object.entries(json ?? {}),
+    layout: hasId && data?.schema ? JSON.stringify(layoutOf(data.schema)) : null,
+    prefix: header(keyPrefixHeader) ?? id,
+  };
+}
+
+const isForeign = (earlier: KeyForm, form: KeyForm): boolean =>
+  !earlier.isOwn && (earlier.encoding !== form.encoding || (earlier.type === null) !== (form.type === null));
+
+/** `one` is the earlier form. */
+export function isSameForm(one: KeyForm, other: KeyForm): boolean {
+  if (isForeign(one, other) || one.type !== other.type || one.frame !== other.frame) return false;
+  const isAlike = ([name, value]: readonly [string, unknown], at: number): boolean => {
+    const [otherName, own] = other.fields[at]!;
+    return name === otherName && (value === null || own === null || typeof value === typeof own);
+  };
+  return one.fields.length === other.fields.length && one.fields.every(isAlike);
+}
+
+/** The form that this key would have had among the earlier ones, or undefined if its type is new. */
+export function earlierForm(form: KeyForm, earlier: readonly KeyForm[]): KeyForm | undefined {
+  return (
+    earlier.find((one) => isSameForm(one, form)) ??
+    earlier.find((one) => one.type === form.type && !isForeign(one, form)) ??
+    // A topic that has keys of this converter as well as others is mixed on purpose.
+    (earlier.every((one) => isForeign(one, form)) ? earlier[0] : undefined)
+  );
+}
+
+export function differenceOf(form: KeyForm, earlier: KeyForm): string {
+  if (!isForeign(earlier, form)) return "the schema of the keys has changed";
+  return `its keys (${earlier.encoding}) were written with another key.converter`;
+}

@@ -1,0 +1,112 @@
+// shell: keeps each key of a topic on its partition when the key's serialization changes, or else stops the
+// task before the first such record. The topic's last records show how keys were serialized before the start.
+import { hasBrokerCode, murmur2 } from "../../client/core.ts";
+import { type AdminClient, ConsumerClient } from "../../client/shells.ts";
+import { connectionOf } from "../config/client-settings.ts";
+import type { Schema } from "../data/schema.ts";
+import { keyPrefixHeader } from "../data/schema-header.ts";
+import { ConfigError } from "../errors.ts";
+import { differenceOf, earlierForm, isSameForm, type Keyed, type KeyForm, keyFormOf } from "./key-forms.ts";
+import type { ConvertedRecord } from "./record-path.ts";
+import type { SchemaWaits } from "./schema-waits.ts";
+import type { TaskDeps } from "./task.ts";
+
+const sample = { partitions: 8, offsets: 20 };
+const option = "key.format.change.topics";
+const noSchema = {};
+
+export interface TopicDeps {
+  readonly task: TaskDeps;
+  readonly admin: AdminClient;
+  readonly schemas: SchemaWaits;
+  readonly warn: (message: string) => void;
+}
+
+export class TopicKeys {
+  readonly #deps: TopicDeps;
+  readonly #isCompacted: boolean;
+  readonly #partitions: number;
+  readonly #forms: KeyForm[] = [];
+  /** For each key schema that has been checked: the schema id to hash its keys with, or null for its own. */
+  readonly #prefixes = new WeakMap<Schema | typeof noSchema, Uint8Array | null>();
+  #unread: readonly Keyed[];
+
+  private constructor(deps: TopicDeps, isCompacted: boolean, partitions: number, last: readonly Keyed[]) {
+    this.#deps = deps;
+    this.#isCompacted = isCompacted;
+    this.#partitions = partitions;
+    this.#unread = last;
+  }
+
+  /** Resolves with null if a change cannot do harm, or is allowed. */
+  static async open(deps: TopicDeps, topic: string, isCompacted: boolean): Promise<TopicKeys | null> {
+    const { env, settings, connection, steps } = deps.task;
+    const isVerbatim = steps.key.className.endsWith("ByteArrayConverter");
+    if (isVerbatim || settings.keyChangeTopics.includes(topic)) return null;
+    const ends = await deps.admin.listOffsets({ topic, at: "latest" });
+    if (ends.length === 1 && !isCompacted) return null;
+    const last: Keyed[] = [];
+    await using consumer = new ConsumerClient(env, connectionOf(settings.clients, "producer", connection));
+    try {
+      for (const { partition, offset } of ends.filter((end) => end.offset > 0).slice(0, sample.partitions)) {
+        const from = { offset: Math.max(offset - sample.offsets, 0) };
+        for await (const { key, headers } of consumer.range({ topic, partitions: [partition], from })) {
+          if (key !== null) last.unshift({ topic, key, headers });
+        }
+      }
+    } catch (error) {
+      if (!hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) throw error;
+      deps.warn(`cannot check that ${topic} keeps its key format; allow the producer to read the topic`);
+    }
+    return new TopicKeys(deps, isCompacted, ends.length, last);
+  }
+
+  /** Returns the record to send, or null if `check` has to be called first. */
+  place(record: ConvertedRecord): ConvertedRecord | null {
+    const { key, keySchema, partition, headers = [] } = record;
+    if (key === null || (partition !== undefined && !this.#isCompacted)) return record;
+    const prefix = this.#prefixes.get(keySchema ?? noSchema);
+    if (prefix === undefined) return null;
+    if (prefix === null || partition !== undefined) return record;
+    const hash = murmur2(Buffer.concat([prefix, key.subarray(prefix.length)])) & 0x7fffffff;
+    const marked = [...headers, { key: keyPrefixHeader, value: prefix }];
+    return { ...record, partition: hash % this.#partitions, headers: marked };
+  }
+
+  /** Like `place`. Rejects with ConfigError if the record would leave older records of its key behind. */
+  async check(record: ConvertedRecord): Promise<ConvertedRecord> {
+    const { topic, key, keySchema, headers = [] } = record;
+    for (const one of this.#unread) this.#remember(await this.#formOf(one));
+    this.#unread = [];
+    const form = await this.#formOf({ topic, key: key!, headers });
+    const earlier = earlierForm(form, this.#forms) ?? form;
+    const canStay = !this.#isCompacted && form.layout !== null && form.layout === earlier.layout;
+    if (!canStay && !isSameForm(earlier, form)) {
+      const harm = this.#isCompacted ? "compaction would keep their old records" : "move to other partitions";
+      throw new ConfigError(
+        `cannot write to ${topic}: ${differenceOf(form, earlier)}, so equal keys would get other bytes, and ` +
+          `${harm}. Restore the key's format, or write to a new or emptied topic, and restart the task. If ` +
+          `no consumer needs the latest record of each key, add the topic to ${option}`,
+        option,
+      );
+    }
+    const isMoved = form.layout !== null && Buffer.compare(earlier.prefix, form.prefix) !== 0;
+    this.#prefixes.set(keySchema ?? noSchema, isMoved ? earlier.prefix : null);
+    this.#remember({ ...form, isOwn: true, prefix: earlier.prefix });
+    return this.place(record)!;
+  }
+
+  #remember(form: KeyForm): void {
+    const isKnown = this.#forms.some((one) => one.encoding === form.encoding && isSameForm(one, form));
+    if (!isKnown) this.#forms.push(form);
+  }
+
+  async #formOf(record: Keyed): Promise<KeyForm> {
+    const converter = this.#deps.task.steps.key;
+    for (;;) {
+      const ready = converter.readyToRead?.(record.key, record);
+      if (ready === undefined) return keyFormOf(record, converter);
+      await this.#deps.schemas.wait(ready);
+    }
+  }
+}

@@ -1,0 +1,129 @@
+// test: a source's keys stay on their partitions when their format changes, or the task stops. Timestamps
+// that a topic does not keep are reported.
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { type SourceRecord, source } from "../../connect/connector.ts";
+import type { Schema } from "../../connect/data/schema.ts";
+import { text } from "../../connect/options.ts";
+import { Cluster } from "../../testing/index.ts";
+import { recordsOf, TestWorker } from "../connect/test-worker.ts";
+import { avroClass } from "./connect-fixture.ts";
+
+type Config = Record<string, string>;
+type Given = Omit<SourceRecord, "offset">;
+
+let cluster: Cluster;
+let worker: TestWorker;
+const queues = new Map<string, Given[]>();
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+  const listed = source({
+    options: { queue: text("The records to write.") },
+    start: { n: 0 },
+    async *read({ offset, options }) {
+      const all = queues.get(options.queue)!;
+      for (let n = offset.n; n < all.length; n++) yield { ...all[n], offset: { n: n + 1 } };
+    },
+  });
+  worker = await TestWorker.start(cluster, { listed });
+});
+afterAll(async () => {
+  await worker?.[Symbol.asyncDispose]();
+  await cluster?.[Symbol.asyncDispose]();
+});
+
+const avro = { "key.converter": avroClass };
+const envelope = { "key.converter": "JsonConverter" };
+const compact = { "cleanup.policy": "compact" };
+
+function rows(type: Schema["type"], name = "Key", more: Given = {}): Given[] {
+  const keySchema: Schema = { type: "struct", name, fields: [{ field: "id", schema: { type } }] };
+  const idOf = (id: number): unknown => (type === "string" ? String(id) : id);
+  return Array.from({ length: 12 }, (_, id) => ({ key: { id: idOf(id) }, keySchema, value: id, ...more }));
+}
+
+async function create(name: string, partitions: number, configs: Config = {}): Promise<void> {
+  await using admin = cluster.admin();
+  await admin.createTopics([{ name, partitions, configs }]);
+}
+
+/** Starts a new task that writes the records. */
+async function start(topic: string, records: Given[], config: Config): Promise<void> {
+  if (queues.has(topic)) await worker.stop(topic);
+  queues.set(topic, [...(queues.get(topic) ?? []), ...records]);
+  await worker.put(topic, {
+    "connector.class": "listed",
+    topic,
+    queue: topic,
+    "errors.tolerance": "all",
+    ...config,
+  });
+  await worker.ask("PUT", `/connectors/${topic}/resume`);
+}
+
+async function write(topic: string, records: Given[], config: Config = {}): Promise<void> {
+  await start(topic, records, config);
+  await expect.poll(() => worker.offsets(topic)).toEqual([{ n: queues.get(topic)!.length }]);
+}
+
+it.each([
+  ["running", [[...rows("int32"), ...rows("int64")], rows("int64")]],
+  ["stopped", [rows("int32"), [1, 2, 3, 4, 5, 6].flatMap(() => rows("int64")), rows("int64")]],
+])("an Avro key that is widened while the connector is %s keeps its partition", async (topic, runs) => {
+  await create(topic, 3);
+  for (const records of runs) await write(topic, records, avro);
+  const records = await recordsOf(cluster, topic);
+  expect(new Set(records.map(({ key }) => String(key))).size).toBe(24);
+  expect(new Set(records.map(({ value, partition }) => `${value} ${partition}`)).size).toBe(12);
+});
+
+it.each<[string, number, Config, Config, Config, Given[]]>([
+  ["compacted", 1, compact, avro, avro, rows("int64")],
+  ["envelope", 3, {}, envelope, envelope, rows("int64")],
+  ["to-avro", 3, {}, {}, avro, rows("int32")],
+  ["from-avro", 3, {}, avro, {}, rows("int32")],
+  ["from-envelope", 3, {}, envelope, { "key.converter": "StringConverter" }, rows("int32")],
+  ["to-text", 3, {}, {}, {}, rows("string")],
+])("a key that cannot stay stops the task: %s", async (topic, partitions, configs, before, after, next) => {
+  await create(topic, partitions, configs);
+  await write(topic, rows("int32"), before);
+  await start(topic, next, after);
+  await expect.poll(() => worker.state(topic)).toMatch(/^FAILED: cannot write to .*key.format.change.topics/);
+  expect(await recordsOf(cluster, topic)).toHaveLength(12);
+  await write(topic, [], { ...after, "key.format.change.topics": topic });
+  await write(topic, next, after);
+});
+
+it("a topic that has been emptied takes keys of another format", async () => {
+  await create("emptied", 2);
+  await write("emptied", rows("int32"));
+  await using admin = cluster.admin();
+  await admin.deleteRecords([0, 1].map((partition) => ({ topic: "emptied", partition, before: "all" })));
+  await write("emptied", rows("int32"), avro);
+});
+
+it.each<[string, number, Config, Given[]]>([
+  ["single", 1, envelope, rows("int64")],
+  ["explicit", 3, envelope, rows("int64", "Key", { partition: 0 })],
+  ["mixed", 3, envelope, [...rows("int64", "Other"), { key: "a", value: 1 }, { key: 1, value: 1 }]],
+  ["same-bytes", 3, {}, [...rows("int64"), { key: '"a"', value: 1 }, { key: null, value: 1 }]],
+])("a change that moves no key is written: %s", async (topic, partitions, config, next) => {
+  await create(topic, partitions);
+  await write(topic, rows("int32"), config);
+  await write(topic, next, config);
+});
+
+it("a timestamp beyond the topic's retention is reported, unless the topic keeps it", async () => {
+  await create("expired", 1);
+  await create("kept", 1, compact);
+  for (const topic of ["expired", "kept"]) await write(topic, [{ key: "a", value: 1, timestamp: 1_700_000 }]);
+  await expect.poll(() => worker.log("expired")).toMatch(/1970-01-01T.*retention.ms/);
+  expect(await worker.log("kept")).not.toContain("retention.ms");
+});
+
+it.each(["requested", "required"])("a refused timestamp stops the task (exactly-once %s)", async (mode) => {
+  await create(mode, 1, { "message.timestamp.after.max.ms": "1000" });
+  const late = [{ value: 1, timestamp: Date.now() + 86_400_000 }];
+  await start(mode, late, { "exactly.once.support": mode });
+  await expect.poll(() => worker.state(mode)).toMatch(/^FAILED: Kafka refuses .* raise/);
+});
