@@ -45,11 +45,13 @@ export class TopicKeys {
     if (isVerbatim || settings.keyChangeTopics.includes(topic)) return null;
     const ends = await deps.admin.listOffsets({ topic, at: "latest" });
     if (ends.length === 1 && !isCompacted) return null;
+    const starts = await deps.admin.listOffsets({ topic, at: "earliest" });
+    const filled = ends.filter(({ offset }, at) => offset > starts[at]!.offset).slice(0, sample.partitions);
     const last: Keyed[] = [];
     await using consumer = new ConsumerClient(env, connectionOf(settings.clients, "producer", connection));
     try {
-      for (const { partition, offset } of ends.filter((end) => end.offset > 0).slice(0, sample.partitions)) {
-        const from = { offset: Math.max(offset - sample.offsets, 0) };
+      for (const { partition, offset } of filled) {
+        const from = { offset: Math.max(offset - sample.offsets, starts[partition]!.offset) };
         for await (const { key, headers } of consumer.range({ topic, partitions: [partition], from })) {
           if (key !== null) last.unshift({ topic, key, headers });
         }
