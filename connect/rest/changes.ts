@@ -25,7 +25,7 @@ export class Changes {
     this.#deps = deps;
   }
 
-  /** Runs `change` after the connector's earlier changes if this worker is the leader, or else forwards it. */
+  /** Runs `change` after the connector's earlier changes on the leader. Other workers forward it. */
   async run(request: ApiRequest, name: string, change: () => Promise<ApiAnswer>): Promise<ApiAnswer> {
     const { herder } = this.#deps;
     if (!herder.isLeader) return await this.#forward(request);

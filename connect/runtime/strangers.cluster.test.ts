@@ -65,18 +65,14 @@ async function startMember(groupId: string, isReadable: boolean) {
   return { seen, workerId, [Symbol.asyncDispose]: close };
 }
 
-it.concurrent.for([true, false])(
-  "deposes a foreign leader (readable: %s)",
-  { timeout: 60_000 },
-  async (isReadable, { expect }) => {
-    await using stranger = await startMember(`foreign-${isReadable}`, isReadable);
-    await using worker = await startWorker(`foreign-${isReadable}`);
-    await expect.poll(() => worker.worker.herder.isLeader, { timeout: 30_000 }).toBe(true);
-    await worker.put("idle", { topic: "t" });
-    await expect.poll(() => worker.state("idle"), { timeout: 30_000 }).toBe("RUNNING");
-    expect(stranger.seen.connections).toBe(0);
-  },
-);
+it.for([true, false])("deposes a foreign leader (readable: %s)", { timeout: 60_000 }, async (isReadable) => {
+  await using stranger = await startMember(`foreign-${isReadable}`, isReadable);
+  await using worker = await startWorker(`foreign-${isReadable}`);
+  await expect.poll(() => worker.worker.herder.isLeader, { timeout: 30_000 }).toBe(true);
+  await worker.put("idle", { topic: "t" });
+  await expect.poll(() => worker.state("idle"), { timeout: 30_000 }).toBe("RUNNING");
+  expect(stranger.seen.connections).toBe(0);
+});
 
 it("follows a leader of an earlier release, which has only written statuses", async () => {
   await using older = await startMember("older", true);
