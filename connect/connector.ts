@@ -53,6 +53,8 @@ export interface SourceContext<Options = unknown, Offset = SourceOffset> extends
   /** Where to resume: the last offset that was yielded or stored, or else `start`. */
   readonly offset: Offset;
   readonly partition: SourcePartition;
+  /** The name of the connector. A preview and `tryOut` have none. */
+  readonly connector?: string;
   /**
    * Sets the function that is called when an offset has been stored, so that the source system can discard
    * what came before it. On a graceful stop it is called and awaited before `signal` is aborted.

@@ -190,6 +190,7 @@ export class SourceReader {
       signal: this.#ending.signal,
       offset: copyOffset(this.#offset ?? {}),
       partition: this.#partition,
+      connector: task.connector,
       stalled: (reason) => stalls.set(`connector ${this.#key}`, reason),
       onStored: (listener) => {
         this.#listener = listener;

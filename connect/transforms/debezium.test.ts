@@ -70,7 +70,9 @@ describe("ExtractNewRecordState", () => {
     [{ "drop.tombstones": "false" }, [null]],
     [{ "drop.tombstones": "true" }, []],
   ])("handles a delete and its tombstone with %j, and drops a truncate", (config, expected) => {
-    const results = [event("d"), tombstone, event("t")].flatMap((record) => unwrap(config, record) ?? []);
+    const results = [event("d"), tombstone, event("t")].flatMap(
+      (record) => unwrap({ ...config, "drop.truncates": "true" }, record) ?? [],
+    );
     expect(results.map(({ value }) => value)).toEqual(expected);
   });
 
@@ -153,11 +155,33 @@ describe("EventRouter", () => {
       debezium.json,
       [["id", "e1"]],
     ]);
-    expect(["u", "d", "t"].map((op) => route({}, event(op)))).toEqual([null, null, null]);
+    expect(["u", "d", "t"].map((op) => route({ "table.op.invalid.behavior": "warn" }, event(op)))).toEqual([
+      null,
+      null,
+      null,
+    ]);
     expect(() => route({ "table.op.invalid.behavior": "fatal" }, event("u"))).toThrow(/was updated/);
     const heartbeat = { ...event("c"), value: { ts_ms: 1 }, valueSchema: null };
     expect(route({}, heartbeat)).toBe(heartbeat);
     expect(route({}, unwrap({}, event("c"))!)!.topic).toBe("outbox.event.order");
+  });
+
+  it("stops at an update that may have changed the event, and at a truncate of unwrapped rows", () => {
+    const stop = (text: string) =>
+      expect.objectContaining({ name: "ConfigError", message: expect.stringContaining(text) });
+    const update = event("u");
+    expect(() => route({}, update)).toThrow(stop("table.op.invalid.behavior=warn"));
+    const value = update.value as { after: object };
+    expect(route({}, { ...update, value: { ...value, before: { ...value.after, n: 0 } } })).toBeNull();
+    expect(() => unwrap({}, event("t"))).toThrow(stop("drop.truncates=true"));
+  });
+
+  it("does not take seconds for milliseconds", () => {
+    const config = { "table.field.event.timestamp": "n" };
+    const seconds = event("c", { n: 1_700_000_000 });
+    expect(() => route(config, seconds)).toThrow(/set table\.field\.event\.timestamp\.unit/);
+    expect(route({ ...config, "table.field.event.timestamp.unit": "s" }, seconds)!.timestamp).toBe(1.7e12);
+    expect(route(config, event("c", { n: 1.7e12 }))!.timestamp).toBe(1.7e12);
   });
 
   it("places columns in the envelope, the headers, the partition and the timestamp", () => {

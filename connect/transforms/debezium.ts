@@ -1,6 +1,6 @@
 // core: Debezium's ExtractNewRecordState and outbox EventRouter transforms.
 import { floorDivide, tryParseTimestamp } from "../data/calendar.ts";
-import { parseJson } from "../data/json-text.ts";
+import { jsonText, parseJson } from "../data/json-text.ts";
 import { temporalNanos } from "../data/logical-types.ts";
 import { quoted } from "../data/quoted.ts";
 import { asOptional, getField, isObject, kindOf, type Schema } from "../data/schema.ts";
@@ -104,6 +104,7 @@ const unwrapOptions = {
     oneOf("Deprecated. What a delete event becomes; none is a tombstone.", ["none", ...deleteModes], "drop"),
   ),
   "drop.tombstones": unset(flag("Deprecated. Drop the tombstones that follow delete events.", true)),
+  "drop.truncates": flag("Drop truncate events, which no row can express, instead of stopping.", false),
   "add.fields": list("Fields of the event to add to the row, such as op,table,source.ts_ms:time.", []),
   "add.headers": list("Fields of the event to add as headers.", []),
   "add.fields.prefix": text("Prefix for the names of added fields.", "__"),
@@ -191,7 +192,10 @@ const extractNewRecordState = transform(unwrapOptions, (options) => {
     const { valueSchema } = record;
     const isDelete = !isObject(envelope.after);
     const row = isDelete ? envelope.before : envelope.after;
-    // A truncate has no row.
+    if (envelope.op === "t" && deletes !== "drop" && !options["drop.truncates"]) {
+      const remedy = "empty the table's copies, and set drop.truncates=true on ExtractNewRecordState";
+      throw new ConfigError(`${record.topic} has a truncate, which no row can express; ${remedy}`);
+    }
     if (!isObject(row) && envelope.op !== "d") return null;
     if (isDelete && deletes === "drop") return null;
     const topic =
@@ -219,6 +223,9 @@ const routerOptions = {
   "table.field.event.key": text("The column that becomes the key.", "aggregateid"),
   "table.field.event.payload": text("The column that becomes the value.", "payload"),
   "table.field.event.timestamp": text("The column that becomes the record's timestamp.", null),
+  "table.field.event.timestamp.unit": unset(
+    oneOf("The unit of that column if it is a plain number.", ["s", "ms", "us", "ns"], "ms"),
+  ),
   "table.field.event.schema.version": text("The column with the version of the envelope's schema.", null),
   "table.fields.additional.placement": list(
     "Further columns, as column:header[:name], column:envelope[:name] or column:partition.",
@@ -240,10 +247,12 @@ const routerOptions = {
     ["ignore", "optional_string"],
     "ignore",
   ),
-  "table.op.invalid.behavior": oneOf(
-    "What to do with an update of the outbox table: warn and error skip it, fatal fails.",
-    ["warn", "error", "fatal"],
-    "warn",
+  "table.op.invalid.behavior": unset(
+    oneOf(
+      "What to do with an update of the outbox table: warn and error skip it, fatal fails.",
+      ["warn", "error", "fatal"],
+      "warn",
+    ),
   ),
   "route.by.field": text("The column that determines the topic.", "aggregatetype"),
   "route.topic.regex": text("A regular expression for that column's value.", "(?<routedByValue>.*)"),
@@ -297,19 +306,32 @@ function expanded(payload: FieldEntry, options: RouterOptions): FieldEntry {
   }
 }
 
-/** A number without a logical type counts milliseconds. */
-function timestampIn({ name, schema, value }: FieldEntry): number | null {
+const nanosPer = { s: 1_000_000_000n, ms: 1_000_000n, us: 1_000n, ns: 1n };
+
+/** A number without a logical type counts milliseconds, as in Debezium, unless its unit is given. */
+function timestampIn({ name, schema, value }: FieldEntry, options: RouterOptions): number | null {
   if (value === null) return null;
   const nanos = temporalNanos(value, schema) ?? (typeof value === "string" ? tryParseTimestamp(value) : null);
-  const ms = nanos === null ? value : Number(floorDivide(nanos, 1_000_000n));
-  // Larger numbers are microseconds or nanoseconds that have lost their schema.
-  if (typeof ms === "number" && Number.isInteger(ms) && ms < 1e14) return ms;
-  throw new DataError(`the column ${quoted(name)} holds neither a timestamp nor milliseconds`);
+  if (nanos !== null) return Number(floorDivide(nanos, nanosPer.ms));
+  if (typeof value !== "bigint" && !Number.isInteger(value)) {
+    throw new DataError(`the column ${quoted(name)} holds neither a timestamp nor an integer`);
+  }
+  const option = "table.field.event.timestamp.unit";
+  const ms = Number(floorDivide(BigInt(value as number) * nanosPer[options[option] ?? "ms"], nanosPer.ms));
+  if (options[option] !== null || (ms >= 1e11 && ms < 1e14)) return ms;
+  const problem = `as milliseconds, the column ${quoted(name)} is not between the years 1973 and 5138`;
+  throw new ConfigError(`${problem}; set ${option} on EventRouter`, option);
 }
 
 function integerIn({ name, value }: FieldEntry): number | null {
   if (value === null || Number.isInteger(value)) return value as number | null;
   throw new DataError(`the column ${quoted(name)} must be an integer, but is ${kindOf(value)}`);
+}
+
+/** Only REPLICA IDENTITY FULL shows that an update has left the event alone, as when it marks the row. */
+function keepsPayload({ before, after }: Fields, options: RouterOptions): boolean {
+  const [old, now] = [before, after].map((row) => entryOf(null, row, options["table.field.event.payload"]));
+  return old?.value != null && jsonText(old.value) === jsonText(now?.value ?? null);
 }
 
 const eventRouter = transform(routerOptions, (options, warn) => {
@@ -323,6 +345,12 @@ const eventRouter = transform(routerOptions, (options, warn) => {
     const envelope = envelopeOf(record);
     if (envelope?.op === "u" && onUpdate === "fatal")
       throw new DataError("a row of the outbox table was updated");
+    if (envelope?.op === "u" && onUpdate === null && !keepsPayload(envelope, options)) {
+      const remedy = "set table.op.invalid.behavior=warn on EventRouter to skip updates";
+      throw new ConfigError(
+        `a row of ${record.topic} was updated, but only inserts become events; ${remedy}`,
+      );
+    }
     // Outbox rows are usually deleted right away. Only their insertion is an event.
     if (record.value === null || (envelope !== null && envelope.op !== "c" && envelope.op !== "r"))
       return null;
@@ -353,7 +381,7 @@ const eventRouter = transform(routerOptions, (options, warn) => {
     const id = { ...column(options["table.field.event.id"], "table.field.event.id"), name: "id" };
     const key = column(options["table.field.event.key"], "table.field.event.key");
     const timeColumn = options["table.field.event.timestamp"];
-    const time = timeColumn ? timestampIn(column(timeColumn, "table.field.event.timestamp")) : null;
+    const time = timeColumn ? timestampIn(column(timeColumn, "table.field.event.timestamp"), options) : null;
     let value: Omit<FieldEntry, "name"> = payload;
     if (options["route.tombstone.on.empty.payload"] && String(given.value ?? "").trim() === "") {
       value = { schema: null, value: null };

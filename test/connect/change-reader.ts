@@ -44,6 +44,7 @@ export class ChangeReader implements AsyncDisposable {
       options: needOptions(postgresChanges.options, configTexts(options)),
       offset,
       partition: {},
+      connector: String(options.name ?? "shop"),
       signal: this.#stopping.signal,
       log: () => {},
       warn: (message) => void this.warnings.add(message),
@@ -102,7 +103,9 @@ export class ChangeReader implements AsyncDisposable {
     this.#stopping.abort();
     await this.#batches.return?.();
     if (this.#usesSlot)
-      await expect.poll(async () => (await this.#fixture.slot())?.active !== true).toBeTruthy();
+      await expect
+        .poll(async () => (await this.#fixture.slot(this.offset.slot))?.active !== true)
+        .toBeTruthy();
   }
 }
 
@@ -154,19 +157,21 @@ export class ChangeFixture implements AsyncDisposable {
     return { records, summaries: records.map(summary), offset: reader.offset, warnings };
   }
 
-  async slot(): Promise<{ active: boolean; confirmed: number } | undefined> {
+  async slot(name: unknown = this.db.name): Promise<{ active: boolean; confirmed: number } | undefined> {
     const [row] = await this.db.sql(
       `SELECT active, (confirmed_flush_lsn - '0/0')::float8 AS confirmed FROM pg_replication_slots
        WHERE slot_name = $1`,
-      [this.db.name],
+      [name],
     );
     return row as never;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await expect.poll(async () => (await this.slot())?.active !== true).toBeTruthy();
-    if ((await this.slot()) !== undefined)
-      await this.db.sql(`SELECT pg_drop_replication_slot('${this.db.name}')`);
+    await this.db.sql(
+      "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = $1",
+      [this.db.name],
+    );
     await this.db[Symbol.asyncDispose]();
   }
 }

@@ -200,6 +200,7 @@ export class Backfill {
     if (nextXid !== null && this.#queue.length > 0) this.#emitted.add(nextXid);
     if (chunk === null) return null;
     const { table, format } = chunk.query.target;
+    if (chunk.rows.length > 0) this.#capture.known.admit(format, null);
     const origin = { ...originAt({ lsn, partial: null }), snapshot: "incremental" } as const;
     const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin));
     this.#chunk = null;

@@ -3,18 +3,21 @@
 import { createHash, getHashes } from "node:crypto";
 import type { SourceOffset } from "../../connector.ts";
 import {
-  type Publication,
   readDefinitions,
+  readLastOid,
   readPublication,
   readServer,
   readTables,
   readTypes,
+  readWalEnd,
   type Server,
   type TableDefinition,
 } from "./catalog.ts";
 import { ChangeEvents } from "./change-events.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import { ColumnRules, type Digests } from "./column-rules.ts";
+import { KnownTables } from "./known-tables.ts";
+import { type Ownership, readOwnership } from "./ownership.ts";
 import type { Relation } from "./pgoutput.ts";
 import { type KnownTable, ProtectedColumns } from "./protected-columns.ts";
 import type { Session, SessionContext } from "./session.ts";
@@ -23,6 +26,7 @@ import {
   type CapturedTable,
   fullName,
   lineageOf,
+  type Survey,
   type Table,
   type TableName,
   TableSelection,
@@ -33,12 +37,6 @@ const digests: Digests = {
   of: (algorithm, ...parts) =>
     parts.reduce((hash, part) => hash.update(part), createHash(algorithm)).digest(),
 };
-
-export interface Survey {
-  readonly tables: ReadonlyMap<number, Table>;
-  readonly publication: Publication | null;
-  readonly captured: readonly CapturedTable[];
-}
 
 /** The table that events are attributed to, with the tables that hold its rows. */
 export interface Target {
@@ -57,6 +55,8 @@ export class Capture {
   readonly options: ChangeOptions;
   readonly warn: (message: string) => void;
   readonly server: Server;
+  readonly ownership: Ownership;
+  readonly known: KnownTables;
   readonly selection: TableSelection;
   readonly events: ChangeEvents;
   readonly protectedColumns: ProtectedColumns;
@@ -66,11 +66,14 @@ export class Capture {
   readonly #definitions = new Map<number, TableDefinition>();
   #captured: readonly CapturedTable[] = [];
 
-  private constructor(session: Session, { options, warn, offset = {} }: CaptureContext, server: Server) {
+  private constructor(session: Session, context: CaptureContext, server: Server, ownership: Ownership) {
+    const { options, warn, offset = {} } = context;
     this.session = session;
     this.options = options;
     this.warn = warn;
     this.server = server;
+    this.ownership = ownership;
+    this.known = new KnownTables(options, offset);
     this.selection = new TableSelection(options);
     this.events = new ChangeEvents(options, server.version);
     this.#rules = new ColumnRules(options, digests);
@@ -80,19 +83,27 @@ export class Capture {
 
   /** Throws ConfigError. */
   static async open(session: Session, context: CaptureContext): Promise<Capture> {
-    return new Capture(session, context, await readServer(session));
+    return new Capture(session, context, await readServer(session), await readOwnership(session, context));
   }
 
   async survey(): Promise<Survey> {
+    const lastOid = await readLastOid(this.session);
     const tables = await readTables(this.session);
-    const publication = await readPublication(this.session, this.options["publication.name"]);
+    const publication = await readPublication(this.session, this.ownership.publication);
     for (const [oid, table] of tables) this.#tables.set(oid, table);
     this.protectedColumns.noteTables([...tables.keys()]);
     const viaRoot = this.options["publish.via.partition.root"];
     this.#captured = this.selection.captured(tables, (table) =>
       publication === null ? viaRoot && this.selection.isSelected(table) : publication.tables.has(table.oid),
     );
-    return { tables, publication, captured: this.#captured };
+    return {
+      tables,
+      publication,
+      captured: this.#captured,
+      // A table that was created between the two queries has been seen, too.
+      lastOid: Math.max(lastOid, [...tables.keys()].at(-1) ?? 0),
+      lsn: await readWalEnd(this.session),
+    };
   }
 
   async #formatContext(relations: readonly Pick<Relation, "columns">[]): Promise<FormatContext> {
@@ -137,7 +148,8 @@ export class Capture {
       const relation = { ...table, identity: definition.identity, columns };
       const lineage = lineageOf(table, tables);
       const protectedAs = this.#protectedAs(relation, lineage, false);
-      const source = { relation, target: table, lineage, details: definition, protectedAs };
+      const shape = this.known.shapeOf(fullName(table));
+      const source = { relation, target: table, lineage, details: definition, protectedAs, shape };
       return [{ table, members, definition, relation, format: new TableFormat(context, source) }];
     });
     this.#warnAbout(targets, tables);
@@ -216,12 +228,16 @@ export class Capture {
     const table = this.#tables.get(relation.oid);
     const lineage = [relation, ...(table === undefined ? [] : lineageOf(table, this.#tables).slice(1))];
     const target = this.selection.targetOf(lineage);
-    if (target === null) return null;
+    if (target === null) {
+      this.known.noteDiscarded(relation.oid);
+      return null;
+    }
     const related = this.protectedColumns.isUsed ? [...lineage, ...this.#partitioned()] : [target];
     await this.#define(related.map(({ oid }) => oid));
     const details = this.#definitions.get(target.oid) ?? null;
     const protectedAs = this.#protectedAs(relation, lineage, table === undefined);
-    const source = { relation, target, lineage, details, protectedAs };
+    const shape = this.known.shapeOf(fullName(target));
+    const source = { relation, target, lineage, details, protectedAs, shape };
     return new TableFormat(await this.#formatContext([relation]), source);
   }
 

@@ -1,48 +1,85 @@
 // adapter: reads tables, columns, types and publications from PostgreSQL's system catalogs.
 import type { PostgresType } from "./column-types.ts";
-import type { RelationColumn, ReplicaIdentity } from "./pgoutput.ts";
+import { parseLsn, type RelationColumn, type ReplicaIdentity } from "./pgoutput.ts";
 import type { Session } from "./session.ts";
 import type { TableDetails } from "./table-format.ts";
-import type { Published, Table } from "./table-selection.ts";
+import { insertsOnlyName, type Publication, type Published, type Table } from "./table-selection.ts";
+
+/** Marks a pair of publications as created, and to be maintained, by the connector. */
+export const insertsOnlyComment = "Maintained by Ottla, for captured tables without a replica identity";
+
+const lineage = (oid: string): string =>
+  `(ARRAY(SELECT relid::oid FROM pg_partition_ancestors(${oid})) || ${oid})`;
+
+const isIdentityIndex = `i.indrelid = c.oid AND i.indimmediate
+  AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END`;
 
 /** The tables that can be published, in order of their OIDs. With `oid`, only it and its ancestors. */
 export async function readTables(session: Session, oid: number | null = null): Promise<Map<number, Table>> {
+  // Attaching a table rewrites the catalog rows of all its columns, but not those of the system columns.
   const tables = await session.query<Table>(
     `SELECT c.oid, n.nspname AS schema, c.relname AS name, i.inhparent AS parent,
-       c.relkind = 'p' AS "isPartitioned"
+       c.relkind = 'p' AS "isPartitioned",
+       c.relispartition AND EXISTS (
+         SELECT FROM pg_attribute a JOIN pg_attribute s USING (attrelid) WHERE attrelid = c.oid
+           AND s.attnum = -1 AND a.attnum > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin) AS "isBornPartition",
+       c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE ${isIdentityIndex}) AS "hasIdentity",
+       pg_stat_get_tuples_inserted(c.oid)::float8 AS inserts,
+       (pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid))::float8 AS changes
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
        LEFT JOIN pg_inherits i ON i.inhrelid = c.oid AND c.relispartition
      WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
        AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-       AND ($1::oid IS NULL OR c.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_ancestors($1)) || $1))
+       AND ($1::oid IS NULL OR c.oid = ANY (${lineage("$1")}))
      ORDER BY c.oid`,
     [oid],
   );
   return new Map(tables.map((table) => [table.oid, table]));
 }
 
-export interface Publication {
-  readonly operations: Readonly<Record<"insert" | "update" | "delete" | "truncate", boolean>>;
-  /** By OID. Partitions are listed either one by one, or as their partitioned table. */
-  readonly tables: ReadonlyMap<number, Published>;
-}
-
 export async function readPublication(session: Session, name: string): Promise<Publication | null> {
-  const [operations] = await session.query<Publication["operations"]>(
-    `SELECT pubinsert AS insert, pubupdate AS update, pubdelete AS delete, pubtruncate AS truncate
+  const names = [name, insertsOnlyName(name)];
+  const [found] = await session.query<Publication["operations"] & { hasInsertsOnly: boolean }>(
+    `SELECT pubinsert AS insert, pubupdate AS update, pubdelete AS delete, pubtruncate AS truncate,
+       EXISTS (SELECT FROM pg_publication WHERE pubname = $2 AND obj_description(oid, 'pg_publication') = $3)
+         AS "hasInsertsOnly"
      FROM pg_publication WHERE pubname = $1`,
-    [name],
+    [...names, insertsOnlyComment],
   );
-  if (operations === undefined) return null;
+  if (found === undefined) return null;
+  const { hasInsertsOnly, ...operations } = found;
+  if (!hasInsertsOnly) names.pop();
+  const listed = await session.query<{ oid: number; name: string }>(
+    `SELECT prrelid AS oid, pubname AS name FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
+     WHERE pubname = ANY ($1)`,
+    [names],
+  );
   // Through JSON, because servers before version 15 have neither column lists nor row filters.
   const tables = await session.query<Published & { oid: number }>(
-    `SELECT c.oid, to_jsonb(p) -> 'attnames' AS columns, to_jsonb(p) ->> 'rowfilter' AS "rowFilter"
+    `SELECT c.oid, to_jsonb(p) -> 'attnames' AS columns, to_jsonb(p) ->> 'rowfilter' AS "rowFilter",
+       p.pubname <> ($1::name[])[1] AS "isInsertOnly", ${lineage("c.oid")} && $2::oid[] AS "isListed"
      FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
        JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
-     WHERE p.pubname = $1`,
-    [name],
+     WHERE p.pubname = ANY ($1::name[]) ORDER BY "isInsertOnly" DESC`,
+    [names, listed.map(({ oid }) => oid)],
   );
-  return { operations, tables: new Map(tables.map((table) => [table.oid, table])) };
+  return {
+    operations,
+    hasInsertsOnly,
+    tables: new Map(tables.map((table) => [table.oid, table])),
+    listed: new Map(listed.map((table) => [table.oid, table.name])),
+  };
+}
+
+export const walEnd =
+  "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END";
+
+export async function readWalEnd(session: Session): Promise<bigint> {
+  return parseLsn((await session.query<{ lsn: string }>(`SELECT ${walEnd} AS lsn`))[0]!.lsn);
+}
+
+export async function readLastOid(session: Session): Promise<number> {
+  return (await session.query<{ oid: number }>("SELECT max(oid) AS oid FROM pg_class"))[0]!.oid;
 }
 
 export interface TableDefinition extends TableDetails {
@@ -77,9 +114,8 @@ export async function readDefinitions(
           'name', a.attname, 'typeOid', a.atttypid::int8, 'typeModifier', a.atttypmod,
           'number', a.attnum, 'isGenerated', a.attgenerated <> '',
           'isIdentity', c.relreplident = 'f' OR EXISTS (
-            SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indimmediate
-              AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])
-              AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END)
+            SELECT FROM pg_index i WHERE ${isIdentityIndex}
+              AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]))
         ) ORDER BY a.attnum), '[]') ${live}) AS columns
      FROM pg_class c WHERE c.oid = ANY ($1::oid[])`,
     [oids],

@@ -74,7 +74,7 @@ const defaults: readonly Case[] = [
 ];
 
 const modes: readonly (readonly [Options, readonly Case[]])[] = [
-  [{}, defaults],
+  [{ "interval.handling.mode": "numeric" }, defaults],
   [
     {
       "decimal.handling.mode": "string",
@@ -154,7 +154,10 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
   it.each([
     ["numeric(5,2)", "NaN", /decimal\.handling\.mode=string/],
     ["timestamp", "294276-01-01", /outside the range/],
-    ["interval", "178000000 years", /interval\.handling\.mode=string/],
+    ["interval", "2000000000 days", /interval\.handling\.mode=string/],
+    ["interval", "1 month", /or numeric to count/],
+    ["varbit", "0010", /leading zeros; set accept\.lossy\.values/],
+    ["int[]", "[0:0]={1}", /bounds; set accept\.lossy\.values/],
     ["int[]", "{{1},{2}}", /several dimensions/],
   ])("refuses the %s %s by name, unless it may become null", async (type, text, remedy) => {
     await using shop = await ChangeFixture.create(
@@ -226,11 +229,11 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
     it("invents no key for a delete that the identity index does not cover", async () => {
       const setup = `${table}; ALTER TABLE t REPLICA IDENTITY USING INDEX t_code_key`;
-      const { summaries, records, warnings } = await capture(setup, changes);
+      const { summaries, records } = await capture(setup, changes, { "accept.stale.rows": "public.t" });
       expect(summaries.join()).toBe("r t 1,u t 1,u t 2,d t");
       expect(envelopeOf(records[3]).before).toEqual({ id: null, code: "a", note: null });
       expect(columnOf(records[3], "id").optional).toBe(true);
-      expect(warnings).toMatch(/deletes have no key/);
+      await expect(capture(setup, changes)).rejects.toThrow(/a delete from public\.t has no key/);
       const keyed = await capture(setup, changes, { "message.key.columns": "other.t:id;public.t:code" });
       expect(keyed.summaries.join()).toBe("r t a,u t a,u t a,d t a,- t a");
     });
@@ -301,12 +304,6 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
     ]);
   });
 
-  it("warns of a deferrable key, which two rows can share within a transaction", async () => {
-    const setup = `CREATE TABLE a (id int PRIMARY KEY DEFERRABLE); ALTER TABLE a REPLICA IDENTITY FULL;
-      CREATE TABLE b (id int PRIMARY KEY, n int NOT NULL CONSTRAINT a_first UNIQUE DEFERRABLE)`;
-    expect((await capture(setup, [])).warnings).toMatch(/^The key of public\.a is deferrable.*$/);
-  });
-
   it("warns if only the partitioned table has REPLICA IDENTITY FULL", async () => {
     const setup = `CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id);
       CREATE TABLE p0 PARTITION OF p FOR VALUES IN (0); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1);
@@ -322,9 +319,11 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
     const changes = [
       "INSERT INTO t VALUES (1); UPDATE t SET a = 1; UPDATE t SET b = 1; DELETE FROM t; TRUNCATE t, other.u",
     ];
-    const plain = await capture(setup, changes, { "schema.exclude.list": "OTHER" });
+    const plain = await capture(setup, changes, {
+      "schema.exclude.list": "OTHER",
+      "skipped.operations": "t",
+    });
     expect(plain.summaries.join()).toBe("c t 1,u t 1,u t 1,d t 1,- t 1");
-    expect(plain.warnings).toMatch(/public\.t was truncated/);
     const { summaries } = await capture(setup, changes, {
       "schema.include.list": "public",
       "skipped.operations": "c",

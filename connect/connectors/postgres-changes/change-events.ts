@@ -1,7 +1,7 @@
 // core: turns rows and their changes into Debezium's change events.
 import type { SourceRecord } from "../../connector.ts";
 import { enumSchema } from "../../data/logical-types.ts";
-import { asOptional, exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";
+import { exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import type { RowMessage, Tuple } from "./pgoutput.ts";
@@ -107,7 +107,7 @@ export class ChangeEvents {
   readonly #options: ChangeOptions;
   readonly #version: string;
   readonly #skipped: ReadonlySet<string>;
-  readonly #envelopes = new WeakMap<TableFormat, { readonly strict: Schema; readonly lenient: Schema }>();
+  readonly #envelopes = new WeakMap<TableFormat, Schema>();
 
   constructor(options: ChangeOptions, version: string) {
     this.#options = options;
@@ -115,8 +115,8 @@ export class ChangeEvents {
     this.#skipped = skippedOperations(options);
   }
 
-  get skipsTruncates(): boolean {
-    return this.#skipped.has("t");
+  skips(operation: Operation): boolean {
+    return this.#skipped.has(operation);
   }
 
   read(format: TableFormat, row: Tuple, origin: Origin): SourceRecord {
@@ -155,20 +155,10 @@ export class ChangeEvents {
     return hasTombstone ? [record, { ...record, value: null, valueSchema: null }] : [record];
   }
 
-  #envelope(format: TableFormat, { before, after }: Change): Schema {
-    let envelopes = this.#envelopes.get(format);
-    if (envelopes === undefined) {
-      const { topic, rowSchema } = format;
-      const fields = rowSchema.fields!.map(({ field, schema }) => ({ field, schema: asOptional(schema) }));
-      envelopes = {
-        strict: envelopeSchema(topic, rowSchema),
-        lenient: envelopeSchema(topic, { ...rowSchema, fields }),
-      };
-      this.#envelopes.set(format, envelopes);
-    }
-    const isComplete =
-      (before === null || format.isComplete(before)) && (after === null || format.isComplete(after));
-    return isComplete ? envelopes.strict : envelopes.lenient;
+  #envelope(format: TableFormat): Schema {
+    if (!this.#envelopes.has(format))
+      this.#envelopes.set(format, envelopeSchema(format.topic, format.rowSchema));
+    return this.#envelopes.get(format)!;
   }
 
   #record(format: TableFormat, change: Change, origin: Origin): SourceRecord {
@@ -206,7 +196,7 @@ export class ChangeEvents {
         ts_us: nowMs * 1_000,
         ts_ns: BigInt(nowMs) * 1_000_000n,
       },
-      valueSchema: this.#envelope(format, change),
+      valueSchema: this.#envelope(format),
       ...(headers && { headers }),
     };
   }

@@ -32,12 +32,16 @@ function patterns(help: string): Option<readonly string[]> {
   return { ...list(help, []), parse: splitPatterns };
 }
 
-function matching(option: Option<string>, pattern: RegExp, expected: string): Option<string> {
+function matching<T>(option: Option<T>, pattern: RegExp, expected: string): Option<T | string> {
   const parse = (given: string): string => {
     if (!pattern.test(given.trim())) throw new Error(expected);
     return given.trim();
   };
   return { ...option, parse };
+}
+
+function withoutDefault<T>(option: Option<T>): Option<T | null> {
+  return { ...option, isRequired: false, importance: "MEDIUM" };
 }
 
 const connection = {
@@ -66,7 +70,7 @@ const connection = {
 const replication = {
   "plugin.name": oneOf("The logical decoding plugin.", ["pgoutput"], "pgoutput"),
   "slot.name": matching(
-    text("The replication slot, which is created if necessary. Each connector needs its own.", "debezium"),
+    text("The connector's own replication slot. By default, it is named after the connector.", null),
     /^[a-z0-9_]{1,63}$/,
     "up to 63 lowercase letters, digits and underscores",
   ),
@@ -76,11 +80,16 @@ const replication = {
     ["trust_offset", "trust_greater_lsn", "trust_slot", "no_validation"],
     "trust_offset",
   ),
-  "publication.name": text("The publication to read.", "dbz_publication"),
-  "publication.autocreate.mode": oneOf(
-    "How to create a missing publication. filtered also adds captured tables to an existing one.",
-    ["all_tables", "filtered", "no_tables", "disabled"],
-    "all_tables",
+  "publication.name": text(
+    "The publication to read. By default, dbz_publication if it exists, or else one named after the slot.",
+    null,
+  ),
+  "publication.autocreate.mode": withoutDefault(
+    oneOf(
+      "How to create a missing publication: by default, for the captured tables. filtered also adds them " +
+        "to a publication that the connector has not created.",
+      ["all_tables", "filtered", "no_tables", "disabled"],
+    ),
   ),
   "publish.via.partition.root": flag(
     "Create the publication so that changes to partitions carry the name of their partitioned table.",
@@ -142,7 +151,15 @@ const events = {
   ),
   "topic.delimiter": text("Separates the parts of a topic name.", "."),
   "tombstones.on.delete": flag("Emit a tombstone after each delete event.", true),
-  "skipped.operations": list("Operations to omit: c, u, d and t (truncate), or none.", ["t"]),
+  "skipped.operations": list(
+    "Operations to omit: c, u, d and t (truncate), or none. If it is not set, a truncate stops the task.",
+    [],
+  ),
+  "accept.stale.rows": list(
+    "Tables (schema.table), or single events as the error names them, that may leave stale rows downstream.",
+    [],
+  ),
+  "accept.lossy.values": flag("Drop the lower bounds of arrays and the leading zeros of varbit.", false),
   "skip.messages.without.change": flag(
     "Omit updates that change no captured column. Requires REPLICA IDENTITY FULL.",
     false,
@@ -162,10 +179,12 @@ const events = {
     ["adaptive", "adaptive_time_microseconds", "microseconds", "nanoseconds", "isostring", "connect"],
     "adaptive",
   ),
-  "interval.handling.mode": oneOf(
-    "Intervals as microseconds, which approximates months, or as exact ISO 8601 strings.",
-    ["numeric", "string"],
-    "numeric",
+  "interval.handling.mode": withoutDefault(
+    oneOf(
+      "Intervals as microseconds (the default) or as ISO 8601 strings. Months stop the task unless it is " +
+        "set: numeric counts them as 30.4375 days.",
+      ["numeric", "string"],
+    ),
   ),
   "binary.handling.mode": oneOf(
     "How to represent bytea.",

@@ -194,6 +194,10 @@ function intervalType(options: ChangeOptions): ColumnType {
   }
   const parse = (text: string): number | bigint => {
     const parts = partsOf(text);
+    if (options["interval.handling.mode"] === null && parts?.slice(0, 2).some((part) => part !== "0")) {
+      const remedy = "set interval.handling.mode=string, or numeric to count 30.4375 days";
+      throw new DataError(`a month has no fixed number of microseconds; ${remedy}`);
+    }
     if (parts !== undefined) {
       const seconds = Decimal.parse(parts[5]!).withScale(6).unscaled;
       const micros = microsPer.reduce((sum, unit, index) => sum + unit * BigInt(parts[index]!), seconds);
@@ -204,9 +208,15 @@ function intervalType(options: ChangeOptions): ColumnType {
   return { schema: debezium.microDuration, parse };
 }
 
-function bitsType(length: number): ColumnType {
+function requireLossy(options: ChangeOptions, what: string): void {
+  if (options["accept.lossy.values"]) return;
+  throw new DataError(`its schema has no room for ${what}; set accept.lossy.values=true to drop them`);
+}
+
+function bitsType(options: ChangeOptions, length: number, isVarying: boolean): ColumnType {
   if (length === 1) return { schema: { type: "boolean" }, parse: (text) => text === "1" };
   const parse = (text: string): Uint8Array => {
+    if (isVarying && text.startsWith("0")) requireLossy(options, "leading zeros");
     const bytes = bitsValue(text);
     // Like Java's BitSet, Debezium leaves out the high bytes that are zero.
     return bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 1);
@@ -227,15 +237,17 @@ function hstoreType(options: ChangeOptions): ColumnType {
   return { schema, parse: (text) => Object.fromEntries(entries(text)) };
 }
 
-function arrayType(item: ColumnType, delimiter: string): ColumnType {
-  const parse = (text: string): unknown[] =>
-    parsePostgresArray(text, delimiter).map((element) => {
+function arrayType(options: ChangeOptions, item: ColumnType, delimiter: string): ColumnType {
+  const parse = (text: string): unknown[] => {
+    if (text.startsWith("[")) requireLossy(options, "the array's bounds");
+    return parsePostgresArray(text, delimiter).map((element) => {
       if (typeof element === "string") return item.parse(element);
       if (element === null) return null;
       throw new DataError(
         "the array has several dimensions; declare the column with them, as in integer[][]",
       );
     });
+  };
   return { schema: { type: "array", items: asOptional(item.schema) }, parse };
 }
 
@@ -264,7 +276,7 @@ function builtInType(context: TypeContext, name: string, modifier: number): Colu
       return intervalType(options);
     case "bit":
     case "varbit":
-      return bitsType(modifier);
+      return bitsType(options, modifier, name === "varbit");
     default:
       return textTypes.test(name) ? textType : simpleTypes.get(name);
   }
@@ -282,7 +294,8 @@ export function columnType(context: TypeContext, oid: number, modifier: number):
   // The type has been dropped since the change was made.
   if (type === undefined) return textType;
   if (type.base !== 0) return columnType(context, type.base, type.baseModifier);
-  if (type.element !== 0) return arrayType(columnType(context, type.element, modifier), type.delimiter);
+  if (type.element !== 0)
+    return arrayType(options, columnType(context, type.element, modifier), type.delimiter);
   if (type.labels !== null) return verbatim(enumSchema(type.labels));
   const known = type.isBuiltIn
     ? builtInType(context, type.name, modifier)

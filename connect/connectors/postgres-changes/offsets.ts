@@ -5,10 +5,12 @@
 // themselves cannot serve as offsets, because transactions interleave in the WAL.
 //
 // During a snapshot: {snapshot_table, snapshot_key}, and `lsn` is named `snapshot_lsn`.
+//
+// Both also have `slot`, `known_tables` and, if columns are masked, `protected_columns`.
 import type { SourceOffset } from "../../connector.ts";
 import { exactNumber } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
-import type { Begin } from "./pgoutput.ts";
+import type { Begin, Message } from "./pgoutput.ts";
 
 /** A transaction of which some changes have been emitted. */
 export type PartialTransaction =
@@ -140,6 +142,12 @@ export class StreamProgress {
   get offset(): SourceOffset {
     const partial = this.#transaction && { count: this.#count, commitLsn: this.#transaction.commitLsn };
     return streamOffset({ lsn: this.#lsn, partial });
+  }
+
+  /** Whether this message shows that all transactions that committed before `lsn` have been read. */
+  hasPassed(lsn: bigint, next: Message): boolean {
+    if (this.isInTransaction) return false;
+    return next.tag === "begin" ? next.commitLsn >= lsn : next.tag === "keepalive" && next.lsn >= lsn;
   }
 
   begin(transaction: Begin): void {

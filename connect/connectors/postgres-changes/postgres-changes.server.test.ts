@@ -352,7 +352,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
 
     it("names the statement that it may not run", async () => {
       await using shop = await shopWith(two, null);
-      await expect(shop.run()).rejects.toThrow('run: CREATE PUBLICATION "dbz_publication" FOR ALL TABLES');
+      await expect(shop.run()).rejects.toThrow(/run: CREATE PUBLICATION "ottla_shop\d+" FOR TABLE ONLY/);
       await shop.db.sql("CREATE PUBLICATION dbz_publication FOR TABLE t");
       for (const mode of ["filtered", "disabled"]) {
         const options = { "table.include.list": "public.t,public.u", "publication.autocreate.mode": mode };
@@ -372,12 +372,11 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       const { offset } = await shop.run({ ...filtered, "table.include.list": "public.t" });
       await using reader = shop.start({ ...filtered, "table.include.list": "public.[tuv]{1,2}" }, offset);
       await reader.drain();
-      await shop.db.sql(
-        "INSERT INTO u VALUES (1); CREATE TABLE v (id int PRIMARY KEY); ALTER TABLE v OWNER TO reader",
-      );
-      const records = await reader.until(() => reader.hasWarned(/public\.v was added/));
+      await shop.db.sql(`INSERT INTO u VALUES (1); CREATE TABLE v (id int PRIMARY KEY);
+        INSERT INTO v VALUES (1); ALTER TABLE v OWNER TO reader`);
+      const records = await reader.take(2);
       await shop.db.sql("INSERT INTO v VALUES (2)");
-      expect([...records.map(summary), ...(await reader.summaries())]).toEqual(["c u 1", "c v 2"]);
+      expect([...records.map(summary), ...(await reader.summaries())]).toEqual(["c u 1", "r v 1", "c v 2"]);
     });
 
     it("applies the publication's row filter and column list to the snapshot", async () => {
@@ -408,8 +407,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await using reader = shop.start({ "table.include.list": "public.p", "skipped.operations": "none" });
       await reader.drain();
       await shop.db.sql("TRUNCATE p1");
-      expect(await reader.summaries()).toEqual([]);
-      expect(reader.hasWarned(/A partition of public\.p was truncated/)).toBe(true);
+      await expect(reader.drain()).rejects.toThrow(/a partition of public\.p was truncated/);
     });
 
     it("captures a table that is attached as a partition while it runs", async () => {
@@ -417,13 +415,17 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await using reader = shop.start({ "table.include.list": "public.p" });
       await reader.drain();
       await shop.db.sql("ALTER TABLE p ATTACH PARTITION p3 DEFAULT; INSERT INTO p VALUES (21)");
-      expect(await reader.summaries()).toEqual(["c p 21"]);
+      expect((await reader.take(2)).map(summary)).toEqual(["c p 21", "r p 21"]);
       expect(reader.hasWarned(/Set publish_via_partition_root/)).toBe(true);
     });
 
     it("keeps the changes of a partition that is dropped before they are read", async () => {
       await using shop = await shopWith(partitioned, null);
-      const options = { "database.user": "admin", "table.include.list": "public.p" };
+      const options = {
+        "database.user": "admin",
+        "table.include.list": "public.p",
+        "accept.stale.rows": "public.p",
+      };
       const { offset } = await shop.run(options);
       await shop.db.sql("INSERT INTO p VALUES (2)");
       await shop.db.sql("DROP TABLE p1");

@@ -7,18 +7,19 @@ import {
   type Problems,
   type Source,
   type SourceContext,
+  type SourceOffset,
   type SourceRecord,
   source,
 } from "../../connector.ts";
 import { ConfigError, fullMessage } from "../../errors.ts";
-import { requestBackfill } from "./backfill.ts";
+import { Backfill, requestBackfill } from "./backfill.ts";
 import { Capture } from "./capture.ts";
 import { type ChangeOptions, changeOptions } from "./change-options.ts";
 import { readOffset, type StoredState, streamOffset } from "./offsets.ts";
 import { preparePublication } from "./publication.ts";
 import { Session, type SessionContext } from "./session.ts";
 import { createSlot, resumeSlot } from "./slot.ts";
-import { beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
+import { awaitWriters, beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
 import { streamChanges } from "./streaming.ts";
 
 type Context = SourceContext<ChangeOptions>;
@@ -32,18 +33,25 @@ function requireLogicalWal({ server }: Capture): void {
   throw new Error(`the server has wal_level=${server.walLevel}; set wal_level=logical and restart it`);
 }
 
-async function* withProtectedColumns({ protectedColumns }: Capture, batches: Batches): Batches {
-  if (!protectedColumns.isUsed) return yield* batches;
+/** Adds to each offset what the connector has to remember besides its position. */
+async function* withState(capture: Capture, batches: Batches, backfill: Backfill | null): Batches {
+  const { protectedColumns, ownership, known } = capture;
+  const completed = (offset: SourceOffset): SourceOffset => {
+    if (backfill === null) return offset;
+    // The stream's offsets have the state as of their own change.
+    const state = "known_tables" in offset ? {} : { ...backfill.fields, known_tables: known.text };
+    return { ...offset, ...state, slot: ownership.slot };
+  };
   for await (const records of batches) {
     yield records.map((record) =>
-      record.offset === undefined ? record : { ...record, offset: protectedColumns.addTo(record.offset) },
+      record.offset ? { ...record, offset: protectedColumns.addTo(completed(record.offset)) } : record,
     );
   }
 }
 
 async function* snapshotOnly(context: Context, { snapshot, position }: StoredState): Batches {
   if (position !== null) {
-    const name = context.options["slot.name"];
+    const name = context.options["slot.name"] ?? context.offset.slot ?? "debezium";
     context.warn(`snapshot.mode=initial_only does not read the slot ${name}. Drop it, or it retains WAL.`);
   }
   if (snapshot === "complete") return;
@@ -51,27 +59,35 @@ async function* snapshotOnly(context: Context, { snapshot, position }: StoredSta
   const capture = await Capture.open(session, context);
   await beginSnapshot(session, null);
   capture.requireProtection(await capture.targets(await capture.survey()));
-  yield* withProtectedColumns(capture, readSnapshot(capture, position, snapshot, context.log));
+  yield* withState(capture, readSnapshot(capture, position, snapshot, context.log), null);
 }
 
 async function* snapshotAndStream(context: Context, stored: StoredState): Batches {
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
   requireLogicalWal(capture);
-  yield* withProtectedColumns(capture, readWithSlot(context, capture, stored));
+  const backfill = new Backfill(capture, context);
+  yield* withState(capture, readWithSlot(context, capture, backfill, stored), backfill);
 }
 
-async function* readWithSlot(context: Context, capture: Capture, stored: StoredState): Batches {
+async function* readWithSlot(
+  context: Context,
+  capture: Capture,
+  backfill: Backfill,
+  stored: StoredState,
+): Batches {
   const { options, signal, log, warn } = context;
-  const { session } = capture;
+  const { session, ownership, known } = capture;
   const mode = options["snapshot.mode"];
   const resumed = await resumeSlot(capture, stored);
   // What a snapshot without a slot has read cannot be joined to a stream.
   const previous = resumed.hasGap || stored.position === null ? null : stored.snapshot;
+  const resumes = previous !== null && previous !== "complete";
   const readsRows = mode !== "no_data" && mode !== "never";
   const needsSnapshot =
-    readsRows && (previous !== "complete" || (mode === "always" && !snapshotTaken.has(signal)));
-  if (!readsRows && stored.snapshot !== null && previous !== "complete") {
+    (resumes && known.pending.length > 0) ||
+    (readsRows && (previous !== "complete" || (mode === "always" && !snapshotTaken.has(signal))));
+  if (!needsSnapshot && stored.snapshot !== null && previous !== "complete") {
     warn(
       `Rows may be missing: the last snapshot was unfinished or had no slot, and snapshot.mode is ${mode}.`,
     );
@@ -79,23 +95,28 @@ async function* readWithSlot(context: Context, capture: Capture, stored: StoredS
   const survey = await capture.survey();
   const targets = await capture.targets(survey);
   capture.requireProtection(targets);
+  if (needsSnapshot && !resumes) known.noteSnapshot(survey.lsn);
   if (needsSnapshot) await checkReadable(capture, survey, targets);
   if (survey.publication === null && resumed.position !== null) {
-    warn(`The slot cannot deliver changes from before the creation of ${options["publication.name"]}.`);
+    warn(`The slot cannot deliver changes from before the creation of ${ownership.publication}.`);
   }
-  await preparePublication(capture, survey);
+  const published = await preparePublication(capture, survey);
+  if (stored.position === null) known.adopt(published, []);
+  else known.adopt(survey, targets);
   const position =
     resumed.position ??
-    (await createSlot(context, needsSnapshot ? (name) => beginSnapshot(session, name) : null));
+    (await createSlot(
+      context,
+      ownership.slot,
+      needsSnapshot ? (name) => beginSnapshot(session, name) : null,
+    ));
   if (needsSnapshot) {
     // An existing slot is kept: it has the deletes of rows that were emitted before.
-    if (resumed.position !== null) await beginSnapshot(session, null);
-    for await (const records of readSnapshot(
-      capture,
-      position,
-      previous === "complete" ? null : previous,
-      log,
-    )) {
+    if (resumed.position !== null) {
+      await awaitWriters(capture, context.stalled);
+      await beginSnapshot(session, null);
+    }
+    for await (const records of readSnapshot(capture, position, resumes ? previous : null, log)) {
       if (readOffset(records.at(-1)!.offset!).snapshot === "complete") snapshotTaken.add(signal);
       yield records;
     }
@@ -103,7 +124,7 @@ async function* readWithSlot(context: Context, capture: Capture, stored: StoredS
     // With a stored offset, a later start can detect that the slot is missing.
     yield [{ offset: streamOffset(position) }];
   }
-  yield* streamChanges(context, capture, position);
+  yield* streamChanges(context, capture, backfill, position);
 }
 
 async function check(context: SessionContext): Promise<Problems> {

@@ -41,13 +41,14 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
     await using reader = running.start({ "column.exclude.list": "public.t.card" });
     await reader.drain();
     await running.db.sql(change);
-    expect(rowsOf(await reader.drain())).toEqual(["n"]);
+    // A table with a new name gets a snapshot, which may repeat the row.
+    expect([...new Set(rowsOf(await reader.drain()))]).toEqual(["n"]);
 
     await using stopped = await ChangeFixture.create(server, setup);
     const options = { [mask]: "public.t.card" };
     const { offset } = await stopped.run(options);
     await stopped.db.sql(change);
-    expect(rowsOf((await stopped.run(options, offset)).records)).toEqual(["***,n"]);
+    expect([...new Set(rowsOf((await stopped.run(options, offset)).records))]).toEqual(["***,n"]);
   });
 
   it("follows a column whose name another takes, until its pattern is removed", async () => {

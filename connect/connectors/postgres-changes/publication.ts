@@ -1,9 +1,21 @@
-// adapter: creates or extends the publication, and reports captured tables whose changes it does not send.
+// adapter: creates and maintains the publication, and reports tables that it omits or blocks.
+//
+// PostgreSQL rejects the updates and deletes of a table without a replica identity if they are published. The
+// connector therefore keeps such tables in a second publication, for inserts only.
 import { fullMessage } from "../../errors.ts";
-import type { Capture, Survey } from "./capture.ts";
-import { readDefinitions } from "./catalog.ts";
+import type { Capture } from "./capture.ts";
+import { insertsOnlyComment, readDefinitions } from "./catalog.ts";
+import { claimPublication } from "./ownership.ts";
 import { sqlStateOf } from "./session.ts";
-import { fullName, lineageOf, sqlIdentifier, sqlName, type Table } from "./table-selection.ts";
+import {
+  fullName,
+  insertsOnlyName,
+  lineageOf,
+  type Survey,
+  sqlIdentifier,
+  sqlName,
+  type Table,
+} from "./table-selection.ts";
 
 const insufficientPrivilege = "42501";
 
@@ -18,13 +30,16 @@ function rootsOf({ selection }: Capture, { tables }: Survey, members: readonly T
   return [...new Set(roots)].filter((table) => table !== undefined);
 }
 
+/** The tables that have no replica identity, or a partition without one. */
+function withoutIdentity({ tables }: Survey): Set<Table> {
+  const parents = new Set([...tables.values()].map(({ parent }) => parent));
+  const lacking = [...tables.values()].filter(({ oid, hasIdentity }) => !hasIdentity && !parents.has(oid));
+  return new Set(lacking.flatMap((table) => lineageOf(table, tables)));
+}
+
 function createStatement(capture: Capture, survey: Survey): string {
-  const { options } = capture;
+  const { options, ownership } = capture;
   const mode = options["publication.autocreate.mode"];
-  const roots = rootsOf(capture, survey, [...survey.tables.values()]);
-  const listsTables = mode !== "no_tables" && roots.length > 0;
-  const scope =
-    mode === "all_tables" ? " FOR ALL TABLES" : listsTables ? ` FOR TABLE ${tableList(roots)}` : "";
   // If only partitioned tables are selected, changes should be published under their names: a partition may
   // be gone by the time its changes are read.
   const partitions = survey.captured.filter(({ table }) => table.parent !== null);
@@ -33,14 +48,30 @@ function createStatement(capture: Capture, survey: Survey): string {
     (table) => table.parent !== null && capture.selection.isExcluded(table),
   );
   const viaRoot = options["publish.via.partition.root"] || (namesRoots && !excludesSome);
-  const parameters = viaRoot ? " WITH (publish_via_partition_root = true)" : "";
-  return `CREATE PUBLICATION ${sqlIdentifier(options["publication.name"])}${scope}${parameters}`;
+  const statement = (name: string, scope: string, ...more: readonly string[]): string => {
+    const parameters = [...more, ...(viaRoot ? ["publish_via_partition_root = true"] : [])].join(", ");
+    return `CREATE PUBLICATION ${sqlIdentifier(name)}${scope}${parameters && ` WITH (${parameters})`}`;
+  };
+  if (mode === "all_tables") return statement(ownership.publication, " FOR ALL TABLES");
+  if (mode === "no_tables") return statement(ownership.publication, "");
+  const lacking = withoutIdentity(survey);
+  const roots = rootsOf(capture, survey, [...survey.tables.values()]);
+  const scope = (isLacking: boolean): string => {
+    const tables = roots.filter((table) => lacking.has(table) === isLacking);
+    return tables.length === 0 ? "" : ` FOR TABLE ${tableList(tables)}`;
+  };
+  const insertsOnly = insertsOnlyName(ownership.publication);
+  return [
+    statement(ownership.publication, scope(false)),
+    statement(insertsOnly, scope(true), "publish = 'insert, truncate'"),
+    `COMMENT ON PUBLICATION ${sqlIdentifier(insertsOnly)} IS '${insertsOnlyComment}'`,
+  ].join("; ");
 }
 
 async function create(capture: Capture, survey: Survey): Promise<void> {
-  const { options, session } = capture;
+  const { options, session, ownership } = capture;
   const statement = createStatement(capture, survey);
-  const missing = `the publication ${options["publication.name"]} does not exist`;
+  const missing = `the publication ${ownership.publication} does not exist`;
   if (options["publication.autocreate.mode"] === "disabled") {
     throw new Error(`${missing}; have the owner of the tables run: ${statement}`);
   }
@@ -51,27 +82,31 @@ async function create(capture: Capture, survey: Survey): Promise<void> {
   });
 }
 
-function addStatement({ options }: Capture, tables: readonly Table[]): string {
-  return `ALTER PUBLICATION ${sqlIdentifier(options["publication.name"])} ADD TABLE ${tableList(tables)}`;
-}
+const alter = (publication: string, action: "ADD" | "DROP", tables: readonly Table[]): string =>
+  `ALTER PUBLICATION ${sqlIdentifier(publication)} ${action} TABLE ${tableList(tables)}`;
 
-/** Returns whether the publication has changed. Tables are never removed: others may be reading it. */
-async function addMissingTables(capture: Capture, survey: Survey): Promise<boolean> {
-  const { options, session, warn } = capture;
-  const { tables, publication, captured } = survey;
-  const missing = captured
+/** Returns whether the publication has changed. One that the connector has not created only gains tables. */
+async function updateTables(capture: Capture, survey: Survey): Promise<boolean> {
+  const { options, session, ownership } = capture;
+  const { tables, publication } = survey;
+  const mode = options["publication.autocreate.mode"];
+  const isOwn = publication!.hasInsertsOnly && ownership.otherReader === null;
+  if (mode !== "filtered" && !(mode === null && isOwn)) return false;
+  const lacking = withoutIdentity(survey);
+  const roots = new Set(rootsOf(capture, survey, [...tables.values()]));
+  const unpublished = survey.captured
     .map(({ table }) => table)
-    .filter((table) => !lineageOf(table, tables).some(({ oid }) => publication?.tables.has(oid)));
-  if (missing.length === 0 || options["publication.autocreate.mode"] !== "filtered") return false;
+    .filter((table) => !lineageOf(table, tables).some(({ oid }) => publication!.tables.has(oid)));
   let hasChanged = false;
-  for (const root of rootsOf(capture, survey, missing)) {
+  for (const table of isOwn ? tables.values() : rootsOf(capture, survey, unpublished)) {
+    const from = publication!.listed.get(table.oid);
+    const fitting = lacking.has(table) ? insertsOnlyName(ownership.publication) : ownership.publication;
+    const to = roots.has(table) ? fitting : undefined;
+    if (from === to || (lacking.has(table) && !publication!.hasInsertsOnly)) continue;
     try {
-      await session.query(addStatement(capture, [root]));
+      // Both statements are one transaction.
+      await session.query([from && alter(from, "DROP", [table]), to && alter(to, "ADD", [table])].join(";"));
       hasChanged = true;
-      warn(
-        `${fullName(root)} was added to the publication ${options["publication.name"]}. Its changes are ` +
-          "captured from now on; the rows that it already has require a new snapshot.",
-      );
     } catch (error) {
       // The table may have been dropped meanwhile. Otherwise it is reported as unpublished.
       if (![insufficientPrivilege, "42P01"].includes(sqlStateOf(error))) throw error;
@@ -85,15 +120,17 @@ function unpublishedMessage(capture: Capture, survey: Survey, missing: readonly 
   const isViaRoot = missing.some((table) =>
     lineageOf(table, survey.tables).some(({ oid }) => survey.publication?.tables.has(oid)),
   );
+  const { publication } = capture.ownership;
+  const identity = missing.every(({ hasIdentity }) => hasIdentity) ? "" : "give them a replica identity and ";
+  const statement = alter(publication, "ADD", rootsOf(capture, survey, missing));
   const remedy = isViaRoot
     ? "it publishes partitions under the name of their partitioned table, so include that table"
-    : `exclude them, or have their owner run: ${addStatement(capture, rootsOf(capture, survey, missing))}`;
-  const publication = capture.options["publication.name"];
+    : `exclude them, or have their owner ${identity}run: ${statement}`;
   return `the publication ${publication} does not send the changes to ${names}; ${remedy}`;
 }
 
 function warnAboutGaps(capture: Capture, survey: Survey): void {
-  const { options, selection, warn } = capture;
+  const { options, selection, warn, ownership } = capture;
   const missing = survey.captured.filter(({ publishedAs }) => publishedAs === null).map(({ table }) => table);
   if (missing.length > 0)
     warn(`Some tables are not streamed: ${unpublishedMessage(capture, survey, missing)}`);
@@ -113,7 +150,17 @@ function warnAboutGaps(capture: Capture, survey: Survey): void {
   for (const [operation, isPublished] of Object.entries(survey.publication?.operations ?? {})) {
     const code = operation === "insert" ? "c" : operation[0]!;
     if (isPublished || options["skipped.operations"].includes(code)) continue;
-    warn(`The publication ${options["publication.name"]} does not publish ${operation} operations.`);
+    warn(`The publication ${ownership.publication} does not publish ${operation} operations.`);
+  }
+  if (!survey.publication?.operations.update && !survey.publication?.operations.delete) return;
+  for (const table of survey.tables.values()) {
+    const published = lineageOf(table, survey.tables).map(({ oid }) => survey.publication!.tables.get(oid));
+    if (table.hasIdentity || table.isPartitioned || !published.some((each) => each?.isInsertOnly === false))
+      continue;
+    warn(
+      `${fullName(table)} has no replica identity, so PostgreSQL rejects its updates and deletes while ` +
+        `it is in the publication ${ownership.publication}. Add a primary key, or set REPLICA IDENTITY FULL.`,
+    );
   }
 }
 
@@ -136,11 +183,6 @@ async function warnAboutIdentities(
           "not. Set it there too, or old rows and the keys of deletes can have null in place of values.",
       );
     }
-    if (definitions.get(table.oid)?.columns.some(({ isIdentity }) => isIdentity) !== false) continue;
-    warn(
-      `${fullName(table)} has no replica identity, so PostgreSQL rejects updates and deletes while it is ` +
-        "published. Add a primary key, or use REPLICA IDENTITY FULL.",
-    );
   }
 }
 
@@ -148,9 +190,9 @@ async function warnAboutIdentities(
  * Runs before the slot is created, because a slot cannot read changes that predate the publication.
  * Throws if an entry of table.include.list would never produce a change.
  */
-export async function preparePublication(capture: Capture, before: Survey): Promise<void> {
+export async function preparePublication(capture: Capture, before: Survey): Promise<Survey> {
   if (before.publication === null) await create(capture, before);
-  else await addMissingTables(capture, before);
+  else await updateTables(capture, before);
   const survey = await capture.survey();
   const namesOf = (table: Table): string[] => lineageOf(table, survey.tables).map(fullName);
   const { included } = capture.selection;
@@ -166,19 +208,20 @@ export async function preparePublication(capture: Capture, before: Survey): Prom
   if (missing.length > 0 && capture.options["publication.autocreate.mode"] !== "no_tables") {
     throw new Error(unpublishedMessage(capture, survey, missing));
   }
+  await claimPublication(capture.session, capture.ownership);
   warnAboutGaps(capture, survey);
   await warnAboutIdentities(capture, survey);
+  return survey;
 }
 
 /** Runs periodically. It only warns, so that one new table does not stop the others. */
-export async function reviewPublication(capture: Capture): Promise<void> {
+export async function reviewPublication(capture: Capture): Promise<{ survey: Survey; hasChanged: boolean }> {
   let survey = await capture.survey();
   if (survey.publication === null) {
-    throw new Error(`the publication ${capture.options["publication.name"]} has been dropped`);
+    throw new Error(`the publication ${capture.ownership.publication} has been dropped`);
   }
-  if (await addMissingTables(capture, survey)) {
-    survey = await capture.survey();
-    await warnAboutIdentities(capture, survey);
-  }
+  const hasChanged = await updateTables(capture, survey);
+  if (hasChanged) survey = await capture.survey();
   warnAboutGaps(capture, survey);
+  return { survey, hasChanged };
 }

@@ -45,16 +45,16 @@ export class ReplicationStream implements Disposable {
   }
 
   /** Resolves once the slot belongs to this connection. */
-  async start(lsn: bigint): Promise<void> {
+  async start(slot: string, publications: readonly string[], lsn: bigint): Promise<void> {
     const { options } = this.#context;
-    const publication = sqlIdentifier(options["publication.name"]).replaceAll("'", "''");
+    const names = publications.map(sqlIdentifier).join(",").replaceAll("'", "''");
     const started = Promise.withResolvers<void>();
     this.#connection.once("replicationStart", () => started.resolve());
     this.#connection.on("copyData", ({ chunk }: { chunk: Buffer }) => this.#receive(chunk));
     const ended = this.#session
       .query(
-        `START_REPLICATION SLOT "${options["slot.name"]}" LOGICAL ${lsnText(lsn)} ` +
-          `(proto_version '1', publication_names '${publication}')`,
+        `START_REPLICATION SLOT ${sqlIdentifier(slot)} LOGICAL ${lsnText(lsn)} ` +
+          `(proto_version '1', publication_names '${names}')`,
       )
       .then(
         () => this.#fail(retriable("the server has ended the replication")),

@@ -38,6 +38,13 @@ export interface SessionContext {
   readonly options: ChangeOptions;
   readonly signal: AbortSignal;
   readonly warn: (message: string) => void;
+  readonly connector?: string | undefined;
+}
+
+/** How the connector appears in pg_stat_activity, which keeps 63 ASCII characters. */
+export function applicationName(context: Pick<SessionContext, "options" | "connector">): string {
+  const name = `ottla ${context.connector ?? ""} ${context.options["topic.prefix"]}`;
+  return name.replace(/[^ -~]/g, "?").slice(0, 63);
 }
 
 export class Session implements AsyncDisposable {
@@ -54,10 +61,8 @@ export class Session implements AsyncDisposable {
   }
 
   /** The connection ends when `signal` is aborted, even during a query. */
-  static async open(
-    { options, signal, warn }: SessionContext,
-    kind: "sql" | "replication",
-  ): Promise<Session> {
+  static async open(context: SessionContext, kind: "sql" | "replication"): Promise<Session> {
+    const { options, signal, warn } = context;
     const tlsParameters = {
       sslmode: options["database.sslmode"],
       sslrootcert: options["database.sslrootcert"],
@@ -77,7 +82,9 @@ export class Session implements AsyncDisposable {
     for (const warning of address.tls.warnings) warn(warning);
     const place = `${address.host}:${address.port}/${address.database}`;
     const extra =
-      kind === "sql" ? { query_timeout: options["database.query.timeout.ms"] } : { replication: "database" };
+      kind === "sql"
+        ? { query_timeout: options["database.query.timeout.ms"] }
+        : { replication: "database", application_name: applicationName(context) };
     const { client } = await connectPostgres(address, extra as object).catch((error: unknown) => {
       throw connectFailure(place, error);
     });

@@ -1,6 +1,7 @@
 // adapter: the replication slot, and whether it still has every change after the stored offset.
 import { ConfigError, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
+import { walEnd } from "./catalog.ts";
 import type { Position, StoredState } from "./offsets.ts";
 import { lsnText, parseLsn } from "./pgoutput.ts";
 import { Session, type SessionContext } from "./session.ts";
@@ -26,13 +27,11 @@ interface SlotRow {
 }
 
 /** Throws ConfigError if the slot has been created for something else. */
-export async function readSlot({ session, options }: Capture): Promise<Slot | null> {
-  const name = options["slot.name"];
+export async function readSlot({ session, options, ownership }: Capture): Promise<Slot | null> {
+  const name = ownership.slot;
   const [row] = await session.query<SlotRow>(
     `SELECT confirmed_flush_lsn AS confirmed, wal_status AS status, active_pid AS reader, plugin, database,
-       database = current_database() AS "isHere",
-       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END
-         AS "walEnd"
+       database = current_database() AS "isHere", ${walEnd} AS "walEnd"
      FROM pg_replication_slots WHERE slot_name = $1`,
     [name],
   );
@@ -42,21 +41,16 @@ export async function readSlot({ session, options }: Capture): Promise<Slot | nu
       row.plugin === null ? "physical replication" : `${row.plugin} in the database ${row.database}`;
     throw new ConfigError(`the slot ${name} is for ${use}; choose another slot.name`, "slot.name");
   }
-  const { confirmed, status, reader, walEnd } = row;
-  return {
-    confirmed: parseLsn(confirmed ?? "0/0"),
-    isLost: status === "lost",
-    reader,
-    walEnd: parseLsn(walEnd),
-  };
+  const confirmed = parseLsn(row.confirmed ?? "0/0");
+  return { confirmed, isLost: row.status === "lost", reader: row.reader, walEnd: parseLsn(row.walEnd) };
 }
 
 /** Starts the transaction of a snapshot, if there is one, while the slot's own snapshot is still valid. */
 export async function createSlot(
   context: SessionContext & { readonly stalled: (reason: string | null) => void },
+  name: string,
   importSnapshot: ((name: string) => Promise<void>) | null,
 ): Promise<Position> {
-  const name = context.options["slot.name"];
   await using creator = await Session.open(context, "replication");
   const reason = `waiting for the server's open transactions to end before creating the slot ${name}`;
   const snapshot = importSnapshot === null ? "NOEXPORT_SNAPSHOT" : "EXPORT_SNAPSHOT";
@@ -100,8 +94,9 @@ export interface Resumption {
 
 /** Decides where to stream from. Throws if changes are missing and the configuration does not accept that. */
 export async function resumeSlot(capture: Capture, stored: StoredState): Promise<Resumption> {
-  const { options, session, warn } = capture;
-  const name = options["slot.name"];
+  const { options, session, warn, ownership } = capture;
+  if (ownership.conflict !== null) throw ownership.conflict;
+  const name = ownership.slot;
   const slot = await readSlot(capture);
   if (slot !== null && slot.reader !== null) {
     throw retriable(

@@ -1,12 +1,13 @@
 // adapter: reads the rows that the tables already have, in primary key order so that it can be resumed.
+import { setTimeout as delay } from "node:timers/promises";
 import type { SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
-import type { Capture, Survey, Target } from "./capture.ts";
+import type { Capture, Target } from "./capture.ts";
 import type { Origin } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
 import { type Session, sqlStateOf } from "./session.ts";
-import { fullName, NameList, sqlIdentifier, sqlName } from "./table-selection.ts";
+import { fullName, NameList, type Survey, sqlIdentifier, sqlName } from "./table-selection.ts";
 
 export interface TableQuery {
   readonly target: Target;
@@ -63,6 +64,13 @@ export function queryOf(capture: Capture, survey: Survey, target: Target): Table
 
 function queriesOf(capture: Capture, survey: Survey, targets: readonly Target[]): TableQuery[] {
   const { options, warn } = capture;
+  const { pending } = capture.known;
+  if (pending.length > 0) {
+    return targets.flatMap((target) => {
+      const members = target.members.filter(({ table }) => pending.includes(table.oid));
+      return members.length === 0 ? [] : queryOf(capture, survey, { ...target, members });
+    });
+  }
   const names = targets.map(({ table }) => fullName(table));
   const listed = new NameList(
     "snapshot.include.collection.list",
@@ -100,6 +108,26 @@ export async function checkReadable(
   targets: readonly Target[],
 ): Promise<void> {
   for (const query of queriesOf(capture, survey, targets)) await select(capture, query, 0);
+}
+
+/** A transaction that wrote to a table before it was published must be visible to the table's snapshot. */
+export async function awaitWriters(
+  { session, known }: Capture,
+  stalled: (reason: string | null) => void,
+): Promise<void> {
+  for (let writers: string[] | null = null; writers?.length !== 0; ) {
+    if (writers !== null) {
+      stalled("waiting for open transactions to end before the snapshot");
+      await delay(100);
+    }
+    const locks: { id: string }[] = await session.query(
+      `SELECT virtualtransaction AS id FROM pg_locks WHERE relation = ANY ($1::oid[])
+         AND mode = 'RowExclusiveLock' AND ($2::text[] IS NULL OR virtualtransaction = ANY ($2))`,
+      [known.members, writers],
+    );
+    writers = locks.map(({ id }) => id);
+  }
+  stalled(null);
 }
 
 /** `exported` names the snapshot of a new slot. */
@@ -189,7 +217,10 @@ interface HeldRow {
   readonly marker: Origin["snapshot"];
 }
 
-/** Continues the transaction of `beginSnapshot`. `position` is where streaming will start afterwards. */
+/**
+ * Continues the transaction of `beginSnapshot`. `position` is where streaming will start afterwards.
+ * If some tables wait for a snapshot, it reads only those.
+ */
 export async function* readSnapshot(
   capture: Capture,
   position: Position | null,
@@ -218,6 +249,7 @@ export async function* readSnapshot(
     log(`${after === null ? "starting" : "resuming"} the snapshot of ${fullName(table)}`);
     const sorting = await sortingOf(capture.session, query);
     for await (const page of pagesOf(capture, ...rowsAfter(capture, query, sorting, after))) {
+      capture.known.admit(query.target.format, null);
       const records: SourceRecord[] = [];
       for (const row of page) {
         const continues: boolean = held?.query === query;
@@ -234,6 +266,7 @@ export async function* readSnapshot(
     }
   }
   await capture.session.query("COMMIT");
+  capture.known.noteSnapshot(null);
   const offset = streamOffset(position);
   yield [held === null ? { offset } : eventOf(held, "last", offset)];
 }

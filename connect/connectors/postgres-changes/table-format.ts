@@ -23,10 +23,20 @@ export interface FormatContext extends TypeContext {
   readonly warn: (message: string) => void;
 }
 
+/** What the schemas require. A registry refuses a version that requires more than the one before. */
+export interface KeyShape {
+  /** The key's columns, and whether each is required. */
+  readonly key: Readonly<Record<string, boolean>>;
+  /** Whether values require the same columns. */
+  readonly isStrict: boolean;
+}
+
 export interface TableSource {
   readonly relation: Relation;
   /** The table that events are attributed to. */
-  readonly target: TableName;
+  readonly target: TableName & { readonly oid: number };
+  /** That of the topic's last record. */
+  readonly shape: KeyShape | undefined;
   /** The relation and the partitioned tables above it. */
   readonly lineage: readonly TableName[];
   readonly details: TableDetails | null;
@@ -48,9 +58,10 @@ interface Column {
 const minKeyHashLength = 32;
 
 /** The columns that identify a row. The relation is authoritative where it says which they are. */
-function naturalKey({ relation, target, details }: TableSource): readonly string[] {
+function naturalKey({ relation, target, details, shape }: TableSource): readonly string[] {
   const identity = relation.columns.filter(({ isIdentity }) => isIdentity).map(({ name }) => name);
-  const { primaryKey = [], uniqueKey = [] } = details ?? {};
+  // A table that has been dropped keeps the key that it had.
+  const { primaryKey, uniqueKey } = details ?? { primaryKey: Object.keys(shape?.key ?? {}), uniqueKey: [] };
   const declared = primaryKey.length > 0 ? primaryKey : uniqueKey;
   // A partition's own key need not be unique in its partitioned table.
   if (fullName(target) !== fullName(relation)) return declared;
@@ -68,7 +79,12 @@ function rowOf(columns: readonly Column[], tuple: Tuple): Row {
 }
 
 export class TableFormat {
-  readonly target: TableName;
+  readonly target: TableSource["target"];
+  readonly shape: KeyShape;
+  /** Whether deletes report all key columns. */
+  readonly hasOldKeys: boolean;
+  /** Whether two rows can share a key until their transaction commits. */
+  readonly isDeferrable: boolean;
   readonly topic: string;
   readonly keySchema: Schema | null;
   readonly rowSchema: Schema;
@@ -78,13 +94,11 @@ export class TableFormat {
   readonly #values: readonly Column[];
   /** Positions of the key columns that the schemas do not allow to be null. */
   readonly #required: readonly number[];
-  /** Whether deletes report all key columns. */
-  readonly #hasOldKeys: boolean;
 
   /** Throws ConfigError if a mask cannot be applied. */
   constructor(context: FormatContext, source: TableSource) {
     const { options, rules } = context;
-    const { relation, target } = source;
+    const { relation, target, details, shape } = source;
     this.#context = context;
     this.#source = source;
     this.target = target;
@@ -103,8 +117,16 @@ export class TableFormat {
     );
     this.#key = key.map((column) => this.#column(column, true));
     this.#values = captured.map((column) => this.#column(column, false));
-    this.#hasOldKeys = key.every(({ isIdentity }) => isIdentity);
-    this.#required = key.filter((column) => natural.includes(column)).map((c) => relation.columns.indexOf(c));
+    this.hasOldKeys = key.every(({ isIdentity }) => isIdentity);
+    this.isDeferrable = key.length > 0 && key.every(({ name }) => details?.deferrableKey.includes(name));
+    const required = key.filter((column) => shape?.key[column.name] ?? natural.includes(column));
+    this.#required = required.map((column) => relation.columns.indexOf(column));
+    const mayBeStrict =
+      shape === undefined || (shape.isStrict && required.every(({ name }) => shape.key[name]));
+    this.shape = {
+      key: Object.fromEntries(key.map((column) => [column.name, required.includes(column)])),
+      isStrict: mayBeStrict && this.hasOldKeys && required.length > 0,
+    };
     const fields = (columns: readonly Column[], mayRequire: boolean): Field[] =>
       columns.map(({ name, index, schema }) => ({
         field: name,
@@ -114,9 +136,11 @@ export class TableFormat {
       key.length === 0
         ? null
         : { type: "struct", name: `${this.topic}.Key`, fields: fields(this.#key, true) };
-    const rowFields = fields(this.#values, this.#hasOldKeys);
+    const rowFields = fields(this.#values, this.shape.isStrict);
     this.rowSchema = { type: "struct", name: `${this.topic}.Value`, optional: true, fields: rowFields };
-    this.#warnAboutKey(key, captured);
+    for (const { name } of key.filter((column) => !captured.includes(column))) {
+      context.warn(`${fullName(target)}.${name} is omitted from values, but it remains in the key.`);
+    }
   }
 
   #namesOf(column: { readonly name: string }): string[] {
@@ -137,26 +161,6 @@ export class TableFormat {
         "dropped, or the server does not send all columns of its current primary key.",
     );
     return [];
-  }
-
-  #warnAboutKey(key: readonly RelationColumn[], captured: readonly RelationColumn[]): void {
-    const { warn } = this.#context;
-    const { relation, target, details } = this.#source;
-    if (key.length > 0 && key.every(({ name }) => details?.deferrableKey.includes(name))) {
-      warn(
-        `The key of ${fullName(target)} is deferrable. If a row takes a key before another releases it, ` +
-          "the last event for that key is a delete. Name columns that never change in message.key.columns.",
-      );
-    }
-    for (const { name } of key.filter((column) => !captured.includes(column))) {
-      warn(`${fullName(target)}.${name} is omitted from values, but it remains in the key.`);
-    }
-    if (!this.#hasOldKeys && relation.columns.some(({ isIdentity }) => isIdentity)) {
-      warn(
-        `The replica identity of ${fullName(target)} does not cover its key, so deletes have no key and no ` +
-          "tombstone. Use REPLICA IDENTITY FULL, or name the identity's columns in message.key.columns.",
-      );
-    }
   }
 
   #masked(column: RelationColumn, type: ColumnType, isKey: boolean): ColumnType & { constant?: unknown } {
@@ -221,18 +225,29 @@ export class TableFormat {
     );
   }
 
+  /** This format, or one whose values require no column if a tuple lacks one. */
+  fitting(...tuples: readonly (Tuple | null)[]): TableFormat {
+    if (!this.shape.isStrict || tuples.every((tuple) => tuple === null || this.#isComplete(tuple)))
+      return this;
+    return new TableFormat(this.#context, { ...this.#source, shape: { ...this.shape, isStrict: false } });
+  }
+
+  keyText(tuple: Tuple): string {
+    return JSON.stringify(this.#key.map(({ index }) => tuple[index]));
+  }
+
   row(tuple: Tuple): Row {
     return rowOf(this.#values, tuple);
   }
 
   /** False if a required column is null, as in a change from before the primary key was added. */
-  isComplete(tuple: Tuple): boolean {
+  #isComplete(tuple: Tuple): boolean {
     return this.#required.every((index) => tuple[index] !== null);
   }
 
   /** Null if the table has no key. Throws DataError if the server left out a part of it. */
   key(tuple: Tuple): Row | null {
-    if (this.keySchema === null || !this.isComplete(tuple)) return null;
+    if (this.keySchema === null || !this.#isComplete(tuple)) return null;
     const missing = this.#key.find(({ index }) => tuple[index] === undefined);
     if (missing === undefined) return rowOf(this.#key, tuple);
     throw new DataError(
@@ -243,11 +258,11 @@ export class TableFormat {
 
   /** The key of a row before an update or delete, if the server reports it. */
   oldKey(before: Tuple): Row | null {
-    return this.#hasOldKeys ? this.key(before) : null;
+    return this.hasOldKeys ? this.key(before) : null;
   }
 
   changesKey(before: Tuple, after: Tuple): boolean {
-    return this.#hasOldKeys && this.#key.some(({ index }) => before[index] !== after[index]);
+    return this.hasOldKeys && this.#key.some(({ index }) => before[index] !== after[index]);
   }
 
   changesValue(before: Tuple, after: Tuple): boolean {

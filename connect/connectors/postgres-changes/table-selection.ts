@@ -40,12 +40,42 @@ export interface Table extends TableName {
   /** The partitioned table that this is a partition of. */
   readonly parent: number | null;
   readonly isPartitioned: boolean;
+  /** Whether it was created as a partition, and so has never held rows outside its parent. */
+  readonly isBornPartition: boolean;
+  /** Without a replica identity, a table rejects the updates and deletes that are published. */
+  readonly hasIdentity: boolean;
+  /** The server's statistics: how many rows were inserted, and how many were updated or deleted. */
+  readonly inserts: number;
+  readonly changes: number;
 }
 
 /** What a publication sends of a table. */
 export interface Published {
   readonly columns: readonly string[] | null;
   readonly rowFilter: string | null;
+  /** Whether it was added by name, rather than with its schema or with all tables. */
+  readonly isListed: boolean;
+  readonly isInsertOnly: boolean;
+}
+
+/** A publication, together with the one that the connector keeps beside it for inserts only. */
+export interface Publication {
+  readonly operations: Readonly<Record<"insert" | "update" | "delete" | "truncate", boolean>>;
+  /** By OID. Partitions are listed either one by one, or as their partitioned table. */
+  readonly tables: ReadonlyMap<number, Published>;
+  readonly hasInsertsOnly: boolean;
+  /** For each table that was added by name, the publication that it is in. */
+  readonly listed: ReadonlyMap<number, string>;
+}
+
+export interface Survey {
+  readonly tables: ReadonlyMap<number, Table>;
+  readonly publication: Publication | null;
+  readonly captured: readonly CapturedTable[];
+  /** The highest OID of any relation. */
+  readonly lastOid: number;
+  /** The end of the WAL when the catalog had been read. */
+  readonly lsn: bigint;
 }
 
 /** A table that holds rows, and whose rows are captured. */
@@ -61,6 +91,8 @@ export const fullName = ({ schema, name }: TableName): string => `${schema}.${na
 export const sqlIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 export const sqlName = ({ schema, name }: TableName): string =>
   `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`;
+
+export const insertsOnlyName = (publication: string): string => `${publication.slice(0, 55)}_inserts`;
 
 /** The table followed by the partitioned tables above it. */
 export function lineageOf(table: Table, tables: ReadonlyMap<number, Table>): Table[] {

@@ -78,7 +78,7 @@ async function readTable(
     "publication.name": table,
     "table.include.list": `public.${table}`,
     "snapshot.mode": source === "snapshot" ? "initial" : "never",
-    // By default, as in Debezium, a month becomes 30.4375 days.
+    "accept.lossy.values": true,
     "interval.handling.mode": "string",
   };
   if (source === "stream") await db.sql(`SELECT pg_create_logical_replication_slot('${table}', 'pgoutput')`);

@@ -1,0 +1,250 @@
+// core: remembers what each table's topic has received, and decides whether the stream alone keeps it right.
+//
+// Logical replication sends no DDL, so the offset stores each captured table's OID, partitions and key. Rows
+// that the stream cannot deliver are read by a snapshot. Rows that no event can remove stop the task.
+import type { SourceOffset } from "../../connector.ts";
+import { ConfigError } from "../../errors.ts";
+import type { ChangeOptions } from "./change-options.ts";
+import type { KeyShape, TableFormat } from "./table-format.ts";
+import {
+  type CapturedTable,
+  fullName,
+  NameList,
+  type Survey,
+  type TableSelection,
+} from "./table-selection.ts";
+
+/** The server's counts of a table's updates and deletes and, unless those are published, its inserts. */
+type Counts = readonly [changes: number, inserts?: number];
+
+interface Entry {
+  readonly oid: number;
+  /** The tables that hold its rows. Empty until the next review if the stream has introduced it. */
+  members: readonly number[];
+  /** Set once a row has been emitted. */
+  shape?: KeyShape;
+  /** By member, if the publication does not send all of its changes. */
+  unsent?: Readonly<Record<number, Counts>>;
+}
+
+interface State {
+  /** A table with a higher OID has been created since the last review. */
+  lastOid: number;
+  /** The last complete snapshot has everything that committed before this LSN. */
+  snapshotLsn: string;
+  /** By name. A dropped table stays, so that its successor is noticed. */
+  readonly tables: Record<string, Entry>;
+  /** Tables of which changes have been discarded. */
+  missed: readonly number[];
+  /** Members that wait for a snapshot. */
+  pending: readonly number[];
+}
+
+const keyText = ({ key }: KeyShape): string => Object.keys(key).join("+") || "none";
+
+export class KnownTables {
+  readonly #options: ChangeOptions;
+  readonly #state: State;
+  readonly #isStored: boolean;
+  #text: string | null = null;
+
+  /** Throws ConfigError if the offset is malformed. */
+  constructor(options: ChangeOptions, { known_tables: text }: SourceOffset) {
+    const empty = { lastOid: 0, snapshotLsn: "0", tables: {}, missed: [], pending: [] };
+    this.#options = options;
+    this.#isStored = typeof text === "string";
+    try {
+      this.#state = { ...empty, ...JSON.parse(String(text ?? "{}")) };
+    } catch (cause) {
+      throw new ConfigError("known_tables in the stored offset is malformed; remove it", null, cause);
+    }
+  }
+
+  get text(): string {
+    this.#text ??= JSON.stringify(this.#state);
+    return this.#text;
+  }
+
+  get pending(): readonly number[] {
+    return this.#state.pending;
+  }
+
+  /** The tables that the next snapshot reads. */
+  get members(): readonly number[] {
+    const { pending, tables } = this.#state;
+    return pending.length > 0 ? pending : Object.values(tables).flatMap(({ members }) => members);
+  }
+
+  #set(change: Partial<State> = {}): void {
+    Object.assign(this.#state, change);
+    this.#text = null;
+  }
+
+  shapeOf(name: string): KeyShape | undefined {
+    return this.#state.tables[name]?.shape;
+  }
+
+  /** Without stored tables, the present ones count as known. `emitted` are those that may have records. */
+  adopt(survey: Survey, emitted: readonly { readonly format: TableFormat }[]): void {
+    if (this.#isStored) return;
+    const shapes = new Map(emitted.map(({ format }) => [format.target.oid, format.shape]));
+    for (const [target, members] of Map.groupBy(survey.captured, (each) => each.target)) {
+      const shape = members[0]!.publishedAs && shapes.get(target.oid);
+      const entry = { oid: target.oid, ...this.#membership(survey, members), ...(shape && { shape }) };
+      this.#state.tables[fullName(target)] = entry;
+    }
+    this.#set({ lastOid: survey.lastOid });
+  }
+
+  /** Call it when a snapshot of all tables begins, with an LSN, and when any snapshot ends. */
+  noteSnapshot(lsn: bigint | null): void {
+    this.#set({ pending: [], ...(lsn === null ? {} : { snapshotLsn: String(lsn) }) });
+  }
+
+  /** Call it for a change that is not captured under the name that its table had then. */
+  noteDiscarded(oid: number): void {
+    this.#readAgain([oid]);
+  }
+
+  /** Throws ConfigError, unless the table has no records or accept.stale.rows has it or this `event`. */
+  requireAccepted(name: string, event: string | number, problem: string, remedy: string): void {
+    const option = "accept.stale.rows";
+    const entry = `${name}@${event}`;
+    const isAccepted = [name, entry].some((each) => this.#options[option].includes(each));
+    if (isAccepted || this.shapeOf(name) === undefined) return;
+    throw new ConfigError(
+      `${problem}, so consumers keep rows that ${name} no longer has; ${remedy}, then add ${entry} to ` +
+        `${option} (or ${name}, to accept this every time)`,
+      option,
+    );
+  }
+
+  /** Takes a snapshot of a table or its partitions after the next review, whatever snapshot.mode is. */
+  repair(oid: number): void {
+    const members = Object.values(this.#state.tables).find((entry) => entry.oid === oid)?.members ?? [];
+    this.#set({ pending: [...new Set([...this.#state.pending, oid, ...members])] });
+  }
+
+  #readAgain(oids: readonly number[]): void {
+    this.#set({ missed: [...new Set([...this.#state.missed, ...oids])] });
+  }
+
+  #entryOf(name: string, oid: number): Entry {
+    const { tables } = this.#state;
+    const old = tables[name];
+    if (old?.oid === oid) return old;
+    const problem = `${name} has been replaced by another table`;
+    this.requireAccepted(name, oid, problem, "delete its rows downstream");
+    const isRenamed = Object.values(tables).some((entry) => entry.oid === oid);
+    if (old?.shape || isRenamed) this.#readAgain([oid]);
+    // The topic's schemas are still those of the old table.
+    tables[name] = { oid, members: [], ...(old?.shape && { shape: old.shape }) };
+    this.#set();
+    return tables[name];
+  }
+
+  /**
+   * Call it before emitting a row. Returns false for a change to a former table or with a former key, which a
+   * snapshot has superseded. Throws ConfigError if earlier records would become stale.
+   */
+  admit({ target, shape }: TableFormat, commitLsn: bigint | null): boolean {
+    const name = fullName(target);
+    const known = this.#state.tables[name];
+    if (known?.shape === shape) return true;
+    const before = known?.shape && keyText(known.shape);
+    const hasOtherKey = before !== undefined && before !== "none" && before !== keyText(shape);
+    const isSuperseded = commitLsn !== null && commitLsn < BigInt(this.#state.snapshotLsn);
+    if (known !== undefined && (known.oid !== target.oid || hasOtherKey) && isSuperseded) return false;
+    const entry = this.#entryOf(name, target.oid);
+    if (hasOtherKey) {
+      const problem = `the key of ${name} has changed from ${before} to ${keyText(shape)}`;
+      const remedy = "keep the old key with message.key.columns, or delete the table's rows downstream";
+      this.requireAccepted(name, keyText(shape), problem, remedy);
+      this.#readAgain(entry.members);
+    }
+    if (JSON.stringify(entry.shape) !== JSON.stringify(shape)) this.#set();
+    entry.shape = shape;
+    return true;
+  }
+
+  #membership({ publication }: Survey, members: readonly CapturedTable[]): Pick<Entry, "members" | "unsent"> {
+    const skipsChanges = ["u", "d"].every((code) => this.#options["skipped.operations"].includes(code));
+    const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] => {
+      if (publishedAs === null) return [[table.oid, [table.changes, table.inserts]]];
+      const isInsertOnly = publication?.tables.get(publishedAs.oid)?.isInsertOnly;
+      return isInsertOnly && !skipsChanges ? [[table.oid, [table.changes]]] : [];
+    });
+    return { members: members.map(({ table }) => table.oid), unsent: Object.fromEntries(unsent) };
+  }
+
+  /** Whether the member has had changes that the publication did not send. Throws unless that is accepted. */
+  #hasUnsent(entry: Entry, { table, target, publishedAs }: CapturedTable): boolean {
+    const hasLeft = publishedAs === null && entry.members.includes(table.oid);
+    const counts = entry.unsent?.[table.oid] ?? (hasLeft ? [-1] : undefined);
+    if (counts === undefined) return false;
+    const [changes, inserts = Number.POSITIVE_INFINITY] = counts;
+    if (table.changes <= changes && table.inserts <= inserts) return false;
+    // It gets a snapshot even if it is only published again.
+    this.#readAgain([table.oid]);
+    const [problem, remedy] =
+      hasLeft || counts.length > 1
+        ? ["has changes that were not captured", "publish or exclude it,"]
+        : ["was updated or deleted from without a replica identity", "set REPLICA IDENTITY FULL on it"];
+    const event = [table.oid, ...counts].join("_");
+    const advice = `${remedy} and delete its rows downstream`;
+    this.requireAccepted(fullName(target), event, `${fullName(table)} ${problem}`, advice);
+    return true;
+  }
+
+  /** Call it when the stream has reached the survey's LSN. Throws ConfigError if rows have become stale. */
+  review(survey: Survey, selection: TableSelection): void {
+    const state = this.#state;
+    const options = this.#options;
+    const listed = new NameList("", options["snapshot.include.collection.list"]);
+    const readsRows = !["no_data", "never"].includes(options["snapshot.mode"]);
+    const known = new Set(Object.values(state.tables).flatMap(({ members }) => members));
+    const knownParents = new Set([...known].map((oid) => survey.tables.get(oid)?.parent));
+    const groups = Map.groupBy(survey.captured, ({ target }) => fullName(target));
+    for (const [name, members] of groups) {
+      const entry = this.#entryOf(name, members[0]!.target.oid);
+      const next = this.#membership(survey, members);
+      for (const oid of entry.members.filter((each) => !next.members.includes(each))) this.#left(name, oid);
+      const wantsRows = readsRows && (listed.isEmpty || listed.matches(name));
+      const incomplete = members.filter((member) => {
+        const { table, target, publishedAs } = member;
+        if (this.#hasUnsent(entry, member) || publishedAs === null) return publishedAs !== null && wantsRows;
+        const isMissed = state.missed.includes(table.oid) || entry.unsent?.[table.oid]?.length === 2;
+        if (entry.members.includes(table.oid)) return isMissed && wantsRows;
+        if (isMissed || table.oid <= state.lastOid) return wantsRows;
+        const isBornPublished =
+          (table.isBornPartition && knownParents.has(table.parent)) ||
+          (!survey.publication?.tables.get(publishedAs.oid)?.isListed &&
+            (table === target || table.isBornPartition));
+        // All rows of a new table are changes, which the connector's own publication was too late for.
+        return !isBornPublished && (wantsRows || survey.publication?.hasInsertsOnly);
+      });
+      Object.assign(entry, next);
+      this.#set({ pending: [...state.pending, ...incomplete.map(({ table }) => table.oid)] });
+    }
+    for (const [name, entry] of Object.entries(state.tables)) {
+      if (groups.has(name)) continue;
+      const table = survey.tables.get(entry.oid);
+      const isEmptied = table?.isPartitioned && fullName(table) === name && selection.isSelected(table);
+      if (isEmptied) for (const oid of entry.members) this.#left(name, oid);
+      // Should it return, a snapshot could not tell which rows have been deleted meanwhile.
+      for (const oid of entry.members) {
+        const inserts = survey.tables.get(oid)?.inserts;
+        if (inserts !== undefined) entry.unsent = { ...entry.unsent, [oid]: [0, inserts] };
+      }
+      entry.members = [];
+      if (entry.shape === undefined) delete state.tables[name];
+    }
+    const lastOid = Math.max(state.lastOid, survey.lastOid);
+    this.#set({ lastOid, missed: state.missed.filter((oid) => oid > lastOid) });
+  }
+
+  #left(name: string, oid: number): void {
+    const problem = `a partition of ${name} has been detached, dropped or excluded`;
+    this.requireAccepted(name, oid, problem, "delete its rows downstream if they should go");
+  }
+}

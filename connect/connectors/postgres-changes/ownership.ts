@@ -1,0 +1,106 @@
+// adapter: which slot and publication belong to a connector.
+//
+// Reading a slot discards its changes, so no two connectors may share one. The default names are derived from
+// the connector's name. A slot cannot carry a note, so its reader is named in the publication's comment.
+import { createHash } from "node:crypto";
+import type { SourceOffset } from "../../connector.ts";
+import { ConfigError } from "../../errors.ts";
+import { readOffset } from "./offsets.ts";
+import { applicationName, type Session, type SessionContext, sqlStateOf } from "./session.ts";
+import { sqlIdentifier } from "./table-selection.ts";
+
+/** The defaults of Debezium, and of connectors whose offset names no slot. */
+const shared = { slot: "debezium", publication: "dbz_publication" };
+
+export interface Ownership {
+  readonly slot: string;
+  readonly publication: string;
+  /** The connector that reads the publication through another slot, if that is known. */
+  readonly otherReader: string | null;
+  /** Why the slot may be another connector's. */
+  readonly conflict: ConfigError | null;
+  /** The comment that the publication lacks. Null if it has one that must stay. */
+  readonly claim: string | null;
+}
+
+export async function readOwnership(
+  session: Session,
+  { options, connector = "", offset = {} }: SessionContext & { readonly offset?: SourceOffset },
+): Promise<Ownership> {
+  const slots = await session.query<{ name: string; reader: string | null }>(
+    `SELECT slot_name AS name, application_name AS reader FROM pg_replication_slots
+     LEFT JOIN pg_stat_activity ON pid = active_pid WHERE database = current_database()`,
+  );
+  const publications = await session.query<{ name: string; comment: string | null }>(
+    "SELECT pubname AS name, obj_description(oid, 'pg_publication') AS comment FROM pg_publication",
+  );
+  const slotNamed = (name: string) => slots.find((each) => each.name === name);
+  const publicationNamed = (name: string) => publications.find((each) => each.name === name);
+  const claims = publications.flatMap(({ name, comment }) => {
+    const [, slot, reader] = /^Read through the slot (\w+) by (.*)$/s.exec(comment ?? "") ?? [];
+    return slot === undefined ? [] : [{ publication: name, slot, reader: reader! }];
+  });
+  const me = `the connector ${connector} with topic.prefix=${options["topic.prefix"]}`;
+  const claimsOn = (slot: string) => claims.filter((each) => each.slot === slot && slotNamed(slot));
+  const isMine = (slot: string): boolean => claimsOn(slot).some(({ reader }) => reader === me);
+  const stored = readOffset(offset);
+  const hasUsedSlot = stored.position !== null || stored.mayTrailSlot;
+  const hash = createHash("sha256").update(`${options["database.dbname"]}/${connector}`).digest("hex");
+  const own = `ottla_${connector.toLowerCase().replace(/\W/g, "_").slice(0, 36)}_${hash.slice(0, 10)}`;
+  const usesShared = !slotNamed(own) && (hasUsedSlot || isMine(shared.slot));
+  const slot = options["slot.name"] ?? String(offset.slot ?? (usesShared ? shared.slot : own));
+
+  const otherOn = (publication: string): string | null =>
+    claims.find((each) => each.publication === publication && each.slot !== slot && slotNamed(each.slot))
+      ?.reader ?? null;
+  const ownPublication = (slot.startsWith("ottla_") ? slot : `ottla_${slot}`).slice(0, 63);
+  // A slot cannot read changes that are older than its publication.
+  const prefersShared =
+    (options["publication.autocreate.mode"] ?? "filtered") !== "filtered" ||
+    (publicationNamed(shared.publication) && (slotNamed(slot) || otherOn(shared.publication) === null));
+  const publication =
+    options["publication.name"] ??
+    (prefersShared && !publicationNamed(ownPublication) ? shared.publication : ownPublication);
+
+  const conflictOf = (): string | null => {
+    const [claim] = claimsOn(slot);
+    if (claim !== undefined && !isMine(slot)) {
+      const release = `COMMENT ON PUBLICATION ${sqlIdentifier(claim.publication)} IS NULL`;
+      const remedy = `choose another slot.name or, if that connector is gone for good, run: ${release}`;
+      return `the slot ${slot} belongs to ${claim.reader}; ${remedy}`;
+    }
+    const reader = slotNamed(slot)?.reader ?? null;
+    if (reader !== null && reader !== applicationName({ options, connector })) {
+      return `the slot ${slot} is in use by ${reader || "another program"}; choose another slot.name`;
+    }
+    const isUnclaimed = slotNamed(shared.slot)?.reader === null && claimsOn(shared.slot).length === 0;
+    if (options["slot.name"] !== null || slotNamed(slot) || !isUnclaimed) return null;
+    return (
+      `this connector has no offsets, and the slot ${shared.slot} may be its own or another connector's; ` +
+      `set slot.name=${shared.slot} to continue from it, or slot.name=${own} to leave it alone`
+    );
+  };
+  const conflict = hasUsedSlot ? null : conflictOf();
+  const otherReader = otherOn(publication);
+  const comment = publicationNamed(publication)?.comment ?? null;
+  const claim = `Read through the slot ${slot} by ${me}`;
+  const isFree =
+    comment === null || (claims.some((each) => each.publication === publication) && !otherReader);
+  return {
+    slot,
+    publication,
+    otherReader,
+    conflict: conflict === null ? null : new ConfigError(conflict, "slot.name"),
+    claim: isFree && comment !== claim ? claim : null,
+  };
+}
+
+/** Does nothing if the role does not own the publication, or the server is a standby. */
+export async function claimPublication(session: Session, { publication, claim }: Ownership): Promise<void> {
+  if (claim === null) return;
+  await session
+    .query(`COMMENT ON PUBLICATION ${sqlIdentifier(publication)} IS ${session.client.escapeLiteral(claim)}`)
+    .catch((error: unknown) => {
+      if (!["42501", "25006"].includes(sqlStateOf(error))) throw error;
+    });
+}

@@ -1,0 +1,249 @@
+// test: postgres-changes harms neither the application nor another connector, and follows DDL or stops.
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import {
+  ChangeFixture,
+  type ChangeReader,
+  envelopeOf,
+  type Options,
+  summary,
+} from "../../../test/connect/change-reader.ts";
+import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
+import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
+import { skipWhen } from "../../../test/parts/missing.ts";
+import type { SourceOffset, SourceRecord } from "../../connector.ts";
+
+const table = (name: string, ...ids: readonly number[]): string =>
+  `CREATE TABLE ${name} (id int PRIMARY KEY, n int NOT NULL DEFAULT 0);
+   INSERT INTO ${name} SELECT id, id FROM unnest('{${ids}}'::int[]) id;`;
+const partitioned = `CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL DEFAULT 0) PARTITION BY LIST (id);
+  CREATE TABLE p1 PARTITION OF t FOR VALUES IN (1); CREATE TABLE p2 PARTITION OF t FOR VALUES IN (2);
+  INSERT INTO t VALUES (1), (2);`;
+const admin = { "database.user": "admin" };
+const onlyT = { ...admin, "table.include.list": "public.t" };
+const defaults = { ...admin, "slot.name": null };
+
+/** Reads until the connector stops, and returns the option that lets it continue. */
+async function stopOf(reader: ChangeReader, problem: RegExp): Promise<Options> {
+  const error: Error = await reader.until(() => false).then(expect.unreachable as never, (thrown) => thrown);
+  expect(error).toMatchObject({ name: "ConfigError", message: expect.stringMatching(problem) });
+  await reader[Symbol.asyncDispose]();
+  return { "accept.stale.rows": /add (\S+) to/.exec(error.message)?.[1] };
+}
+
+const untilSeen = async (reader: ChangeReader, last: string): Promise<string[]> =>
+  (await reader.until((records) => records.some((record) => summary(record) === last))).map(summary);
+
+describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, () => {
+  let server: DatabaseServer;
+  const shopWith = (setup: string, publication: string | null = null) =>
+    ChangeFixture.create(server, setup, publication);
+
+  beforeAll(async () => {
+    server = await startPostgres({ settings: ["autovacuum=off"] });
+  }, 200_000);
+
+  afterAll(() => server?.[Symbol.asyncDispose]());
+
+  describe("and the application", () => {
+    it("blocks no table, and stops once a captured one without an identity is updated", async () => {
+      await using shop = await shopWith("CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE u AS SELECT 1 AS n");
+      const reader = shop.start(onlyT);
+      await reader.drain();
+      await shop.db.sql("DELETE FROM u; INSERT INTO t VALUES (2)");
+      expect(await reader.summaries()).toEqual(["c t"]);
+      {
+        // A session reports its statistics when it ends.
+        await using other = await shop.db.session();
+        await other.sql("DELETE FROM t WHERE n = 1");
+      }
+      const accepted = await stopOf(
+        reader,
+        /public\.t was updated or deleted from without a replica identity/,
+      );
+      await shop.db.sql("ALTER TABLE t REPLICA IDENTITY FULL");
+      await using again = shop.start({ ...onlyT, ...accepted }, reader.offset);
+      expect(await untilSeen(again, "r t")).toEqual(["r t"]);
+      await shop.db.sql("DELETE FROM t");
+      expect(await again.summaries()).toEqual(["d t"]);
+    });
+
+    it("names an uncaptured table that an existing publication blocks", async () => {
+      await using shop = await shopWith(`${table("t")} CREATE TABLE u (n int)`, "FOR ALL TABLES");
+      expect((await shop.run(onlyT)).warnings).toMatch(/public\.u has no replica identity/);
+    });
+
+    it("captures a new table with the rows of a transaction that is open when it is published", async () => {
+      await using shop = await shopWith(table("t"));
+      await using other = await shop.db.session();
+      const { offset } = await shop.run(admin);
+      await shop.db.sql(table("u", 1));
+      await other.sql("BEGIN; INSERT INTO u VALUES (2)");
+      await using reader = shop.start(admin, offset);
+      const reading = untilSeen(reader, "r u 2");
+      await expect.poll(() => reader.stalled).toMatch(/open transactions/);
+      await other.sql("COMMIT");
+      expect(await reading).toEqual(["r u 1", "r u 2"]);
+    });
+  });
+
+  describe("and a second connector", () => {
+    it("both work with default settings, also after a reset", async () => {
+      await using shop = await shopWith(table("t", 1) + table("u", 1));
+      const first = { ...defaults, "table.include.list": "public.t", "snapshot.mode": "no_data" };
+      const { offset } = await shop.run(first);
+      await shop.db.sql("INSERT INTO t VALUES (2)");
+      const second = await shop.run({ ...defaults, name: "second", "table.include.list": "public.u" });
+      expect(second.summaries).toEqual(["r u 1"]);
+      const reset = await shop.run(first);
+      expect([reset.summaries, reset.offset.slot]).toEqual([["c t 2"], offset.slot]);
+    });
+
+    it("refuses a named slot that another reads or has claimed", async () => {
+      await using shop = await shopWith(table("t"));
+      await shop.run(admin);
+      const second = { ...admin, name: "second" };
+      await expect(shop.run(second)).rejects.toThrow(/belongs to the connector shop .* IS NULL/);
+      await shop.db.sql(`COMMENT ON PUBLICATION ottla_${shop.db.name} IS NULL`);
+      await using reader = shop.start({ name: "second" });
+      await reader.drain();
+      await expect(shop.start().take(1)).rejects.toThrow(/is in use by ottla second/);
+    });
+
+    it("leaves the slot debezium to the connector that has offsets for it", async () => {
+      await using shop = await shopWith(table("t"), "FOR ALL TABLES");
+      const { lsn } = (await shop.run({ "slot.name": "debezium" })).offset;
+      await shop.db.sql("INSERT INTO t VALUES (1)");
+      const second = { ...defaults, name: "second" };
+      await expect(shop.run(second)).rejects.toThrow(/set slot\.name=debezium to continue/);
+      expect((await shop.run(defaults, { lsn, skip: 0 })).summaries).toEqual(["c t 1"]);
+      expect((await shop.run(second)).offset.slot).toMatch(/^ottla_second_/);
+      expect((await shop.run(defaults)).offset.slot).toBe("debezium");
+    });
+  });
+
+  describe.each([
+    ["its own publication", null],
+    ["a publication for all tables", "FOR ALL TABLES"],
+  ])("with %s", (_name, publication) => {
+    const swap = `${table("u", 5)} ALTER TABLE t RENAME TO old; ALTER TABLE u RENAME TO t`;
+
+    it.each([
+      ["is dropped and created", true, table("t", 1), `DROP TABLE t; ${table("t", 5)}`, /replaced/, "r t 5"],
+      ["is swapped", false, table("t", 1), swap, /replaced/, "r t 5"],
+      [
+        "gets another key",
+        true,
+        table("t", 1),
+        "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n); INSERT INTO t VALUES (2, 7)",
+        /key of public\.t has changed from id to n/,
+        "r t 7",
+      ],
+    ])("stops if a table %s, and reads it again", async (_how, isRunning, setup, change, problem, row) => {
+      await using shop = await shopWith(setup, publication);
+      let reader = shop.start(onlyT);
+      await reader.drain();
+      if (!isRunning) await reader[Symbol.asyncDispose]();
+      await shop.db.sql(change);
+      if (!isRunning) reader = shop.start(onlyT, reader.offset);
+      await stopOf(reader, problem);
+      const accepted = await stopOf(shop.start(onlyT, reader.offset), problem);
+      await using again = shop.start({ ...onlyT, ...accepted }, reader.offset);
+      await untilSeen(again, row);
+    });
+
+    it("continues if the replaced table had no rows, and after a reset", async () => {
+      await using shop = await shopWith(table("t"), publication);
+      await using reader = shop.start(onlyT);
+      await reader.drain();
+      await shop.db.sql(`DROP TABLE t; ${table("t", 5)}`);
+      expect((await reader.take(1))[0]!.key).toEqual({ id: 5 });
+      await reader[Symbol.asyncDispose]();
+      await shop.db.sql(`INSERT INTO t VALUES (6); DROP TABLE t; ${table("t", 7)}`);
+      expect((await shop.run(onlyT)).summaries.join()).toMatch(/^r t 7(,c t 7)?$/);
+    });
+
+    it("reads the rows of tables that enter the capture, and resumes that snapshot", async () => {
+      await using shop = await shopWith(partitioned + table("u", 3, 4), publication);
+      const options = { ...admin, "table.include.list": "public.[tuv]", "snapshot.fetch.size": 1 };
+      let { offset } = await shop.run(onlyT);
+      {
+        await using reader = shop.start(options, offset);
+        expect((await reader.take(1)).map(summary)).toEqual(["r u 3"]);
+        offset = reader.offset;
+      }
+      await using reader = shop.start(options, offset);
+      expect(await reader.summaries()).toEqual(["r u 4"]);
+      await shop.db.sql(`${table("later", 5)} ALTER TABLE later RENAME TO v`);
+      expect(await untilSeen(reader, "r v 5")).toEqual(["r v 5"]);
+      await shop.db.sql(`${table("p6", 6)} ALTER TABLE t ATTACH PARTITION p6 FOR VALUES IN (6)`);
+      expect((await untilSeen(reader, "r t 6")).filter((each) => each !== "c t 6")).toEqual(["r t 6"]);
+      await shop.db.sql("CREATE TABLE p7 PARTITION OF t FOR VALUES IN (7); INSERT INTO t VALUES (7)");
+      const records = await reader.until(() => String(reader.offset.known_tables).match(/(\d+,){3}\d+\]/));
+      expect([...records.map(summary), ...(await reader.summaries())]).toEqual(["c t 7"]);
+    });
+
+    it("stops if a partition is dropped", async () => {
+      await using shop = await shopWith(partitioned, publication);
+      const { offset } = await shop.run(onlyT);
+      await shop.db.sql("DROP TABLE p1");
+      const accepted = await stopOf(shop.start(onlyT, offset), /a partition of public\.t has been detached/);
+      expect((await shop.run({ ...onlyT, ...accepted }, offset)).summaries).toEqual([]);
+    });
+  });
+
+  it("reads a new table again if it is renamed before the connector has seen it", async () => {
+    await using shop = await shopWith(table("t"), "FOR ALL TABLES");
+    const { offset } = await shop.run();
+    await shop.db.sql(`${table("draft", 1)} ALTER TABLE draft RENAME TO u`);
+    await using reader = shop.start({}, offset);
+    expect(await untilSeen(reader, "r u 1")).toEqual(["c draft 1", "r u 1"]);
+  });
+
+  it("stops at a truncate unless skipped.operations says what to do", async () => {
+    await using shop = await shopWith(table("t", 1));
+    const { offset } = await shop.run(admin);
+    await shop.db.sql("TRUNCATE t");
+    await stopOf(shop.start(admin, offset), /public\.t was truncated/);
+    expect((await shop.run({ ...admin, "skipped.operations": "none" }, offset)).summaries).toEqual(["t t"]);
+  });
+
+  it("stops if a table is removed from the publication", async () => {
+    await using shop = await shopWith(table("t", 1) + table("u"), "FOR TABLE t, u");
+    const { offset } = await shop.run();
+    await shop.db.sql("ALTER PUBLICATION dbz_publication DROP TABLE t");
+    await stopOf(shop.start({}, offset), /public\.t has changes that were not captured/);
+  });
+
+  it("never requires more in a value than its topic's first schema did", async () => {
+    await using shop = await shopWith(
+      "CREATE TABLE t (id int NOT NULL); ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES (1)",
+    );
+    const first = await shop.run(admin);
+    await shop.db.sql("ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (2)");
+    const { records, summaries } = await shop.run(admin, first.offset);
+    expect([summaries, records[0]!.valueSchema]).toEqual([["c t 2"], first.records[0]!.valueSchema]);
+  });
+
+  it.each([
+    ["differ", "n", "c t 4"],
+    ["are otherwise equal", "0", "r t 4"],
+  ])("loses no row when a deferrable key is shifted, if the rows %s", async (_name, other, last) => {
+    await using shop = await shopWith(`CREATE TABLE t (id int PRIMARY KEY DEFERRABLE, n int);
+      ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t SELECT n, ${other} FROM generate_series(1, 3) n`);
+    const records: SourceRecord[] = [];
+    let offset: SourceOffset = {};
+    for (const count of [3, 3]) {
+      await using reader = shop.start(admin, offset);
+      records.push(...(await reader.take(count)));
+      offset = reader.offset;
+      if (records.length === 3) await shop.db.sql("UPDATE t SET id = id + 1");
+    }
+    await using reader = shop.start(admin, offset);
+    records.push(...(await reader.until((taken) => taken.some((record) => summary(record) === last))));
+    records.push(...(await reader.drain()));
+    const copy = new Map(
+      records.map((each) => [JSON.stringify(each.key), each.value && envelopeOf(each).after]),
+    );
+    expect([...copy.values()].filter(Boolean)).toEqual(await shop.db.sql("SELECT * FROM t ORDER BY id"));
+  });
+});
