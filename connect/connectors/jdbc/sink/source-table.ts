@@ -46,7 +46,8 @@ export async function checkNotSource(
     if (!isSource) continue;
     throw new ConfigError(
       `the record ${row.change.record.id} was captured from ${tableText(row.table.name)}, ` +
-        "which is also its target; change connection.url or table.name.format, or set allow.source.table=true",
+        "which is also its target; change connection.url or table.name.format, " +
+        "or set allow.source.table=true",
       "table.name.format",
     );
   }
