@@ -159,7 +159,13 @@ export function duration(help: string, fallback?: number, bounds: Bounds = {}): 
 }
 
 /** Declares a boolean option. */
-export function flag(help: string, fallback?: boolean, details?: OptionDetails): Option<boolean> {
+export function flag(help: string, fallback?: boolean, details?: OptionDetails): Option<boolean>;
+export function flag(help: string, fallback: null, details?: OptionDetails): Option<boolean | null>;
+export function flag(
+  help: string,
+  fallback?: boolean | null,
+  details?: OptionDetails,
+): Option<boolean | null> {
   const parse = (given: string): boolean => {
     const lower = given.trim().toLowerCase();
     if (lower === "true" || lower === "false") return lower === "true";

@@ -1,7 +1,7 @@
 // port: what turns the bytes of a topic into values and back. converters.ts has the classes.
 import type { SchemaRegistryOptions, SchemaSource } from "../../client/core.ts";
 import type { OptionTable } from "../options.ts";
-import type { Data, Schema } from "./schema.ts";
+import type { Data } from "./schema.ts";
 
 export interface ReadContext {
   readonly topic: string;
@@ -13,8 +13,6 @@ export interface RegistryUse {
   readonly address: SchemaRegistryOptions | null;
   /** Call it before the first record. */
   attach(source: SchemaSource): void;
-  /** What `preview` points out about writing records of this schema. */
-  warningsFor(schema: Schema): readonly string[];
 }
 
 export interface Converter {

@@ -22,7 +22,7 @@ import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from 
 import { avroConverter } from "./registry/avro-converter.ts";
 import { jsonSchemaConverter } from "./registry/json-schema-converter.ts";
 import { protobufConverter } from "./registry/protobuf-converter.ts";
-import { type Data, exactNumber, kindOf, type Schema, type SchemaType } from "./schema.ts";
+import { type Data, exactNumber, isNull, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
 
 export type { Converter, ConverterPart, ConverterType };
@@ -43,8 +43,6 @@ function converterType<T extends OptionTable>(
 ): [string, ConverterType] {
   return [className, { options, create: (given, part) => ({ className, ...create(given, part) }) }];
 }
-
-const isNull = (value: unknown): value is null | undefined => value === null || value === undefined;
 
 function encoded(string: string, charset: Charset): Uint8Array {
   const bytes = charset.encode(string);
@@ -78,7 +76,7 @@ const jsonOptions = {
   "schemas.enable": flag("Wrap each record in an envelope with its schema.", true),
   "schema.content": text("The schema of the records that a sink reads, if they have no envelope.", ""),
   "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
-  "replace.null.with.default": flag("Replace null with the field's default value, if it has one.", true),
+  "replace.null.with.default": flag("With true, null is replaced with the default value of its field.", null),
   "schemas.cache.size": integer("Maximum number of parsed schemas to keep.", 1_000, { max: 2_147_483_647 }),
   ...registryOptions,
 };

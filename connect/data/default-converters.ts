@@ -1,6 +1,5 @@
 // core: the converters of a connector that names none. Values are plain JSON, and keys are text unless they
 // have fields, so that any client can read them. A schema header lets a sink restore the types.
-import { DataError } from "../errors.ts";
 import { fromUtf8 } from "./bytes.ts";
 import {
   type Converter,
@@ -31,7 +30,7 @@ const typedJson = (schema: Schema | null, bytes: Uint8Array): Data => ({
   value: fromPayload(schema, readJson(bytes), exact),
 });
 
-/** Uses the header if it is valid and describes the bytes. Anyone can write a header of that name. */
+/** Uses the header if it belongs to these bytes. */
 function reader(
   headers: SchemaHeaders,
   typed: (schema: Schema | null, bytes: Uint8Array) => Data,
@@ -39,19 +38,13 @@ function reader(
 ): Converter["read"] {
   return (bytes, header = null) => {
     const schema = bytes === null || header === null ? undefined : headers.read(header, bytes);
-    if (schema === undefined) return untyped(bytes);
-    try {
-      return typed(schema, bytes!);
-    } catch (error) {
-      if (error instanceof DataError) return untyped(bytes);
-      throw error;
-    }
+    return schema === undefined ? untyped(bytes) : typed(schema, bytes!);
   };
 }
 
 export function defaultValueConverter(): Converter {
   const headers = new SchemaHeaders();
-  const anyJson = new JsonConverter({ ...exact, schemas: "auto", replacesNull: true });
+  const anyJson = new JsonConverter({ ...exact, schemas: "auto", replacesNull: null });
   return {
     className: jsonClass,
     read: reader(headers, typedJson, (bytes) => anyJson.read(bytes)),

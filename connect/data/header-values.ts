@@ -1,7 +1,8 @@
 // core: infers the type of a header from its text, like Kafka's `Values.parseString`: 123 is a number,
-// 2019-08-23 a date and [1,2] an array. Where Kafka would round a number or drop the rest of the text, the
+// 2019-08-23 a date and [1,2] an array. Where Kafka would round a number or drop part of the text, the
 // value gets a wider type or stays a string.
 import { DataError } from "../errors.ts";
+import { LongNumber } from "./json-text.ts";
 import { temporalValue } from "./logical-types.ts";
 import { integerBits, isFloatType, roundToFloat32, toDecimal } from "./numbers.ts";
 import {
@@ -21,7 +22,8 @@ const temporalForms: readonly (readonly [RegExp, Schema])[] = [
   [/^\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timeSchema],
   [/^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timestampSchema],
 ];
-const numberPattern = /^(?:[+-]?\d{1,1000}(?:\.\d{0,1000})?|[+-]\.\d{1,1000})(?:[eE][+-]?\d{1,3})?$/;
+/** As JSON or Java prints numbers. `007`, `+4930` and `12e4` are identifiers as often as not. */
+const numberPattern = /^-?(?:0|[1-9]\d{0,999})(?:\.\d{1,1000})?(?:(?:[eE][+-]|(?<=\.\d+)E)\d{1,3})?$/;
 const numberTypes: readonly SchemaType[] = ["int8", "int16", "int32", "int64", "float32", "float64"];
 const stringSchema: Schema = { type: "string" };
 /** A header that is nested more deeply stays a string. */
@@ -29,8 +31,8 @@ const depthMax = 100;
 
 export function guessValue(text: string): Data {
   const asString: Data = { schema: stringSchema, value: text };
-  // Quotes delimit a string only inside an array or map.
-  if (/^\s*("|$)/.test(text)) return asString;
+  // Quotes and null have a meaning only inside an array or map.
+  if (/^\s*("|$|null\s*$)/.test(text)) return asString;
   const parser = new ValueParser(text);
   const found = parser.parse(0);
   return found !== null && parser.isAtEnd ? found : asString;
@@ -56,6 +58,9 @@ function parseTemporal(text: string): Data | null {
 /** Uses the smallest type that holds the number. */
 function parseNumber(text: string): Data {
   const decimal = Decimal.parse(text);
+  // No printer of floats writes `1.10`.
+  const { unscaled: digits, scale } = decimal;
+  if (/\.\d+0$/.test(text)) return { schema: decimalSchema(scale), value: new LongNumber(digits, scale) };
   if (decimal.stripped().scale <= 0) {
     const { unscaled } = decimal.withScale(0);
     const type = numberTypes

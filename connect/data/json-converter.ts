@@ -104,15 +104,10 @@ export class JsonConverter {
   /** Throws DataError. */
   write({ schema, value }: Data): Uint8Array | null {
     if (schema === null && (value === null || value === undefined)) return null;
-    const payload = JSON.stringify(this.toJson(schema, value));
+    const payload = JSON.stringify(toPayload(schema, value, this.#options));
     if (payload === undefined) throw new DataError(`a ${typeof value} cannot be written as JSON`);
     if (this.#options.schemas !== true) return Buffer.from(payload);
     return Buffer.from(`{"schema":${this.#schemaText(schema)}${payloadKey}${payload}}`);
-  }
-
-  /** The payload, as a tree for `JSON.stringify`. Throws DataError. */
-  toJson(schema: Schema | null, value: unknown): unknown {
-    return toPayload(schema, value, this.#options);
   }
 
   #schemaText(schema: Schema | null): string {

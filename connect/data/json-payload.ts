@@ -23,8 +23,8 @@ import {
 
 export interface PayloadFormat {
   readonly decimals: "BASE64" | "NUMERIC";
-  /** Whether null in an optional field is replaced with the field's default. */
-  readonly replacesNull: boolean;
+  /** Whether an optional field's default replaces null. With null, it fills only a field that is absent. */
+  readonly replacesNull: boolean | null;
   /** Whether floats are written as Java writes them, such as `1.0`. @default false */
   readonly hasJavaFloats?: boolean;
 }
@@ -37,19 +37,21 @@ export function scaleOf(schema: Schema): number {
   throw new DataError('the schema of a Decimal needs an integer parameter "scale"');
 }
 
-/** The default that stands in for null, or null. Throws DataError if the schema requires a value. */
-export function nullOrDefault(
+/** The value, or the default that stands in for it, or null. Throws DataError if a value is required. */
+export function orDefault(
+  value: unknown,
   schema: Schema,
-  { replacesNull }: Pick<PayloadFormat, "replacesNull">,
+  format: Pick<PayloadFormat, "replacesNull">,
 ): unknown {
+  if (value !== null && value !== undefined) return value;
   const fallback = schema.default ?? null;
-  if (schema.optional === true) return replacesNull ? fallback : null;
+  if (schema.optional === true) return (format.replacesNull ?? value === undefined) ? fallback : null;
   if (fallback !== null) return fallback;
   throw new DataError(`Invalid null value for required ${schema.type.toUpperCase()} field`);
 }
 
 /** Prefixes a DataError with the path of the field that caused it. */
-export class FieldError extends DataError {
+class FieldError extends DataError {
   readonly path: string;
   readonly reason: string;
 
@@ -60,6 +62,19 @@ export class FieldError extends DataError {
     this.path = path;
     this.reason = reason;
   }
+}
+
+/** Adds the field's name to a DataError of `run`. */
+export function inField<Result>(field: string, run: () => Result): Result {
+  try {
+    return run();
+  } catch (error) {
+    throw errorInField(field, error);
+  }
+}
+
+export function errorInField(field: string, error: unknown): unknown {
+  return error instanceof DataError ? new FieldError(field, error) : error;
 }
 
 type Convert = (schema: Schema, value: unknown, format: PayloadFormat, depth: number) => unknown;
@@ -84,7 +99,7 @@ function convertMembers(
     try {
       setField(struct, field, convert(own, getField(value, field), format, depth + 1));
     } catch (error) {
-      throw error instanceof DataError ? new FieldError(field, error) : error;
+      throw errorInField(field, error);
     }
   }
   return struct;
@@ -111,7 +126,7 @@ function convertPairs(
 /** Takes what `parseJson` returned. */
 export function fromPayload(schema: Schema | null, json: unknown, format: PayloadFormat, depth = 0): unknown {
   if (schema === null) return json;
-  if (json === null || json === undefined) return nullOrDefault(schema, format);
+  if (json === null || json === undefined) return orDefault(json, schema, format);
   const { type } = schema;
   if (schema.name === decimalName) {
     if (typeof json === "string") return Decimal.fromBytes(fromBase64(json), scaleOf(schema));
@@ -168,7 +183,7 @@ export function toPayload(
   depth = 0,
 ): unknown {
   if (schema === null || schema === undefined) return jsonForm(given);
-  const value = given ?? nullOrDefault(schema, format);
+  const value = orDefault(given, schema, format);
   if (value === null) return null;
   const { type } = schema;
   if (schema.name === decimalName) return decimalPayload(schema, value, format);

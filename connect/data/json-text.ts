@@ -47,7 +47,7 @@ export function parseNumber(text: string): number | bigint | Decimal {
  * One field can hold both `19.99` and `19.989999999999998`. Code that expects a number can calculate with
  * either, while everything that writes values keeps the digits.
  */
-class LongNumber extends Decimal {
+export class LongNumber extends Decimal {
   override valueOf(): number {
     return this.toNumber();
   }

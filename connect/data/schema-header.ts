@@ -65,7 +65,7 @@ function expand(short: unknown): Json | undefined {
   if (short === undefined) return undefined;
   const [head, others = {}] = Array.isArray(short) ? short : [short];
   const found = typeof head === "string" ? headPattern.exec(head) : null;
-  if (found === null || !isObject(others)) throw new DataError("the schema header is malformed");
+  if (found === null || !isObject(others)) throw new DataError("a type is not a head or a pair");
   const [, type, optional, version, mark, name] = found;
   const pairs = Array.isArray(others.fields) ? others.fields : undefined;
   return {
@@ -83,8 +83,8 @@ function expand(short: unknown): Json | undefined {
 
 export class SchemaHeaders {
   readonly #written = new WeakMap<Schema, Uint8Array>();
-  readonly #read = new Map<string, Schema | null | undefined>();
-  #lastText: Buffer = Buffer.alloc(0);
+  readonly #read = new Map<string, Schema | null>();
+  #lastText: Buffer | null = null;
   #lastSchema: Schema | null | undefined;
 
   /** Throws DataError. */
@@ -106,28 +106,30 @@ export class SchemaHeaders {
     return text;
   }
 
-  /** Returns undefined if the header is malformed, or belongs to another payload. */
+  /** Returns undefined if the header belongs to another payload. Throws DataError if it is malformed. */
   read(header: Uint8Array, payload: Uint8Array): Schema | null | undefined {
     const hash = checksum(payload);
     for (let index = 0; index < checksumLength; index++) {
       if (header[index] !== hexDigit(hash, index)) return undefined;
     }
-    if (this.#lastText.compare(header, checksumLength) === 0) return this.#lastSchema;
-    this.#lastText = Buffer.from(header.subarray(checksumLength));
+    if (this.#lastText?.compare(header, checksumLength) === 0) return this.#lastSchema;
     const text = bufferOf(header).toString("utf8", checksumLength);
     if (!this.#read.has(text)) {
       if (this.#read.size >= cachedMax) this.#read.clear();
       this.#read.set(text, parseSchema(text));
     }
+    this.#lastText = Buffer.from(header.subarray(checksumLength));
     this.#lastSchema = this.#read.get(text);
     return this.#lastSchema;
   }
 }
 
-function parseSchema(text: string): Schema | null | undefined {
+function parseSchema(text: string): Schema | null {
   try {
     return text === "null" ? null : schemaFromJson(expand(parseJson(text)), format);
-  } catch {
-    return undefined;
+  } catch (cause) {
+    throw new DataError("its schema header is malformed; set the converter explicitly to ignore it", {
+      cause,
+    });
   }
 }

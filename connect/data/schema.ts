@@ -2,6 +2,7 @@
 // numbers, bigint beyond 2^53, Date, Decimal, Uint8Array, and Map for keys that are not strings.
 
 import { Decimal } from "../../base/decimal.ts";
+import { limits } from "../../base/limits.ts";
 import { DataError } from "../errors.ts";
 
 export { Decimal };
@@ -69,6 +70,17 @@ export function asOptional(schema: Schema): Schema {
   return schema.optional === true ? schema : { ...schema, optional: true };
 }
 
+export const isNull = (value: unknown): value is null | undefined => value === null || value === undefined;
+
+/** The struct that stands for one entry of a map. */
+export function entrySchema({ keys, values }: Schema): Schema {
+  const fields = [
+    { field: "key", schema: keys! },
+    { field: "value", schema: values! },
+  ];
+  return { type: "struct", fields };
+}
+
 /** True for a struct, or a map with string keys that is held in an object. */
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
@@ -108,6 +120,12 @@ export const depthMax = 1_000;
 /** Call it with the number of enclosing arrays and objects before descending into another. */
 export function checkDepth(depth: number): void {
   if (depth >= depthMax) throw new DataError(`the value is nested more than ${depthMax} levels deep`);
+}
+
+/** The same for a schema in a registry. */
+export function checkSchemaDepth(depth: number): void {
+  const max = limits.schemaDepthMax;
+  if (depth > max) throw new DataError(`the schema is nested more than ${max} levels deep`);
 }
 
 export function base64(bytes: Uint8Array): string {

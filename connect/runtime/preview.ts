@@ -15,7 +15,7 @@ import type { Sink, Source, SourceContext, SourceRecord } from "../connector.ts"
 import { jsonForm, jsonFormText } from "../data/json-form.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
-import { type ConnectRecord, schemaOf } from "../record.ts";
+import type { ConnectRecord } from "../record.ts";
 import { type ConvertedRecord, type ReadBytes, RecordPath } from "../task/record-path.ts";
 import { openRegistry } from "../task/schema-waits.ts";
 import { copyOffset } from "../task/source-offsets.ts";
@@ -160,11 +160,6 @@ async function sourceLines(
   const path = new RecordPath(steps, deps.settings.topic);
   const record = path.fromSource(given);
   if (record === null) return [];
-  for (const part of ["key", "value"] as const) {
-    const schema = schemaOf(record, part);
-    if (schema !== null)
-      for (const message of steps[part].registry?.warningsFor(schema) ?? []) deps.warn(message);
-  }
   await untilReady(deps.env.clock, deps.caches, () => path.readyToWrite(record));
   return writtenLines(path.write(record));
 }

@@ -6,7 +6,7 @@ import type { Converter } from "../data/converter.ts";
 import { stringClass } from "../data/converters.ts";
 import { type Data, isObject, kindOf, type Schema } from "../data/schema.ts";
 import { keyPrefixHeader, keySchemaHeader } from "../data/schema-header.ts";
-import { DataError } from "../errors.ts";
+import { ConfigError, DataError } from "../errors.ts";
 import type { ReadBytes } from "./record-path.ts";
 
 export type Keyed = Pick<ReadBytes, "topic" | "headers"> & { readonly key: Uint8Array };
@@ -59,7 +59,7 @@ function attempt<T>(read: () => T): T | null {
   try {
     return read();
   } catch (error) {
-    if (error instanceof DataError || error instanceof SyntaxError) return null;
+    if ([DataError, ConfigError, SyntaxError].some((kind) => error instanceof kind)) return null;
     throw error;
   }
 }

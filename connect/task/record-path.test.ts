@@ -103,15 +103,14 @@ it("the schema header of a changed value is ignored", () => {
 });
 
 it.each(["", "{", '"int8"', '"nothing"', '["struct",{"fields":[1]}]', '["array",7]', "[".repeat(5_000)])(
-  "a handwritten schema header is ignored (%#)",
+  "a malformed schema header makes a bad record if it has the checksum (%#)",
   (text) => {
     const record = produce(typed);
     const checksum = String(record.headers[0]!.value).slice(0, 8);
-    for (const value of [Buffer.from(checksum + text), Buffer.from(text), null]) {
-      expect(pathOf().read({ ...record, headers: [{ key: valueSchemaHeader, value }] }).value).toEqual(
-        plainRow,
-      );
-    }
+    const read = (value: Buffer | null) =>
+      pathOf().read({ ...record, headers: [{ key: valueSchemaHeader, value }] });
+    expect(failureOf(() => read(Buffer.from(checksum + text))).cause).toBeInstanceOf(DataError);
+    for (const value of [Buffer.from(text), null]) expect(read(value).value).toEqual(plainRow);
   },
 );
 

@@ -1,5 +1,5 @@
-// core: the Cast transform, which changes the types of fields or of a whole key or value. Numbers are
-// narrowed as in Java: fractions are cut off, and integers wrap around.
+// core: the Cast transform, which changes the types of fields or of a whole key or value. Fractions are
+// cut off, as in Java. A value that the new type cannot hold is a bad record.
 import { jsonFormText } from "../data/json-form.ts";
 import { dateCount } from "../data/json-payload.ts";
 import { decimalOf } from "../data/logical-types.ts";
@@ -22,35 +22,38 @@ const javaFloat = /^[+-]?(?:NaN|Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)
 const outOfRange = (value: string): DataError =>
   new DataError(`Value (${quoted(value).slice(1, -1)}) was out of range for requested data type`);
 
+const booleans = /^(?:(true|t|yes|y|on|1)|false|f|no|n|off|0|)$/i;
+
 function castString(value: string, to: Exclude<Target, "string">): unknown {
-  if (to === "boolean") return value.toLowerCase() === "true";
-  const digits = value.trim();
-  if (isFloatType(to)) {
-    if (!javaFloat.test(digits)) throw outOfRange(value);
-    const number = Number.parseFloat(digits);
-    return to === "float32" ? roundToFloat32(number) : number;
-  }
-  if (!/^[+-]?\d{1,100}$/.test(digits)) throw outOfRange(value);
-  const integer = BigInt(digits);
-  if (BigInt.asIntN(integerBits[to]!, integer) !== integer) throw outOfRange(value);
-  return exactNumber(integer);
+  const text = value.trim();
+  const form = to === "boolean" ? booleans : isFloatType(to) ? javaFloat : /^[+-]?\d{1,100}$/;
+  const found = form.exec(text);
+  if (found === null) throw outOfRange(value);
+  if (to === "boolean") return found[1] !== undefined;
+  return castNumber(isFloatType(to) ? Number.parseFloat(text) : BigInt(text), to);
 }
 
-/** A float saturates at 32 or 64 bits before it is narrowed further. Other numbers keep their low bits. */
-function toInteger(value: Numeric, isFloat: boolean, bits: number): bigint {
-  if (typeof value === "bigint") return BigInt.asIntN(bits, value);
-  if (value instanceof Decimal) {
-    const { unscaled, scale } = value;
-    if (scale < -64 || scale > String(unscaled).length) return 0n;
-    return BigInt.asIntN(
-      bits,
-      scale < 0 ? unscaled * 10n ** BigInt(-scale) : unscaled / 10n ** BigInt(scale),
-    );
+/** Null for NaN, the infinities, and decimals that are far too large for an integer type. */
+function wholePart(value: Numeric): bigint | null {
+  if (typeof value === "bigint") return value;
+  if (typeof value === "number") return Number.isFinite(value) ? BigInt(Math.trunc(value)) : null;
+  const { unscaled, scale } = value;
+  if (unscaled === 0n || scale > String(unscaled).length) return 0n;
+  if (scale < -64) return null;
+  return scale < 0 ? unscaled * 10n ** BigInt(-scale) : unscaled / 10n ** BigInt(scale);
+}
+
+function castNumber(value: Numeric, to: Exclude<Target, "string">): unknown {
+  if (isFloatType(to)) {
+    const number = value instanceof Decimal ? value.toNumber() : Number(value);
+    const float = to === "float32" ? roundToFloat32(number) : number;
+    if (Number.isFinite(float) || Object.is(float, value)) return float;
+  } else {
+    const integer = wholePart(value);
+    if (to === "boolean") return integer !== 0n && !Number.isNaN(value);
+    if (integer !== null && BigInt.asIntN(integerBits[to]!, integer) === integer) return exactNumber(integer);
   }
-  if (Number.isNaN(value)) return 0n;
-  const limit = 2 ** (bits === 64 ? 63 : 31);
-  if (isFloat && value >= limit) return BigInt.asIntN(bits, BigInt(limit) - 1n);
-  return BigInt.asIntN(bits, BigInt(isFloat && value < -limit ? -limit : Math.trunc(value)));
+  throw outOfRange(String(value));
 }
 
 function castValue(schema: Schema | null, given: unknown, to: Target): unknown {
@@ -63,13 +66,7 @@ function castValue(schema: Schema | null, given: unknown, to: Target): unknown {
   else if (value instanceof Date) value = dateCount(value, schema);
   else if (schema?.type === "float32" && typeof value === "number") value = Math.fround(value);
   if (!isNumeric(value)) throw new DataError(`cannot cast ${kindOf(value)} to ${to}`);
-  if (isFloatType(to)) {
-    const number = value instanceof Decimal ? value.toNumber() : Number(value);
-    return to === "float32" ? roundToFloat32(number) : number;
-  }
-  const isFloat = isFloatType(schema?.type) || !Number.isSafeInteger(value);
-  const integer = toInteger(value, isFloat, integerBits[to] ?? 64);
-  return to === "boolean" ? integer !== 0n : exactNumber(integer);
+  return castNumber(value, to);
 }
 
 function castSchema(schema: Schema, to: Target): Schema {

@@ -113,7 +113,7 @@ describe("ExtractNewRecordState", () => {
 
   it("fills in defaults only when it rewrites", () => {
     const rewrite = { "delete.tombstone.handling.mode": "rewrite" };
-    const values = [{}, rewrite, { ...rewrite, "replace.null.with.default": "false" }].map(
+    const values = [{}, { ...rewrite, "replace.null.with.default": "true" }, rewrite].map(
       (config) => unwrap(config, event("c", { region: null }))!.value,
     );
     expect(values).toMatchObject([{ region: null }, { region: "us", __deleted: "false" }, { region: null }]);

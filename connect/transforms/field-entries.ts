@@ -6,7 +6,7 @@ import { flag } from "../options.ts";
 import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
 
 export const replacesNull = {
-  "replace.null.with.default": flag("Replace null with the field's default value, if it has one.", true),
+  "replace.null.with.default": flag("With true, null is replaced with the default value of its field.", null),
 };
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -35,15 +35,26 @@ export function fieldsOf(record: ConnectRecord, part: PartName, purpose: string)
   throw new DataError(`Only ${supported} for [${purpose}], found: ${kindOf(value)}${advice}`);
 }
 
+/** If `usesDefaults` is null, the default fills only a field that is absent. */
+export function fieldValue(
+  fields: Fields,
+  name: string,
+  own: Schema | null,
+  usesDefaults: boolean | null,
+): unknown {
+  const value = getField(fields, name);
+  return value ?? ((usesDefaults ?? value === undefined) ? own?.default : null) ?? null;
+}
+
 /** The fields in order. Only those of a struct have schemas. */
-export function entriesOf(schema: Schema | null, fields: Fields, usesDefaults: boolean): FieldEntry[] {
+export function entriesOf(schema: Schema | null, fields: Fields, usesDefaults: boolean | null): FieldEntry[] {
   if (schema?.fields === undefined) {
     return Object.entries(fields).map(([name, value]) => ({ name, schema: null, value }));
   }
   return schema.fields.map(({ field, schema: own }) => ({
     name: field,
     schema: own,
-    value: getField(fields, field) ?? (usesDefaults ? own.default : null) ?? null,
+    value: fieldValue(fields, field, own, usesDefaults),
   }));
 }
 

@@ -9,6 +9,7 @@ import {
   type FieldEntry,
   type Fields,
   fieldsOf,
+  fieldValue,
   objectOf,
   replacesNull,
   SchemaCache,
@@ -55,7 +56,7 @@ const extractFieldTypes = forParts(
         if (own === undefined && record[part] === null) return withPart(record, part, null, null);
         if (own === undefined) throw new DataError(`Unknown field: ${options.field}`);
         const usesDefault = index < path.length - 1 || options["replace.null.with.default"];
-        if (value !== null) value = getField(value, name) ?? (usesDefault ? own?.default : null) ?? null;
+        if (value !== null) value = fieldValue(value, name, own, usesDefault);
         schema = own;
       }
       // Converters reject null under a required schema, but a tombstone has to pass.
@@ -158,9 +159,9 @@ interface Parent {
 class Flattener {
   readonly entries: FieldEntry[] = [];
   readonly #delimiter: string;
-  readonly #usesDefaults: boolean;
+  readonly #usesDefaults: boolean | null;
 
-  constructor(delimiter: string, usesDefaults: boolean) {
+  constructor(delimiter: string, usesDefaults: boolean | null) {
     this.#delimiter = delimiter;
     this.#usesDefaults = usesDefaults;
   }
@@ -171,7 +172,7 @@ class Flattener {
     for (const { name, schema, value } of entriesOf(
       struct,
       fields ?? {},
-      this.#usesDefaults && fields !== null,
+      fields !== null && this.#usesDefaults,
     )) {
       const path = parent.prefix + name;
       if (schema?.type === "map") {
@@ -229,8 +230,11 @@ const valueToKey = transform(
       const entries = names.map((name): FieldEntry => {
         const schema = struct && fieldSchema(struct, name);
         if (schema === undefined) throw new DataError(`Field does not exist: ${name}`);
-        const fallback = options["replace.null.with.default"] ? schema?.default : null;
-        return { name, schema, value: getField(fields, name) ?? fallback ?? null };
+        return {
+          name,
+          schema,
+          value: fieldValue(fields, name, schema, options["replace.null.with.default"]),
+        };
       });
       return withPart(
         record,

@@ -93,3 +93,27 @@ it("the schema follows a user's transform that changes only the value", () => {
   });
   expect(to({ at: 1, mixed: [1, "a"] }).schema).toBe(null);
 });
+
+it.each<[string, unknown]>([
+  ["int8", 300],
+  ["int32", 2 ** 31 + 0.5],
+  ["int64", Number.NaN],
+  ["float32", 1e39],
+  ["float64", "1e999"],
+  ["boolean", "maybe"],
+])("Cast to %s refuses %s", (spec, value) => {
+  expect(() => run("Cast", { spec }, value)).toThrow("out of range");
+});
+
+it("Cast reads the usual words for true and false", () => {
+  const values = ["yes", "1", "T", "no", "0", ""].map((value) => run("Cast", { spec: "boolean" }, value));
+  expect(values).toEqual([true, true, true, false, false, false]);
+});
+
+it("a transform keeps null in a field that has a default", () => {
+  const fields = [{ field: "n", schema: { type: "int32", optional: true, default: 7 } as const }];
+  const flatten = (config: Config, value: unknown) => run("Flatten", config, value, { type: "struct", fields });
+  expect(flatten({}, { n: null })).toEqual({ n: null });
+  expect(flatten({}, {})).toEqual({ n: 7 });
+  expect(flatten({ "replace.null.with.default": "true" }, { n: null })).toEqual({ n: 7 });
+});

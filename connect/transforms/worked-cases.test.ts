@@ -18,6 +18,10 @@ const errorKinds: Readonly<Record<string, unknown>> = {
   ConfigException: ConfigError,
 };
 
+/** Kafka changes the value in these cases. transforms.test.ts and converters.test.ts have Ottla's results. */
+const lossy = ["cast-int8-wraps-silently", "cast-string-yes-to-boolean", "header-null", "header-leading-zeros-are-lost"];
+const isKept = ({ name }: Case): boolean => !lossy.includes(name);
+
 function expectError(run: () => unknown, expected: { kind: string; message?: string }): void {
   let found: unknown = null;
   try {
@@ -36,7 +40,7 @@ function runTransform({ type, config, input }: Case) {
 }
 
 describe("transforms", () => {
-  it.each(casesOf("smt"))("$name", (one) => {
+  it.each(casesOf("smt").filter(isKept))("$name", (one) => {
     const { expected, error } = one;
     if (error !== undefined) return expectError(() => runTransform(one), error);
     const found = runTransform(one);
@@ -68,7 +72,7 @@ const bytesOf = (given: unknown): Buffer | null => {
 };
 
 describe("converters", () => {
-  it.each(casesOf("converter", "header"))(
+  it.each(casesOf("converter", "header").filter(isKept))(
     "$name",
     ({ type, config, input, expected, error, writtenAgain }) => {
       const converter = createConverter(type, config, "value.converter");

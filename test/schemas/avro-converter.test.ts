@@ -85,12 +85,13 @@ it("a damaged payload is a value or a bad record", async () => {
   await fc.assert(property, { numRuns: 200 });
 });
 
-it("null becomes the default unless that is turned off", async () => {
+it("null becomes the default only on request", async () => {
   const data = { schema: struct({ n: { ...int32, optional: true, default: 7 } }, "R"), value: { n: null } };
-  const usual = setUp();
-  const keeping = setUp({ "ignore.default.for.nullables": "true" });
+  const usual = setUp({ "ignore.default.for.nullables": "false" });
+  const keeping = setUp();
   expect((await usual.read((await usual.write(data))!)).value).toEqual({ n: 7 });
   expect((await keeping.read((await keeping.write(data))!)).value).toEqual({ n: null });
+  expect((await keeping.read((await keeping.write({ ...data, value: {} }))!)).value).toEqual({ n: 7 });
   expect(usual.registry.all[0]!.text).toContain('[{"type":"int","connect.default":7},"null"],"default":7');
 });
 

@@ -139,7 +139,7 @@ it("a refused or missing schema fails a source that tolerates errors", async () 
   expect([await worker.offsets("refused"), await worker.offsets("bare")]).toEqual([[], []]);
 });
 
-it("preview checks compatibility, registers nothing, and points out defaults", async () => {
+it("preview checks compatibility, and registers nothing", async () => {
   await newSchemaRecord(cluster.schemaRegistry, "taken-value", 1);
   const before = await subjects();
   const rows = counter(rowSchema({ type: "int32", optional: true, default: 7 }));
@@ -150,7 +150,6 @@ it("preview checks compatibility, registers nothing, and points out defaults", a
     previewConnector(realClientEnv(), facts, { "connector.class": "rows", name: "rows", topic, ...avro }, 1);
   const fresh = await preview("fresh");
   expect(fresh.records[0]!.error).toBeNull();
-  expect(fresh.warnings.join()).toMatch(/Null in "n" .*ignore.default.for.nullables=true/);
   expect((await preview("taken")).records[0]!.error).toMatch(/taken-value/);
   expect(await subjects()).toEqual(before);
 });

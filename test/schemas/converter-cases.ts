@@ -84,21 +84,33 @@ export interface CaseOptions {
   readonly comparableData?: (envelope: unknown) => unknown;
 }
 
+/** The options under which a converter changes values as Confluent's does by default. */
+const confluentDefaults: Record<SchemaType, Config> = {
+  AVRO: { "ignore.default.for.nullables": "false" },
+  JSON: { "ignore.default.for.nullables": "false", "undeclared.properties": "drop" },
+  PROTOBUF: {
+    "ignore.default.for.nullables": "false",
+    "null.as.empty": "true",
+    "submillisecond.times": "truncate",
+  },
+};
+
 /** Declares one test for each case. */
 export function converterCases(options: CaseOptions): void {
   const { prefix, className, type, comparableSchema = String, comparableData = (data) => data } = options;
   for (const { id, kind, input, expected } of casesNamed<ConverterCase>(prefix)) {
     it(id, async () => {
       const registry = new ListedSchemas();
+      const config = { ...confluentDefaults[type], ...input.config };
       const expectRead = async (hex: string, envelope: unknown): Promise<void> => {
-        const data = await converterOn(registry, className, input.config).read(Buffer.from(hex, "hex"));
+        const data = await converterOn(registry, className, config).read(Buffer.from(hex, "hex"));
         expect(comparableData(toEnvelope(data))).toEqual(comparableData(envelope));
       };
       if (kind === "converter-read") {
         registry.add("t-value", { type, text: input.schema!, imports: [] });
         return await expectRead(`0000000001${input.hex}`, expected.data);
       }
-      const writing = converterOn(registry, className, input.config).write(fromEnvelope(input.data));
+      const writing = converterOn(registry, className, config).write(fromEnvelope(input.data));
       if (expected.error) return await expect(writing).rejects.toThrow();
       const bytes = await writing;
       if (expected.hex === null) return expect([bytes, registry.all]).toEqual([null, []]);

@@ -2,6 +2,8 @@
 import { expect, it } from "vitest";
 import { readRecordSteps } from "../../connect/config/record-steps.ts";
 import { avroReader } from "../../connect/data/registry/avro-mapping.ts";
+import type { Schema } from "../../connect/data/schema.ts";
+import { ConfigError } from "../../connect/errors.ts";
 import type { Config } from "../../connect/options.ts";
 import { RecordPath } from "../../connect/task/record-path.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
@@ -41,11 +43,11 @@ it("a source drops a copied id header, which would override the id that it write
   expect(path.write(record).headers?.map(({ key }) => key)).toEqual(["__key_schema_id"]);
 });
 
-async function sinkValue(className: string, schema: SchemaText, payload: Uint8Array): Promise<unknown> {
+async function sinkValue(className: string, schema: SchemaText, payload: Uint8Array, config: Config = {}): Promise<unknown> {
   const registry = new ListedSchemas();
   registry.add("t-value", schema);
   const bytes = Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]);
-  return (await converterOn(registry, className).read(bytes)).value;
+  return (await converterOn(registry, className, config).read(bytes)).value;
 }
 
 it("a sink gets JSON's null, and the default only for an absent property", async () => {
@@ -86,4 +88,44 @@ it("Avro defaults are kept however many items the earlier ones had", () => {
   const fields = [new Array(200).fill(1), [2]].map((value, i) => ({ name: `f${i}`, type, default: value }));
   const { schema } = avroReader(JSON.stringify({ type: "record", name: "R", fields }));
   expect(schema.fields![1]!.schema.default).toEqual([2]);
+});
+
+it("a property that the JSON Schema lacks stops a sink until it is kept or dropped", async () => {
+  const text = JSON.stringify({ type: "object", properties: { a: { type: "integer" } } });
+  const read = (config: Config) =>
+    sinkValue("JsonSchemaConverter", { type: "JSON", text, imports: [] }, Buffer.from('{"a":1,"b":2}'), config);
+  await expect(read({})).rejects.toThrow(ConfigError);
+  expect(await read({ "undeclared.properties": "keep" })).toEqual({ a: 1, b: 2 });
+  expect(await read({ "undeclared.properties": "drop" })).toEqual({ a: 1 });
+});
+
+it("a Protobuf time with nanoseconds stops a sink until they are kept or cut off", async () => {
+  const schema = protoText(`syntax = "proto3";
+    import "google/protobuf/timestamp.proto"; import "google/type/timeofday.proto";
+    message M { google.protobuf.Timestamp at = 1; google.type.TimeOfDay time = 2; }`);
+  const payload = Buffer.of(0, 10, 4, 8, 1, 16, 5, 18, 4, 16, 1, 32, 5);
+  const read = (config: Config) => sinkValue("ProtobufConverter", schema, payload, config);
+  await expect(read({})).rejects.toThrow(ConfigError);
+  const [kept, cut] = await Promise.all(["keep", "truncate"].map((mode) => read({ "submillisecond.times": mode })));
+  expect(kept).toEqual({ at: "1970-01-01T00:00:01.000000005Z", time: 60_000_000_005 });
+  expect(cut).toEqual({ at: new Date(1_000), time: new Date(60_000) });
+});
+
+it("a null that Protobuf would turn into 0 stops a source", async () => {
+  const schema: Schema = { type: "struct", fields: [{ field: "n", schema: { type: "int32", optional: true } }] };
+  const roundTrip = async (config: Config, n: number | null): Promise<unknown> => {
+    const { read, write } = converterOn(new ListedSchemas(), "ProtobufConverter", config);
+    return (await read((await write({ schema, value: { n } }))!)).value;
+  };
+  expect(await roundTrip({}, 1)).toEqual({ n: 1 });
+  await expect(roundTrip({}, null)).rejects.toThrow(ConfigError);
+  expect(await roundTrip({ "optional.for.nullables": "true" }, null)).toEqual({ n: null });
+  expect(await roundTrip({ "null.as.empty": "true" }, null)).toEqual({ n: 0 });
+});
+
+it("a list of Protobuf entries does not lose a repeated key", async () => {
+  const schema = protoText(`syntax = "proto3";
+    message M { repeated LogEntry log = 1; } message LogEntry { int32 key = 1; int32 value = 2; }`);
+  const payload = Buffer.of(0, 10, 2, 16, 1, 10, 2, 16, 2);
+  await expect(sinkValue("ProtobufConverter", schema, payload)).rejects.toThrow("a key twice");
 });

@@ -21,5 +21,5 @@ export const avroOptions = {
 };
 
 export type AvroOptions = OptionsOf<typeof avroSchemaOptions> & {
-  readonly "ignore.default.for.nullables": boolean;
+  readonly "ignore.default.for.nullables": boolean | null;
 };

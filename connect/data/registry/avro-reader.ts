@@ -17,7 +17,7 @@ import {
 } from "../../../registry/formats/avro/schema.ts";
 import type { Json } from "../../../registry/formats/json-text.ts";
 import { DataError } from "../../errors.ts";
-import { checkTime, FieldError } from "../json-payload.ts";
+import { checkTime, errorInField } from "../json-payload.ts";
 import { dateOrCount, isHeldInDate, nestedJson } from "../logical-types.ts";
 import { fitInteger, roundToFloat32 } from "../numbers.ts";
 import {
@@ -62,8 +62,7 @@ const plainReaders: Readonly<Record<AvroPrimitive["kind"], TypeReader>> = {
 
 /** Adds the field's name to the error of a bad value. */
 export function inField(field: string, error: unknown): unknown {
-  if (error instanceof AvroValueError) return new FieldError(field, new DataError(error.message));
-  return error instanceof DataError ? new FieldError(field, error) : error;
+  return errorInField(field, error instanceof AvroValueError ? new DataError(error.message) : error);
 }
 
 /** Null unless it is a decimal. Unlike Avro, Connect allows a scale below zero or above the precision. */

@@ -12,14 +12,15 @@ import {
 } from "../../../registry/formats/avro/schema.ts";
 import { DataError } from "../../errors.ts";
 import { jsonForm } from "../json-form.ts";
-import { checkTime, dateCount, nullOrDefault } from "../json-payload.ts";
+import { checkTime, dateCount, orDefault } from "../json-payload.ts";
 import { isHeldInDate, temporalType } from "../logical-types.ts";
 import { fitFloat, fitInteger, isNumeric, toDecimal, typeMismatch } from "../numbers.ts";
 import { quoted } from "../quoted.ts";
-import { Decimal, decimalName, getField, isObject, type Schema } from "../schema.ts";
+import { Decimal, decimalName, getField, isNull, isObject, type Schema } from "../schema.ts";
 import { avroNames, scrubbedName, simpleAvroName } from "./avro-names.ts";
 import type { AvroOptions } from "./avro-options.ts";
 import { avroScale, inField, isMapEntry } from "./avro-reader.ts";
+import { nullFormat } from "./registry-options.ts";
 
 /** Throws DataError or AvroValueError. */
 export type Write = (output: AvroOutput, value: unknown) => void;
@@ -41,8 +42,6 @@ const kindsFor: Readonly<Record<Schema["type"], readonly AvroType["kind"][]>> = 
   map: ["map", "array"],
   struct: ["record"],
 };
-
-const isNull = (value: unknown): boolean => value === null || value === undefined;
 
 function textOf(value: unknown): string {
   const text = value instanceof Date || value instanceof URL ? jsonForm(value) : value;
@@ -102,11 +101,11 @@ function listWriter(itemsOf: (value: unknown) => readonly unknown[], write: Writ
 }
 
 export class AvroWriters {
-  readonly #format: { readonly replacesNull: boolean };
+  readonly #format: { readonly replacesNull: boolean | null };
   readonly #scrubs: boolean;
 
   constructor(options: AvroOptions) {
-    this.#format = { replacesNull: !options["ignore.default.for.nullables"] };
+    this.#format = nullFormat(options);
     this.#scrubs = options["scrub.invalid.names"];
   }
 
@@ -121,7 +120,7 @@ export class AvroWriters {
     const isUnion = schema.type === "struct" && schema.name === avroNames.union;
     const write = isUnion ? this.#union(schema, type) : this.#branch(schema, type);
     return (output, given) => {
-      const value = given ?? nullOrDefault(schema, this.#format);
+      const value = orDefault(given, schema, this.#format);
       if (value !== null) return write(output, value);
       if (nullIndex < 0) throw new DataError("the Avro schema does not allow null");
       if (type.kind === "union") output.int(nullIndex);

@@ -11,11 +11,12 @@ import {
   valueKey,
 } from "../../../registry/formats/json/nodes.ts";
 import { type Json, JsonNumber, printJson } from "../../../registry/formats/json-text.ts";
-import { DataError } from "../../errors.ts";
-import { FieldError, fromPayload, nullOrDefault, type PayloadFormat } from "../json-payload.ts";
+import { ConfigError, DataError } from "../../errors.ts";
+import { fromPayload, inField, orDefault, type PayloadFormat } from "../json-payload.ts";
 import { jsonText, parseJson } from "../json-text.ts";
 import { debezium } from "../logical-types.ts";
 import { typeMismatch } from "../numbers.ts";
+import { quoted } from "../quoted.ts";
 import { decimalName, getField, isObject, type Schema, type SchemaType, setField } from "../schema.ts";
 import { oneOfName } from "./to-json-schema.ts";
 
@@ -33,27 +34,32 @@ const asText: Mapped = { schema: { ...debezium.json, optional: true }, read: jso
 const optional = ({ schema, read }: Mapped): Mapped => ({ schema: { ...schema, optional: true }, read });
 const isNullType = (node: SchemaNode): boolean => node.kind === "plain" && node.type === "null";
 
+export interface ReadOptions {
+  readonly "use.optional.for.nonrequired": boolean;
+  readonly "undeclared.properties": "fail" | "drop" | "keep";
+}
+
+/** Both forms of a decimal are read. */
+const format: PayloadFormat = { decimals: "BASE64", replacesNull: false };
+
 /** The schema is null if the whole value has no type in Connect. Throws DataError. */
 export function fromJsonSchema(
   root: SchemaNode,
-  format: PayloadFormat,
-  isOptionalUnlessRequired: boolean,
+  options: ReadOptions,
 ): { readonly schema: Schema | null; readonly read: (json: unknown) => unknown } {
-  const mapper = new Mapper(format, isOptionalUnlessRequired);
-  const mapped = mapper.map(root);
+  const mapper = new Mapper(options);
+  const mapped = options["undeclared.properties"] === "keep" ? asText : mapper.map(root);
   if (mapped.read === jsonText) return { schema: null, read: (json) => json };
   return { schema: mapped.schema, read: (json) => mapper.value(mapped, json) };
 }
 
 class Mapper {
-  readonly #format: PayloadFormat;
-  readonly #isOptionalUnlessRequired: boolean;
+  readonly #options: ReadOptions;
   readonly #enclosing = new Set<SchemaNode>();
   #count = 0;
 
-  constructor(format: PayloadFormat, isOptionalUnlessRequired: boolean) {
-    this.#format = format;
-    this.#isOptionalUnlessRequired = isOptionalUnlessRequired;
+  constructor(options: ReadOptions) {
+    this.#options = options;
   }
 
   value({ schema, read }: Mapped, json: unknown): unknown {
@@ -63,7 +69,7 @@ class Mapper {
         "the property is missing; if it is not required, set use.optional.for.nonrequired=true",
       );
     }
-    return json === null || json === undefined ? nullOrDefault(schema, this.#format) : read(json);
+    return json === null || json === undefined ? orDefault(json, schema, format) : read(json);
   }
 
   #spend(count: number): void {
@@ -109,7 +115,7 @@ class Mapper {
     const given = node.source.get("connect.type");
     const scalar = (type: SchemaType, parameters?: Record<string, string>): Mapped => {
       const schema = { type, ...(parameters && { parameters }), ...namesOf(node) };
-      return { schema, read: (json) => fromPayload(schema, json, this.#format) };
+      return { schema, read: (json) => fromPayload(schema, json, format) };
     };
     this.#spend((node.values?.size ?? 0) / 10);
     const values = [...(node.values ?? [])];
@@ -183,7 +189,9 @@ class Mapper {
       const mapped = this.map(own);
       return {
         field,
-        ...(this.#isOptionalUnlessRequired && !node.required.has(field) ? optional(mapped) : mapped),
+        ...(this.#options["use.optional.for.nonrequired"] && !node.required.has(field)
+          ? optional(mapped)
+          : mapped),
       };
     });
     return {
@@ -192,13 +200,15 @@ class Mapper {
         if (!isObject(json)) throw typeMismatch(json, "struct");
         const struct: Record<string, unknown> = {};
         for (const own of fields) {
-          try {
-            setField(struct, own.field, this.value(own, getField(json, own.field)));
-          } catch (error) {
-            throw error instanceof DataError ? new FieldError(own.field, error) : error;
-          }
+          const value = inField(own.field, () => this.value(own, getField(json, own.field)));
+          setField(struct, own.field, value);
         }
-        return struct;
+        const other = Object.keys(json).find((name) => !node.properties.has(name));
+        if (other === undefined || this.#options["undeclared.properties"] === "drop") return struct;
+        throw new ConfigError(
+          `a record has the property ${quoted(other)}, which its JSON Schema does not declare. Set the ` +
+            "converter's undeclared.properties to keep or drop",
+        );
       },
     };
   }
@@ -292,7 +302,7 @@ function annotated({ schema, read }: Mapped, node: SchemaNode): Mapped {
     return { schema: { ...named, default: read(parseJson(printJson(fallback))) }, read };
   } catch (error) {
     // JSON Schema does not require a default to be valid.
-    if (error instanceof DataError) return { schema: named, read };
+    if (error instanceof DataError || error instanceof ConfigError) return { schema: named, read };
     throw error;
   }
 }

@@ -1,17 +1,24 @@
 // core: the Connect schema and values for a Protobuf message, as Confluent's converter gives them to a sink.
 import type { DescEnum, DescField, DescMessage, DescOneof } from "@bufbuild/protobuf";
-import { limits } from "../../../base/limits.ts";
 import { isWrapper } from "../../../registry/formats/protobuf/check-value.ts";
 import { library } from "../../../registry/formats/protobuf/library.ts";
 import { confluentOptions } from "../../../registry/formats/protobuf/protobuf-schema.ts";
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { defaultOf, type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
-import { DataError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import { jsonFormText } from "../json-form.ts";
-import { FieldError, scaleOf } from "../json-payload.ts";
+import { inField, scaleOf } from "../json-payload.ts";
 import { nestedJson } from "../logical-types.ts";
 import { roundToFloat32 } from "../numbers.ts";
-import { type Data, decimalName, exactNumber, type Schema, type SchemaType, setField } from "../schema.ts";
+import {
+  checkSchemaDepth,
+  type Data,
+  decimalName,
+  exactNumber,
+  type Schema,
+  type SchemaType,
+  setField,
+} from "../schema.ts";
 import { logicalMessages } from "./protobuf-logical-types.ts";
 import {
   enumParameter,
@@ -86,11 +93,11 @@ function structOf(name: string, members: (Mapped & { readonly name: string })[])
     convert(fields) {
       const result: Record<string, unknown> = {};
       for (const member of members) {
-        try {
-          setField(result, member.name, member.convert(fields));
-        } catch (error) {
-          throw error instanceof DataError ? new FieldError(member.name, error) : error;
-        }
+        setField(
+          result,
+          member.name,
+          inField(member.name, () => member.convert(fields)),
+        );
       }
       return result;
     },
@@ -120,9 +127,7 @@ class Mapper {
   }
 
   #struct(type: DescMessage): Mapped {
-    if (++this.#depth > limits.schemaDepthMax) {
-      throw new DataError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
-    }
+    checkSchemaDepth(++this.#depth);
     const members = [
       ...type.oneofs.map((oneof, index) => ({ name: `${oneof.name}_${index}`, ...this.#oneof(oneof) })),
       ...type.fields.filter(({ oneof }) => oneof === undefined).map((field) => this.#member(field)),
@@ -231,7 +236,22 @@ class Mapper {
     const scale = schema.name === decimalName && meta.scale !== undefined ? scaleOf(schema) : null;
     const parts = (fields: Fields): unknown[] =>
       type.fields.map((part) => fields.get(part) ?? defaultOf(part));
-    return this.#loose({ schema, convert: (fields) => logical.fromParts(parts(fields as Fields), scale) });
+    const { exact } = logical;
+    const mode = this.#options["submillisecond.times"];
+    if (exact !== undefined && mode === "keep") {
+      return this.#loose({ schema: exact.schema, convert: (own) => exact.fromParts(parts(own as Fields)) });
+    }
+    const convert = (fields: unknown): unknown => {
+      const own = parts(fields as Fields);
+      if (exact === undefined || mode === "truncate" || Number(own.at(-1)) % 1e6 === 0) {
+        return logical.fromParts(own, scale);
+      }
+      throw new ConfigError(
+        `the Protobuf field ${field.name} has a time that is more precise than a millisecond. Set the ` +
+          "converter's submillisecond.times to keep or truncate",
+      );
+    };
+    return this.#loose({ schema, convert });
   }
 
   #enum({ name, values, value: byNumber }: DescEnum): Mapped {

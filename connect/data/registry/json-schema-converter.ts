@@ -6,6 +6,11 @@ const options = {
   "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
   "object.additional.properties": flag("Allow other properties in the objects of structs.", true),
   "use.optional.for.nonrequired": flag("Read properties that are not required as optional fields.", false),
+  "undeclared.properties": oneOf(
+    "Whether a property that the schema lacks stops the task or is dropped. With keep, values have no schema.",
+    ["fail", "drop", "keep"],
+    "fail",
+  ),
   "json.fail.invalid.schema": flag("Validate each record against its schema. Requires ajv.", false),
   "generalized.sum.type.support": unsupported("Unions are io.confluent.connect.json.OneOf.", "false"),
   "flatten.singleton.unions": unsupported("A union of one type is read as that type.", "true"),

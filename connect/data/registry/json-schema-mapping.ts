@@ -2,15 +2,15 @@
 import type { SchemaText } from "../../../proto/schemas/types.ts";
 import { jsonFormat } from "../../../registry/formats/json/json-format.ts";
 import { readJson } from "../json-converter.ts";
-import { fromJsonSchema } from "./from-json-schema.ts";
+import { fromJsonSchema, type ReadOptions } from "./from-json-schema.ts";
+import { nullFormat } from "./registry-options.ts";
 import type { Encode, SchemaMapping } from "./schema-mapping.ts";
 import { toJsonSchema, toJsonText } from "./to-json-schema.ts";
 
-interface JsonSchemaOptions {
+interface JsonSchemaOptions extends ReadOptions {
   readonly "decimal.format": "BASE64" | "NUMERIC";
   readonly "object.additional.properties": boolean;
-  readonly "use.optional.for.nonrequired": boolean;
-  readonly "ignore.default.for.nullables": boolean;
+  readonly "ignore.default.for.nullables": boolean | null;
 }
 
 /** Both calls throw DataError. */
@@ -19,11 +19,7 @@ export type Validation = (schema: SchemaText) => (json: string) => void;
 const utf8 = new TextDecoder();
 
 export function jsonSchemaMapping(options: JsonSchemaOptions, validation: Validation | null): SchemaMapping {
-  const payloadFormat = {
-    decimals: options["decimal.format"],
-    replacesNull: !options["ignore.default.for.nullables"],
-    hasJavaFloats: true,
-  };
+  const payloadFormat = { decimals: options["decimal.format"], ...nullFormat(options), hasJavaFloats: true };
   return {
     format: jsonFormat,
     writer(schema) {
@@ -43,8 +39,7 @@ export function jsonSchemaMapping(options: JsonSchemaOptions, validation: Valida
     reader(registered) {
       const { root, name } = jsonFormat.parse(registered, { isStrict: false });
       const validate = validation?.(registered);
-      const keepingNull = { ...payloadFormat, replacesNull: false };
-      const { schema, read } = fromJsonSchema(root, keepingNull, options["use.optional.for.nonrequired"]);
+      const { schema, read } = fromJsonSchema(root, options);
       return {
         name,
         decode(payload) {

@@ -1,7 +1,8 @@
 // core: Connect's four logical types as the Protobuf messages that Confluent's converter uses for them.
 import { DataError } from "../../errors.ts";
+import { dayMs, formatTimestamp } from "../calendar.ts";
 import { scaleOf } from "../json-payload.ts";
-import { dateOrCount, temporalNanos } from "../logical-types.ts";
+import { dateOrCount, debezium, temporalNanos } from "../logical-types.ts";
 import {
   Decimal,
   dateSchema,
@@ -19,9 +20,9 @@ export interface LogicalMessage {
   /** The values of the fields 1, 2 and so on. Both throw DataError. */
   toParts(value: unknown, schema: Schema): unknown[];
   fromParts(parts: unknown[], scale: number | null): unknown;
+  /** For a time, whose last part is its nanoseconds: the type that holds them all. */
+  readonly exact?: { readonly schema: Schema; fromParts(parts: unknown[]): unknown };
 }
-
-const dayMs = 86_400_000;
 
 function msWithin(value: unknown, schema: Schema, from: number, to: number, type: string): number {
   const nanos = temporalNanos(value, schema);
@@ -80,6 +81,10 @@ export const logicalMessages: readonly LogicalMessage[] = [
       if (ms >= 0 && ms <= dayMs) return new Date(ms);
       throw new DataError(`${hours}:${minutes}:${seconds} is not a time of day`);
     },
+    exact: {
+      schema: debezium.nanoTime,
+      fromParts: (parts) => (parts as number[]).reduce((sum, part, at) => sum * (at < 3 ? 60 : 1e9) + part),
+    },
   },
   {
     schema: timestampSchema,
@@ -94,6 +99,11 @@ export const logicalMessages: readonly LogicalMessage[] = [
       const ms = Number(seconds) * 1_000 + Math.floor((nanos as number) / 1e6);
       if (Number.isSafeInteger(ms)) return dateOrCount(ms, timestampSchema);
       throw new DataError(`${seconds} seconds are outside the range of a timestamp`);
+    },
+    exact: {
+      schema: debezium.zonedTimestamp,
+      fromParts: ([seconds, nanos]) =>
+        formatTimestamp(BigInt(seconds as bigint) * 1_000_000_000n + BigInt(nanos as number), "iso", true),
     },
   },
 ];

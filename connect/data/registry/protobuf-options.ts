@@ -1,9 +1,15 @@
 // core: the options of the ProtobufConverter, and the names with which it marks Connect schemas.
-import { flag, type OptionsOf, unsupported } from "../../options.ts";
+import { flag, type OptionsOf, oneOf, unsupported } from "../../options.ts";
 
 export const protobufOptions = {
   "optional.for.nullables": flag("Keep null by marking optional fields with the keyword optional.", false),
   "wrapper.for.nullables": flag("Keep null with wrapper types such as google.protobuf.StringValue.", false),
+  "null.as.empty": flag("Write null as 0, false or empty where a field cannot be null.", false),
+  "submillisecond.times": oneOf(
+    "Whether a time with digits beyond the millisecond stops the task, is truncated, or keeps them.",
+    ["fail", "truncate", "keep"],
+    "fail",
+  ),
   "wrapper.for.raw.primitives": flag("Read a key or value that is a wrapper type as its content.", true),
   "int.for.enums": flag("Read enums as their numbers instead of their names.", false),
   "scrub.invalid.names": flag("Replace the characters that Protobuf does not allow in names.", false),
@@ -22,7 +28,7 @@ export const protobufOptions = {
 };
 
 export type ProtobufOptions = OptionsOf<typeof protobufOptions> & {
-  readonly "ignore.default.for.nullables": boolean;
+  readonly "ignore.default.for.nullables": boolean | null;
 };
 
 const prefix = "io.confluent.connect.protobuf";

@@ -11,8 +11,7 @@ import { ConfigError, DataError, fullMessage, SchemaMissingError } from "../../e
 import type { OptionsOf, OptionTable } from "../../options.ts";
 import type { PartName } from "../../record.ts";
 import type { Converter, ConverterType, ReadContext, RegistryUse } from "../converter.ts";
-import { quoted } from "../quoted.ts";
-import { type Data, depthMax, type Schema } from "../schema.ts";
+import { type Data, isNull, type Schema } from "../schema.ts";
 import {
   checkWriterOptions,
   type RegistryOptions,
@@ -60,8 +59,6 @@ const classNames: Readonly<Record<SchemaType, string>> = {
   PROTOBUF: "ProtobufConverter",
 };
 
-const isNull = (value: unknown): boolean => value === null || value === undefined;
-
 /** The client's messages name the options of its codecs. */
 function inConnectTerms(error: unknown): string {
   return fullMessage(error)
@@ -100,18 +97,6 @@ function withVersion(reader: MappedReader, version: number | null): Reader {
   };
 }
 
-/** The paths of the optional fields that have a default. */
-function defaultedFields(schema: Schema | undefined, path: string, depth: number): string[] {
-  if (schema === undefined || depth > depthMax) return [];
-  return [
-    ...(path !== "" && schema.optional === true && !isNull(schema.default) ? [path] : []),
-    ...defaultedFields(schema.items ?? schema.values, `${path}[]`, depth + 1),
-    ...(schema.fields ?? []).flatMap(({ field, schema: own }) =>
-      defaultedFields(own, path === "" ? field : `${path}.${field}`, depth + 1),
-    ),
-  ];
-}
-
 class RegistryConverter implements Converter {
   readonly className: string;
   readonly registry: RegistryUse;
@@ -136,7 +121,6 @@ class RegistryConverter implements Converter {
       attach: (source) => {
         this.#source = source;
       },
-      warningsFor: (schema) => this.#warningsFor(schema),
     };
   }
 
@@ -234,15 +218,6 @@ class RegistryConverter implements Converter {
     return withIdPrefix(writer.id, writer.encode(data.value));
   }
 
-  #warningsFor(schema: Schema): string[] {
-    const fields = this.#options["ignore.default.for.nullables"] ? [] : defaultedFields(schema, "", 0);
-    if (fields.length === 0) return [];
-    return [
-      `Null in ${fields.map((field) => quoted(field)).join(", ")} is written as the field's default value. ` +
-        `Set ${this.#option}.ignore.default.for.nullables=true to keep it.`,
-    ];
-  }
-
   // ---- Reading ----
 
   readyToRead(bytes: Uint8Array | null, { topic, headers }: ReadContext): Promise<void> | undefined {
@@ -283,7 +258,7 @@ class RegistryConverter implements Converter {
       if (key === this.#unknown) throw new DataError(`the registry has no schema ${key}`);
       throw new SchemaMissingError(`schema ${key} has not been fetched`);
     } catch (error) {
-      if (error instanceof DataError || error instanceof SchemaMissingError) throw error;
+      if ([DataError, ConfigError, SchemaMissingError].some((kind) => error instanceof kind)) throw error;
       throw new DataError(fullMessage(error));
     }
   }

@@ -23,7 +23,7 @@ function strategy(part: string): Option<(typeof strategies)[number]> {
 }
 
 const retried = ignored("Requests to the registry are retried until it answers.");
-export const ownCache = ignored("The size of the cache is fixed.");
+const ownCache = ignored("The size of the cache is fixed.");
 const noRules = unsupported("Rules are not run.", "");
 
 export const registryOptions = {
@@ -49,7 +49,10 @@ export const registryOptions = {
   "id.compatibility.strict": flag("Check that the schema of use.schema.id can read the records' own.", true),
   "key.subject.name.strategy": strategy("keys"),
   "value.subject.name.strategy": strategy("values"),
-  "ignore.default.for.nullables": flag("Write null as null, even if the field has a default value.", false),
+  "ignore.default.for.nullables": flag(
+    "With false, null is written as the default value of its field.",
+    null,
+  ),
   "schemas.enable": ignored("Only JsonConverter has an envelope.", "true", "false"),
   "schemas.cache.*": ownCache,
   "max.schemas.per.subject": ownCache,
@@ -78,6 +81,13 @@ export const registryOptions = {
 };
 
 export type RegistryOptions = OptionsOf<typeof registryOptions>;
+
+export function nullFormat(options: Pick<RegistryOptions, "ignore.default.for.nullables">): {
+  replacesNull: boolean | null;
+} {
+  const keepsNull = options["ignore.default.for.nullables"];
+  return { replacesNull: keepsNull === null ? null : !keepsNull };
+}
 
 type Login = Pick<SchemaRegistryOptions, "username" | "password" | "token">;
 

@@ -1,12 +1,20 @@
 // core: the Avro schema of a Connect schema. The attributes and their order are those of Confluent's
 // converter, so that a connector that moves to Ottla keeps its ids, and its keys their partitions.
-import { limits } from "../../../base/limits.ts";
 import { DataError } from "../../errors.ts";
 import { fromBase64 } from "../bytes.ts";
 import { scaleOf, toPayload } from "../json-payload.ts";
 import { schemaToJson } from "../json-schema.ts";
 import { quoted } from "../quoted.ts";
-import { dateName, decimalName, getField, type Schema, timeName, timestampName } from "../schema.ts";
+import {
+  checkSchemaDepth,
+  dateName,
+  decimalName,
+  entrySchema,
+  getField,
+  type Schema,
+  timeName,
+  timestampName,
+} from "../schema.ts";
 import { avroName, avroNames, defaultPrecision, simpleAvroName } from "./avro-names.ts";
 import type { AvroOptions } from "./avro-options.ts";
 
@@ -61,9 +69,7 @@ class AvroSchemaBuilder {
 
   /** `namespace` is that of the enclosing type. */
   type(schema: Schema, namespace: string, depth: number): unknown {
-    if (depth > limits.schemaDepthMax) {
-      throw new DataError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
-    }
+    checkSchemaDepth(depth);
     const isOptional = schema.optional === true;
     if (schema.type === "struct" && schema.name === avroNames.union) {
       const branches = schema.fields!.map((field) => this.#required(field.schema, namespace, depth + 1));
@@ -149,12 +155,9 @@ class AvroSchemaBuilder {
     }));
   }
 
-  #mapEntry({ name, keys, values }: Schema, outer: string, depth: number): Json | string {
-    const fields = [
-      { field: "key", schema: keys! },
-      { field: "value", schema: values! },
-    ];
-    const entry: Schema = { type: "struct", fields };
+  #mapEntry(map: Schema, outer: string, depth: number): Json | string {
+    const { name } = map;
+    const entry = entrySchema(map);
     const shape = JSON.stringify(shapeOf(entry));
     let entryName = name ?? avroNames.mapEntry;
     for (let number = 2; (this.#defined.get(entryName) ?? shape) !== shape; number++) {

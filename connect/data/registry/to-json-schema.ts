@@ -1,9 +1,16 @@
 // core: writes Connect's schemas as JSON Schema, and its values as JSON, as Confluent's converter does.
-import { limits } from "../../../base/limits.ts";
 import { DataError } from "../../errors.ts";
-import { FieldError, nullOrDefault, type PayloadFormat, toPayload } from "../json-payload.ts";
+import { inField, orDefault, type PayloadFormat, toPayload } from "../json-payload.ts";
 import { isFloatType, typeMismatch } from "../numbers.ts";
-import { decimalName, type Field, getField, isObject, type Schema } from "../schema.ts";
+import {
+  checkSchemaDepth,
+  decimalName,
+  entrySchema,
+  type Field,
+  getField,
+  isObject,
+  type Schema,
+} from "../schema.ts";
 
 export const oneOfName = "io.confluent.connect.json.OneOf";
 
@@ -27,14 +34,6 @@ function inHashOrder(members: readonly Member[]): Member[] {
 
 const isUnion = ({ type, name }: Schema): boolean => type === "struct" && name === oneOfName;
 const hasNameKeys = ({ keys }: Schema): boolean => keys?.type === "string" && keys.optional !== true;
-
-function entrySchema({ keys, values }: Schema): Schema {
-  const fields = [
-    { field: "key", schema: keys! },
-    { field: "value", schema: values! },
-  ];
-  return { type: "struct", fields };
-}
 
 function jsonType(schema: Schema, format: PayloadFormat): string {
   const { type } = schema;
@@ -61,9 +60,7 @@ export function toJsonSchema(root: Schema, format: PayloadFormat, isOpen: boolea
   };
   const convert = (schema: Schema, outer: number, index?: number): string => {
     const depth = outer + 1;
-    if (depth > limits.schemaDepthMax) {
-      throw new DataError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
-    }
+    checkSchemaDepth(depth);
     const position: Member[] = index === undefined ? [] : [["connect.index", String(index)]];
     if (schema.optional === true || isUnion(schema)) {
       const branches = isUnion(schema)
@@ -97,7 +94,7 @@ function annotationsOf(schema: Schema, format: PayloadFormat, position: readonly
 
 /** Throws DataError. */
 export function toJsonText(schema: Schema, given: unknown, format: PayloadFormat): string {
-  const value = given ?? nullOrDefault(schema, format);
+  const value = orDefault(given, schema, format);
   if (value === null) return "null";
   switch (schema.type) {
     case "array":
@@ -127,13 +124,8 @@ function mapText(schema: Schema, entries: readonly [unknown, unknown][], format:
 }
 
 function structText(schema: Schema, value: Readonly<Record<string, unknown>>, format: PayloadFormat): string {
-  const fieldText = ({ field, schema: own }: Field): string => {
-    try {
-      return toJsonText(own, getField(value, field), format);
-    } catch (error) {
-      throw error instanceof DataError ? new FieldError(field, error) : error;
-    }
-  };
+  const fieldText = ({ field, schema: own }: Field): string =>
+    inField(field, () => toJsonText(own, getField(value, field), format));
   const fields = schema.fields ?? [];
   if (!isUnion(schema)) return objectText(fields.map((one) => [one.field, fieldText(one)]));
   const set = fields.filter(({ field }) => (getField(value, field) ?? null) !== null);

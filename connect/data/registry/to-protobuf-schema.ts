@@ -16,7 +16,7 @@ import {
 import { DataError } from "../../errors.ts";
 import { scaleOf } from "../json-payload.ts";
 import { quoted } from "../quoted.ts";
-import { decimalName, type Schema } from "../schema.ts";
+import { checkSchemaDepth, decimalName, entrySchema, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
 import {
   enumParameter,
@@ -114,9 +114,7 @@ class Generator {
   }
 
   #message(name: string, { fields = [] }: Schema, depth: number): ProtoMessage {
-    if (depth > limits.schemaDepthMax) {
-      throw new DataError(`the schema is nested more than ${limits.schemaDepthMax} levels deep`);
-    }
+    checkSchemaDepth(depth);
     const message = emptyMessage(name);
     let position = 0;
     const next = ({ field, schema }: { field: string; schema: Schema }): ProtoField => {
@@ -169,11 +167,7 @@ class Generator {
       return share(parent.messages, this.#message(this.#nameOf(schema), schema, depth + 1));
     if (schema.type === "map") {
       const name = this.#nameOf(schema).replace(/(?:^|_)([a-z])/g, (_, first: string) => first.toUpperCase());
-      const fields = [
-        { field: "key", schema: schema.keys! },
-        { field: "value", schema: schema.values! },
-      ];
-      return share(parent.messages, this.#message(`${name}Entry`, { type: "struct", fields }, depth + 1));
+      return share(parent.messages, this.#message(`${name}Entry`, entrySchema(schema), depth + 1));
     }
     if (schema.parameters?.[enumParameter] !== undefined) return share(parent.enums, this.#enum(schema));
     const [type, wrapper] = scalars.get(schema.type)!;

@@ -3,13 +3,14 @@
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { isWrapper, scalarProblem } from "../../../registry/formats/protobuf/check-value.ts";
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
-import type { Fields } from "../../../registry/formats/protobuf/wire.ts";
-import { DataError } from "../../errors.ts";
-import { FieldError, nullOrDefault } from "../json-payload.ts";
+import { type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
+import { ConfigError, DataError } from "../../errors.ts";
+import { inField, orDefault } from "../json-payload.ts";
 import { quoted } from "../quoted.ts";
-import { getField, isObject, kindOf, type Schema } from "../schema.ts";
+import { entrySchema, getField, isObject, kindOf, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
 import type { ProtobufOptions } from "./protobuf-options.ts";
+import { nullFormat } from "./registry-options.ts";
 import { isUnion, protobufName } from "./to-protobuf-schema.ts";
 
 /** Takes a value that is not null. Throws DataError. */
@@ -34,16 +35,9 @@ function misfit(schema: Schema, type: string): DataError {
   return new DataError(`${schema.name ?? schema.type} cannot be written as ${type}`);
 }
 
-function inField<Result>(name: string, run: () => Result): Result {
-  try {
-    return run();
-  } catch (error) {
-    throw error instanceof DataError ? new FieldError(name, error) : error;
-  }
-}
-
-const orDefault = (value: unknown, schema: Schema, options: ProtobufOptions): unknown =>
-  value ?? nullOrDefault(schema, { replacesNull: !options["ignore.default.for.nullables"] });
+const nullRemedy =
+  "Set the converter's optional.for.nullables=true to keep null, which works for all but arrays and maps, or " +
+  "null.as.empty=true to write it as 0, false or empty";
 
 function toMembers(
   struct: Schema,
@@ -62,18 +56,24 @@ function toMembers(
       return into.set(field, convert(value));
     };
   };
+  const format = nullFormat(options);
+  // Each change event has nulls in the metadata about its source.
+  const keepsNull = !options["null.as.empty"] && !struct.name?.startsWith("io.debezium.connector.");
   const members = (struct.fields ?? []).map(({ field, schema }) => ({
     name: field,
     schema,
     set: inField(field, () => setter(field, schema)),
+    losesNull: keepsNull && !isUnion(schema) && !hasPresence(byName.get(protobufName(field, options))!),
   }));
   const required = isUnion(struct) ? [] : type.fields.filter(({ proto }) => proto.label === 2);
   return (value, into) => {
     if (!isObject(value)) throw new DataError(`expected a struct, found ${kindOf(value)}`);
-    for (const { name, schema, set } of members) {
+    for (const { name, schema, set, losesNull } of members) {
       inField(name, () => {
-        const own = orDefault(getField(value, name), schema, options);
+        const own = orDefault(getField(value, name), schema, format);
         if (own !== null) set(own, into);
+        else if (losesNull)
+          throw new ConfigError(`the Protobuf field ${quoted(name)} cannot be null. ${nullRemedy}`);
       });
     }
     const missing = required.find((field) => !into.has(field));
@@ -91,7 +91,7 @@ function entriesOf(value: unknown): [unknown, unknown][] {
 function toField(schema: Schema, field: DescField, options: ProtobufOptions): Convert {
   const element = (own: Schema, convert: Convert): Convert => {
     return (value) => {
-      const given = orDefault(value, own, options);
+      const given = orDefault(value, own, nullFormat(options));
       if (given === null) throw new DataError("Protobuf cannot hold null in an array or a map");
       return convert(given);
     };
@@ -102,11 +102,7 @@ function toField(schema: Schema, field: DescField, options: ProtobufOptions): Co
     return (value) => new Map(entriesOf(value).map(([name, own]) => [key(name), item(own)]));
   }
   if (schema.type === "map" && field.fieldKind === "list" && field.message !== undefined) {
-    const fields = [
-      { field: "key", schema: schema.keys! },
-      { field: "value", schema: schema.values! },
-    ];
-    const entry = toMessage({ type: "struct", fields }, field.message, options);
+    const entry = toMessage(entrySchema(schema), field.message, options);
     return (map) => entriesOf(map).map(([key, value]) => entry({ key, value }));
   }
   if (schema.type === "array" && field.fieldKind === "list") {
