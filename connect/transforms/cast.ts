@@ -30,7 +30,10 @@ function castString(value: string, to: Exclude<Target, "string">): unknown {
   const found = form.exec(text);
   if (found === null) throw outOfRange(value);
   if (to === "boolean") return found[1] !== undefined;
-  return castNumber(isFloatType(to) ? Number.parseFloat(text) : BigInt(text), to);
+  if (!isFloatType(to)) return castNumber(BigInt(text), to);
+  const number = Number.parseFloat(text);
+  if (!Number.isFinite(number) && /\d/.test(text)) throw outOfRange(value);
+  return castNumber(number, to);
 }
 
 /** Null for NaN, the infinities, and decimals that are far too large for an integer type. */

@@ -112,7 +112,8 @@ it("Cast reads the usual words for true and false", () => {
 
 it("a transform keeps null in a field that has a default", () => {
   const fields = [{ field: "n", schema: { type: "int32", optional: true, default: 7 } as const }];
-  const flatten = (config: Config, value: unknown) => run("Flatten", config, value, { type: "struct", fields });
+  const flatten = (config: Config, value: unknown) =>
+    run("Flatten", config, value, { type: "struct", fields });
   expect(flatten({}, { n: null })).toEqual({ n: null });
   expect(flatten({}, {})).toEqual({ n: 7 });
   expect(flatten({ "replace.null.with.default": "true" }, { n: null })).toEqual({ n: 7 });

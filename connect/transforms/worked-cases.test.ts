@@ -19,7 +19,12 @@ const errorKinds: Readonly<Record<string, unknown>> = {
 };
 
 /** Kafka changes the value in these cases. transforms.test.ts and converters.test.ts have Ottla's results. */
-const lossy = ["cast-int8-wraps-silently", "cast-string-yes-to-boolean", "header-null", "header-leading-zeros-are-lost"];
+const lossy = [
+  "cast-int8-wraps-silently",
+  "cast-string-yes-to-boolean",
+  "header-null",
+  "header-leading-zeros-are-lost",
+];
 const isKept = ({ name }: Case): boolean => !lossy.includes(name);
 
 function expectError(run: () => unknown, expected: { kind: string; message?: string }): void {

@@ -43,7 +43,12 @@ it("a source drops a copied id header, which would override the id that it write
   expect(path.write(record).headers?.map(({ key }) => key)).toEqual(["__key_schema_id"]);
 });
 
-async function sinkValue(className: string, schema: SchemaText, payload: Uint8Array, config: Config = {}): Promise<unknown> {
+async function sinkValue(
+  className: string,
+  schema: SchemaText,
+  payload: Uint8Array,
+  config: Config = {},
+): Promise<unknown> {
   const registry = new ListedSchemas();
   registry.add("t-value", schema);
   const bytes = Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]);
@@ -93,7 +98,12 @@ it("Avro defaults are kept however many items the earlier ones had", () => {
 it("a property that the JSON Schema lacks stops a sink until it is kept or dropped", async () => {
   const text = JSON.stringify({ type: "object", properties: { a: { type: "integer" } } });
   const read = (config: Config) =>
-    sinkValue("JsonSchemaConverter", { type: "JSON", text, imports: [] }, Buffer.from('{"a":1,"b":2}'), config);
+    sinkValue(
+      "JsonSchemaConverter",
+      { type: "JSON", text, imports: [] },
+      Buffer.from('{"a":1,"b":2}'),
+      config,
+    );
   await expect(read({})).rejects.toThrow(ConfigError);
   expect(await read({ "undeclared.properties": "keep" })).toEqual({ a: 1, b: 2 });
   expect(await read({ "undeclared.properties": "drop" })).toEqual({ a: 1 });
@@ -106,13 +116,18 @@ it("a Protobuf time with nanoseconds stops a sink until they are kept or cut off
   const payload = Buffer.of(0, 10, 4, 8, 1, 16, 5, 18, 4, 16, 1, 32, 5);
   const read = (config: Config) => sinkValue("ProtobufConverter", schema, payload, config);
   await expect(read({})).rejects.toThrow(ConfigError);
-  const [kept, cut] = await Promise.all(["keep", "truncate"].map((mode) => read({ "submillisecond.times": mode })));
+  const [kept, cut] = await Promise.all(
+    ["keep", "truncate"].map((mode) => read({ "submillisecond.times": mode })),
+  );
   expect(kept).toEqual({ at: "1970-01-01T00:00:01.000000005Z", time: 60_000_000_005 });
   expect(cut).toEqual({ at: new Date(1_000), time: new Date(60_000) });
 });
 
 it("a null that Protobuf would turn into 0 stops a source", async () => {
-  const schema: Schema = { type: "struct", fields: [{ field: "n", schema: { type: "int32", optional: true } }] };
+  const schema: Schema = {
+    type: "struct",
+    fields: [{ field: "n", schema: { type: "int32", optional: true } }],
+  };
   const roundTrip = async (config: Config, n: number | null): Promise<unknown> => {
     const { read, write } = converterOn(new ListedSchemas(), "ProtobufConverter", config);
     return (await read((await write({ schema, value: { n } }))!)).value;

@@ -76,7 +76,7 @@ export function isIntendedDifference(question: Question, kafka: Answer): boolean
   if (type === "SimpleHeaderConverter") return input.includes("null") || ourAnswer(question)?.[1] === input;
   // Kafka wraps numbers that are too large, and takes any text but "true" for false.
   if (type.startsWith("Cast") && kafka !== null)
-    return ourAnswer(question) === null || /boolean/i.test(config.spec!) && /"a":"/.test(input);
+    return ourAnswer(question) === null || (/boolean/i.test(config.spec!) && /"a":"/.test(input));
   // Kafka refuses these; we write JSON, mask a struct's fields, and keep the scale of a decimal.
   if (type.startsWith("Cast"))
     return kafka === null && /a ?: ?string/i.test(config.spec!) && /"a":[[{]|"default":\[/.test(input);
