@@ -16,7 +16,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { gzipSync, zstdCompressSync } from "node:zlib";
+import { crc32, gzipSync, zstdCompressSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
@@ -357,6 +357,16 @@ describe("rotation", () => {
     rmSync(file);
     writeFileSync(file, "4\n");
     expect(await source.poll()).toEqual(["3", "4"]);
+  });
+
+  test("an offset with only an inode and a checksum is continued across rotations", async () => {
+    const { file } = follow("1\n2\n");
+    const offset = { position: 2, inode: String(statSync(file).ino), checksum: crc32("1\n") };
+    renameSync(file, `${file}.2`);
+    utimesSync(`${file}.2`, 1, 1);
+    writeFileSync(`${file}.1`, "3\n");
+    writeFileSync(file, "4\n");
+    expect(await new PolledSource(fileSource, { file }, offset).poll()).toEqual(["2", "3", "4"]);
   });
 
   test("a new file that ends like the old one is not the old one", async () => {

@@ -107,6 +107,15 @@ describe("each record once", () => {
     expect(await source.poll()).toEqual([]);
   });
 
+  test("an entry without the identity of its file is continued", async () => {
+    const { folder, options, source } = watch({ "a.csv": "id\n1\n" }, kept);
+    await source.poll();
+    const files = (source.offset.files as string[]).map((entry) => entry.replace(/\.[^.]*$/, ""));
+    appendFileSync(join(folder, "a.csv"), "2\n");
+    const moving = { ...options, "cleanup.policy": "MOVE" };
+    expect(await new PolledSource(folderSource, moving, { files }).poll()).toEqual(rows(2));
+  });
+
   test("the offset of the most files that can be tracked fits in a record", () => {
     const progress = new FolderProgress({});
     const read = { version: "1z141z3", records: 1e6, checksum: 2 ** 32 - 1, mark: "zzzz~" };

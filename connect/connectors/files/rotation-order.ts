@@ -1,6 +1,5 @@
 // core: which rotated files of a log are newer than a given one, and in which order. Dates in the names
 // settle that. Numbers do not: logrotate gives the oldest file the highest number, but Log4j 2 the lowest.
-import { extname } from "node:path";
 import { ConfigError } from "../../errors.ts";
 
 export interface RotatedFile {
@@ -37,7 +36,7 @@ export function readName(
   name: string,
   log: string,
 ): Pick<RotatedFile, "isCertain" | "series" | "mark"> | null {
-  for (const extension of ["", extname(log)]) {
+  for (const extension of ["", /(?<=.)\.[^.]*$/.exec(log)?.[0] ?? ""]) {
     const stem = log.slice(0, log.length - extension.length);
     const added = name.slice(stem.length, name.length - extension.length);
     if (!name.startsWith(stem) || !name.endsWith(extension) || !rotationMark.test(added)) continue;
