@@ -77,6 +77,26 @@ export function errorInField(field: string, error: unknown): unknown {
   return error instanceof DataError ? new FieldError(field, error) : error;
 }
 
+/** Throws DataError. */
+export function listItems(value: unknown): readonly unknown[] {
+  if (Array.isArray(value) || value instanceof Set) return [...value];
+  throw typeMismatch(value, "array");
+}
+
+/** Throws DataError. */
+export function mapEntries(value: unknown): [unknown, unknown][] {
+  if (value instanceof Map) return [...value];
+  if (isObject(value)) return Object.entries(value);
+  throw typeMismatch(value, "map");
+}
+
+/** Throws DataError unless the scale holds the number exactly. */
+export function fitDecimal(value: unknown, scale: number): Decimal {
+  if (!isNumeric(value) && typeof value !== "string") throw typeMismatch(value, "Decimal");
+  const decimal = typeof value === "string" ? Decimal.parse(value) : toDecimal(value);
+  return new Decimal(decimal.unscaled, decimal.scale).withScale(scale);
+}
+
 type Convert = (schema: Schema, value: unknown, format: PayloadFormat, depth: number) => unknown;
 
 /** Applies `convert` to the members of an array or a struct. */
@@ -88,12 +108,10 @@ function convertMembers(
   depth: number,
 ): unknown {
   checkDepth(depth);
-  if (schema.type === "array" && (Array.isArray(value) || value instanceof Set)) {
-    const items: unknown[] = [];
-    for (const item of value) items.push(convert(schema.items!, item, format, depth + 1));
-    return items;
+  if (schema.type === "array") {
+    return listItems(value).map((item) => convert(schema.items!, item, format, depth + 1));
   }
-  if (schema.type !== "struct" || !isObject(value)) throw typeMismatch(value, schema.type);
+  if (!isObject(value)) throw typeMismatch(value, "struct");
   const struct: Record<string, unknown> = {};
   for (const { field, schema: own } of schema.fields ?? []) {
     try {
@@ -186,7 +204,10 @@ export function toPayload(
   const value = orDefault(given, schema, format);
   if (value === null) return null;
   const { type } = schema;
-  if (schema.name === decimalName) return decimalPayload(schema, value, format);
+  if (schema.name === decimalName) {
+    const decimal = fitDecimal(value, scaleOf(schema));
+    return format.decimals === "NUMERIC" ? decimal.toJSON() : base64(decimal.toBytes());
+  }
   switch (type) {
     case "string":
     case "boolean":
@@ -206,9 +227,7 @@ export function toPayload(
     case "struct":
       return convertMembers(toPayload, schema, value, format, depth);
     case "map": {
-      if (!(value instanceof Map) && !isObject(value)) break;
-      const entries = value instanceof Map ? value : Object.entries(value);
-      const pairs = convertPairs(toPayload, schema, entries, format, depth);
+      const pairs = convertPairs(toPayload, schema, mapEntries(value), format, depth);
       return schema.keys?.type === "string" ? Object.fromEntries(pairs) : pairs;
     }
     default: {
@@ -218,11 +237,4 @@ export function toPayload(
     }
   }
   throw typeMismatch(value, type);
-}
-
-function decimalPayload(schema: Schema, value: unknown, { decimals }: PayloadFormat): unknown {
-  if (!isNumeric(value) && typeof value !== "string") throw typeMismatch(value, "Decimal");
-  const decimal = typeof value === "string" ? Decimal.parse(value) : toDecimal(value);
-  const exact = new Decimal(decimal.unscaled, decimal.scale).withScale(scaleOf(schema));
-  return decimals === "NUMERIC" ? exact.toJSON() : base64(exact.toBytes());
 }

@@ -11,7 +11,7 @@ import {
 import { type AdminClient, createTopicIfMissing } from "../../client/shells.ts";
 import { BatchWriter } from "../../proto/batch/build.ts";
 import type { TopicCreation } from "../config/framework-settings.ts";
-import { DataError, isTransient, retriable } from "../errors.ts";
+import { DataError, fullMessage, isTransient, retriable } from "../errors.ts";
 import type { ErrorPolicy } from "./error-policy.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { StageError } from "./stage-error.ts";
@@ -113,12 +113,12 @@ export class OutputTopics {
   }
 
   #checkAge(open: OpenTopic, { topic, timestamp }: ConvertedRecord): void {
-    if (timestamp === undefined || timestamp < 0 || open.hasWarned) return;
+    if (timestamp === undefined || !(timestamp >= 0) || open.hasWarned) return;
     if (this.#deps.task.env.clock.wallMs() - timestamp <= open.limits.ageMaxMs) return;
     open.hasWarned = true;
     this.#deps.warn(
-      `a record for ${topic} has the timestamp ${new Date(timestamp).toISOString()}, which is older than the ` +
-        "topic's retention.ms, so Kafka may delete it within minutes. If the timestamp is right, raise " +
+      `a record for ${topic} has the timestamp ${new Date(timestamp).toISOString()}, which is beyond ` +
+        "the topic's retention.ms, so Kafka may delete it in minutes. If the timestamp is right, raise " +
         "retention.ms or set message.timestamp.type=LogAppendTime on the topic",
     );
   }
@@ -160,6 +160,7 @@ export class OutputTopics {
     }
     const limits = await this.#readLimits(topic).catch((error: unknown) => {
       if (isTransient(error)) throw error;
+      this.#deps.warn(`cannot check the retention and compaction of ${topic}: ${fullMessage(error)}`);
       return unknownLimits;
     });
     this.#topics.set(topic, { limits, keys: null, hasWarned: false });

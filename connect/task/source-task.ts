@@ -158,17 +158,16 @@ export class SourceTask implements RunningTask {
     const writer = this.#writer(storedNames, producer, own);
     const errors = new ErrorPolicy(task, stalls, signal);
     const context = connectorContext(task, signal);
-    const topics = new OutputTopics({ task, admin, schemas: this.#schemas, warn: context.warn }, errors);
+    const shared = { task, schemas: this.#schemas, stopping: signal };
+    const topics = new OutputTopics({ ...shared, admin, warn: context.warn }, errors);
     const deps = {
-      task,
+      ...shared,
       context,
       writer,
       topics,
       errors,
       stalls,
-      schemas: this.#schemas,
       gate: this.#gate,
-      stopping: signal,
       onError: this.#fail,
     };
     for (const { key, partition, found } of partitions) {

@@ -1,5 +1,6 @@
 // shell: keeps each key of a topic on its partition when the key's serialization changes, or else stops the
 // task before the first such record. The topic's last records show how keys were serialized before the start.
+import { untilAborted } from "../../base/with-timeout.ts";
 import { hasBrokerCode, murmur2 } from "../../client/core.ts";
 import { type AdminClient, ConsumerClient } from "../../client/shells.ts";
 import { connectionOf } from "../config/client-settings.ts";
@@ -19,6 +20,7 @@ export interface TopicDeps {
   readonly task: TaskDeps;
   readonly admin: AdminClient;
   readonly schemas: SchemaWaits;
+  readonly stopping: AbortSignal;
   readonly warn: (message: string) => void;
 }
 
@@ -49,17 +51,21 @@ export class TopicKeys {
     const filled = ends.filter(({ offset }, at) => offset > starts[at]!.offset).slice(0, sample.partitions);
     const last: Keyed[] = [];
     await using consumer = new ConsumerClient(env, connectionOf(settings.clients, "producer", connection));
-    try {
+    const readLast = async (): Promise<void> => {
       for (const { partition, offset } of filled) {
         const from = { offset: Math.max(offset - sample.offsets, starts[partition]!.offset) };
         for await (const { key, headers } of consumer.range({ topic, partitions: [partition], from })) {
           if (key !== null) last.unshift({ topic, key, headers });
         }
       }
+    };
+    try {
+      await untilAborted(deps.stopping, readLast());
     } catch (error) {
       if (!hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) throw error;
       deps.warn(`cannot check that ${topic} keeps its key format; allow the producer to read the topic`);
     }
+    deps.stopping.throwIfAborted();
     return new TopicKeys(deps, isCompacted, ends.length, last);
   }
 
@@ -86,9 +92,9 @@ export class TopicKeys {
     if (!canStay && !isSameForm(earlier, form)) {
       const harm = this.#isCompacted ? "compaction would keep their old records" : "move to other partitions";
       throw new ConfigError(
-        `cannot write to ${topic}: ${differenceOf(form, earlier)}, so equal keys would get other bytes, and ` +
-          `${harm}. Restore the key's format, or write to a new or emptied topic, and restart the task. If ` +
-          `no consumer needs the latest record of each key, add the topic to ${option}`,
+        `cannot write to ${topic}: ${differenceOf(form, earlier)}, so equal keys would get other bytes, ` +
+          `and ${harm}. Restore the key's format, or write to a new or emptied topic, and restart the ` +
+          `task. If no consumer needs the latest record of each key, add the topic to ${option}`,
         option,
       );
     }

@@ -12,11 +12,11 @@ import {
 } from "../../../registry/formats/avro/schema.ts";
 import { DataError } from "../../errors.ts";
 import { jsonForm } from "../json-form.ts";
-import { checkTime, dateCount, orDefault } from "../json-payload.ts";
+import { checkTime, dateCount, fitDecimal, listItems, mapEntries, orDefault } from "../json-payload.ts";
 import { isHeldInDate, temporalType } from "../logical-types.ts";
-import { fitFloat, fitInteger, isNumeric, toDecimal, typeMismatch } from "../numbers.ts";
+import { fitFloat, fitInteger, typeMismatch } from "../numbers.ts";
 import { quoted } from "../quoted.ts";
-import { Decimal, decimalName, getField, isNull, isObject, type Schema } from "../schema.ts";
+import { decimalName, getField, isNull, isObject, type Schema } from "../schema.ts";
 import { avroNames, scrubbedName, simpleAvroName } from "./avro-names.ts";
 import type { AvroOptions } from "./avro-options.ts";
 import { avroScale, inField, isMapEntry } from "./avro-reader.ts";
@@ -76,9 +76,7 @@ function binaryWriter(schema: Schema, type: AvroType): Write {
   const bytesOf = (value: unknown): Uint8Array => {
     if (scale === null && value instanceof Uint8Array) return value;
     if (scale === null) throw typeMismatch(value, "bytes");
-    if (!isNumeric(value) && typeof value !== "string") throw typeMismatch(value, "Decimal");
-    const { unscaled, scale: own } = typeof value === "string" ? Decimal.parse(value) : toDecimal(value);
-    return new Decimal(unscaled, own).withScale(scale).toBytes();
+    return fitDecimal(value, scale).toBytes();
   };
   return (output, value) => {
     const bytes = bytesOf(value);
@@ -168,14 +166,7 @@ export class AvroWriters {
     if (type.kind === "record") return this.#record(schema, type);
     if (type.kind === "bytes" || type.kind === "fixed") return binaryWriter(schema, type);
     if (schema.type === "map") return this.#map(schema, type);
-    if (type.kind === "array") {
-      const itemsOf = (value: unknown): readonly unknown[] => {
-        if (Array.isArray(value)) return value;
-        if (value instanceof Set) return [...value];
-        throw typeMismatch(value, "array");
-      };
-      return listWriter(itemsOf, this.of(schema.items!, type.items));
-    }
+    if (type.kind === "array") return listWriter(listItems, this.of(schema.items!, type.items));
     if (type.kind === "string") return (output, value) => output.string(textOf(value));
     if (type.kind === "enum") {
       return (output, value) => {
@@ -205,12 +196,7 @@ export class AvroWriters {
         : (type.items as AvroRecord).fields.map((field) => field.type);
     const writeKey = this.of(keys!, keyType!);
     const writeValue = this.of(values!, valueType!);
-    const entriesOf = (value: unknown): readonly unknown[] => {
-      if (value instanceof Map) return [...value];
-      if (isObject(value)) return Object.entries(value);
-      throw typeMismatch(value, "map");
-    };
-    return listWriter(entriesOf, (output, entry) => {
+    return listWriter(mapEntries, (output, entry) => {
       writeKey(output, (entry as unknown[])[0]);
       writeValue(output, (entry as unknown[])[1]);
     });

@@ -7,7 +7,7 @@ const options = {
   "object.additional.properties": flag("Allow other properties in the objects of structs.", true),
   "use.optional.for.nonrequired": flag("Read properties that are not required as optional fields.", false),
   "undeclared.properties": oneOf(
-    "Whether a property that the schema lacks stops the task or is dropped. With keep, values have no schema.",
+    "Whether a property that the schema lacks stops the task or is dropped. keep ignores the schema.",
     ["fail", "drop", "keep"],
     "fail",
   ),

@@ -1,6 +1,6 @@
 // core: writes Connect's schemas as JSON Schema, and its values as JSON, as Confluent's converter does.
 import { DataError } from "../../errors.ts";
-import { inField, orDefault, type PayloadFormat, toPayload } from "../json-payload.ts";
+import { inField, listItems, mapEntries, orDefault, type PayloadFormat, toPayload } from "../json-payload.ts";
 import { isFloatType, typeMismatch } from "../numbers.ts";
 import {
   checkSchemaDepth,
@@ -96,21 +96,11 @@ function annotationsOf(schema: Schema, format: PayloadFormat, position: readonly
 export function toJsonText(schema: Schema, given: unknown, format: PayloadFormat): string {
   const value = orDefault(given, schema, format);
   if (value === null) return "null";
-  switch (schema.type) {
-    case "array":
-      if (!Array.isArray(value) && !(value instanceof Set)) break;
-      return `[${Array.from(value, (item) => toJsonText(schema.items!, item, format)).join(",")}]`;
-    case "map":
-      if (value instanceof Map) return mapText(schema, [...value], format);
-      if (isObject(value)) return mapText(schema, Object.entries(value), format);
-      break;
-    case "struct":
-      if (isObject(value)) return structText(schema, value, format);
-      break;
-    default:
-      return JSON.stringify(toPayload(schema, value, format));
-  }
-  throw typeMismatch(value, schema.type);
+  if (schema.type === "map") return mapText(schema, mapEntries(value), format);
+  if (schema.type === "struct") return structText(schema, value, format);
+  if (schema.type !== "array") return JSON.stringify(toPayload(schema, value, format));
+  const items = listItems(value).map((item) => toJsonText(schema.items!, item, format));
+  return `[${items.join(",")}]`;
 }
 
 function mapText(schema: Schema, entries: readonly [unknown, unknown][], format: PayloadFormat): string {
@@ -123,7 +113,8 @@ function mapText(schema: Schema, entries: readonly [unknown, unknown][], format:
   return isObjectForm ? `{${texts.join(",")}}` : `[${texts.join(",")}]`;
 }
 
-function structText(schema: Schema, value: Readonly<Record<string, unknown>>, format: PayloadFormat): string {
+function structText(schema: Schema, value: unknown, format: PayloadFormat): string {
+  if (!isObject(value)) throw typeMismatch(value, "struct");
   const fieldText = ({ field, schema: own }: Field): string =>
     inField(field, () => toJsonText(own, getField(value, field), format));
   const fields = schema.fields ?? [];

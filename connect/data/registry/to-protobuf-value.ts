@@ -5,7 +5,7 @@ import { isWrapper, scalarProblem } from "../../../registry/formats/protobuf/che
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
 import { ConfigError, DataError } from "../../errors.ts";
-import { inField, orDefault } from "../json-payload.ts";
+import { inField, listItems, mapEntries, orDefault } from "../json-payload.ts";
 import { quoted } from "../quoted.ts";
 import { entrySchema, getField, isObject, kindOf, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
@@ -36,7 +36,7 @@ function misfit(schema: Schema, type: string): DataError {
 }
 
 const nullRemedy =
-  "Set the converter's optional.for.nullables=true to keep null, which works for all but arrays and maps, or " +
+  "Set the converter's optional.for.nullables=true to keep null, except in arrays and maps, or " +
   "null.as.empty=true to write it as 0, false or empty";
 
 function toMembers(
@@ -82,12 +82,6 @@ function toMembers(
   };
 }
 
-function entriesOf(value: unknown): [unknown, unknown][] {
-  if (value instanceof Map) return [...value];
-  if (isObject(value)) return Object.entries(value);
-  throw new DataError(`expected a map, found ${kindOf(value)}`);
-}
-
 function toField(schema: Schema, field: DescField, options: ProtobufOptions): Convert {
   const element = (own: Schema, convert: Convert): Convert => {
     return (value) => {
@@ -99,18 +93,15 @@ function toField(schema: Schema, field: DescField, options: ProtobufOptions): Co
   if (schema.type === "map" && field.fieldKind === "map") {
     const key = element(schema.keys!, toScalar(schema.keys!, field.mapKey));
     const item = element(schema.values!, toItem(schema.values!, field, options));
-    return (value) => new Map(entriesOf(value).map(([name, own]) => [key(name), item(own)]));
+    return (value) => new Map(mapEntries(value).map(([name, own]) => [key(name), item(own)]));
   }
   if (schema.type === "map" && field.fieldKind === "list" && field.message !== undefined) {
     const entry = toMessage(entrySchema(schema), field.message, options);
-    return (map) => entriesOf(map).map(([key, value]) => entry({ key, value }));
+    return (map) => mapEntries(map).map(([key, value]) => entry({ key, value }));
   }
   if (schema.type === "array" && field.fieldKind === "list") {
     const item = element(schema.items!, toItem(schema.items!, field, options));
-    return (value) => {
-      if (!Array.isArray(value)) throw new DataError(`expected an array, found ${kindOf(value)}`);
-      return Array.from(value, item);
-    };
+    return (value) => listItems(value).map(item);
   }
   if (field.fieldKind === "list" || field.fieldKind === "map") throw misfit(schema, `a ${field.fieldKind}`);
   return toItem(schema, field, options);
