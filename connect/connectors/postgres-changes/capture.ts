@@ -2,6 +2,7 @@
 // preview all get their table formats here.
 import { createHash, getHashes } from "node:crypto";
 import type { SourceOffset } from "../../connector.ts";
+import { ConfigError } from "../../errors.ts";
 import {
   readDefinitions,
   readLastOid,
@@ -21,7 +22,7 @@ import { type Ownership, readOwnership } from "./ownership.ts";
 import type { Relation } from "./pgoutput.ts";
 import { type KnownTable, ProtectedColumns } from "./protected-columns.ts";
 import type { Session, SessionContext } from "./session.ts";
-import { type FormatContext, TableFormat } from "./table-format.ts";
+import { type FormatContext, TableFormat, type TableSource } from "./table-format.ts";
 import {
   type CapturedTable,
   fullName,
@@ -64,6 +65,7 @@ export class Capture {
   /** Dropped tables stay, because the stream may still have their changes. */
   readonly #tables = new Map<number, Table>();
   readonly #definitions = new Map<number, TableDefinition>();
+  readonly #byTopic = new Map<string, TableFormat>();
   #captured: readonly CapturedTable[] = [];
 
   private constructor(session: Session, context: CaptureContext, server: Server, ownership: Ownership) {
@@ -148,9 +150,8 @@ export class Capture {
       const relation = { ...table, identity: definition.identity, columns };
       const lineage = lineageOf(table, tables);
       const protectedAs = this.#protectedAs(relation, lineage, false);
-      const shape = this.known.shapeOf(fullName(table));
-      const source = { relation, target: table, lineage, details: definition, protectedAs, shape };
-      return [{ table, members, definition, relation, format: new TableFormat(context, source) }];
+      const source = { relation, target: table, lineage, details: definition, protectedAs };
+      return [{ table, members, definition, relation, format: this.#format(context, source) }];
     });
     this.#warnAbout(targets, tables);
     return targets;
@@ -174,10 +175,23 @@ export class Capture {
         );
       }
     }
-    for (const [topic, sharing] of Map.groupBy(targets, ({ format }) => format.topic)) {
-      const names = sharing.map(({ table }) => fullName(table));
-      if (names.length > 1) this.warn(`${names.join(" and ")} share the topic ${topic}.`);
+  }
+
+  /** Throws ConfigError if a mask cannot be applied, or another table has the same topic. */
+  #format(context: FormatContext, source: Omit<TableSource, "shape">): TableFormat {
+    const name = fullName(source.target);
+    const format = new TableFormat(context, { ...source, shape: this.known.shapeOf(name) });
+    const other = this.#byTopic.get(format.topic) ?? format;
+    const names = [name, fullName(other.target)];
+    const isAccepted = names.some((each) => this.options["accept.stale.rows"].includes(each));
+    if (names[1] !== name && other.target.oid !== format.target.oid && format.keySchema && !isAccepted) {
+      throw new ConfigError(
+        `${names.join(" and ")} share the topic ${format.topic}, where equal keys replace each other; ` +
+          "exclude one of them, or add it to accept.stale.rows",
+      );
     }
+    this.#byTopic.set(format.topic, format);
+    return format;
   }
 
   /** Throws ConfigError if a mask is meant for one of the targets but matches no column. */
@@ -236,9 +250,8 @@ export class Capture {
     await this.#define(related.map(({ oid }) => oid));
     const details = this.#definitions.get(target.oid) ?? null;
     const protectedAs = this.#protectedAs(relation, lineage, table === undefined);
-    const shape = this.known.shapeOf(fullName(target));
-    const source = { relation, target, lineage, details, protectedAs, shape };
-    return new TableFormat(await this.#formatContext([relation]), source);
+    const source = { relation, target, lineage, details, protectedAs };
+    return this.#format(await this.#formatContext([relation]), source);
   }
 
   /** Whether truncating these tables empties the whole of the partitioned table. */

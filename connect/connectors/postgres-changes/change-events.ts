@@ -115,8 +115,8 @@ export class ChangeEvents {
     this.#skipped = skippedOperations(options);
   }
 
-  skips(operation: Operation): boolean {
-    return this.#skipped.has(operation);
+  get skipsTruncates(): boolean {
+    return this.#skipped.has("t");
   }
 
   read(format: TableFormat, row: Tuple, origin: Origin): SourceRecord {

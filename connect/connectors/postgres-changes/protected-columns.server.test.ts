@@ -75,10 +75,11 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
     await using shop = await ChangeFixture.create(server, plain);
     const { offset } = await shop.run({ [mask]: "public.t.card" });
     await shop.db.sql(`ALTER TABLE t RENAME card TO a; ${insert("t")}; ALTER TABLE t RENAME a TO b`);
-    await expect(shop.run({ [mask]: "public.t.card" }, offset)).rejects.toThrow(
+    const reader = shop.start({ [mask]: "public.t.card" }, offset);
+    await expect(reader.drain().finally(() => reader[Symbol.asyncDispose]())).rejects.toThrow(
       `public.t.a may be public.t.card under another name; add (public.t.a)? to ${mask}`,
     );
-    const { records } = await shop.run({ [mask]: "public.t.card,(public.t.a)?" }, offset);
+    const { records } = await shop.run({ [mask]: "public.t.card,(public.t.a)?" }, reader.offset);
     expect(rowsOf(records)).toEqual(["***,n"]);
   });
 
@@ -88,8 +89,11 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
     const { offset } = await shop.run(options);
     await shop.db.sql(`ALTER TABLE t RENAME card TO old; ALTER TABLE t ADD card text;
       UPDATE t SET card = upper(old); ALTER TABLE t DROP old; INSERT INTO t VALUES (2, 'n', 'secret')`);
-    await expect(shop.run(options, offset)).rejects.toThrow("public.t.old may be public.t.card");
-    const { records, warnings } = await shop.run({ "column.exclude.list": "public.t.card" }, offset);
+    const reader = shop.start(options, offset);
+    await expect(reader.drain().finally(() => reader[Symbol.asyncDispose]())).rejects.toThrow(
+      "public.t.old may be public.t.card",
+    );
+    const { records, warnings } = await shop.run({ "column.exclude.list": "public.t.card" }, reader.offset);
     expect(rowsOf(records)).toEqual(["n", "n"]);
     expect(warnings).toMatch(/public\.t\.old is masked or excluded like public\.t\.card/);
   });

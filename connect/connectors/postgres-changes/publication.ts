@@ -2,7 +2,7 @@
 //
 // PostgreSQL rejects the updates and deletes of a table without a replica identity if they are published. The
 // connector therefore keeps such tables in a second publication, for inserts only.
-import { fullMessage } from "../../errors.ts";
+import { ConfigError, fullMessage } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { insertsOnlyComment, readDefinitions } from "./catalog.ts";
 import { claimPublication } from "./ownership.ts";
@@ -191,6 +191,13 @@ async function warnAboutIdentities(
  * Throws if an entry of table.include.list would never produce a change.
  */
 export async function preparePublication(capture: Capture, before: Survey): Promise<Survey> {
+  const tables = [...before.tables.values()];
+  for (const pattern of capture.selection.included.unmatched(tables.map(fullName))) {
+    const names = tables.filter(({ name }) => name === pattern).map(fullName);
+    if (names.length === 0) continue;
+    const message = `${pattern} in table.include.list lacks its schema; write ${names.join(" or ")}`;
+    throw new ConfigError(message, "table.include.list");
+  }
   if (before.publication === null) await create(capture, before);
   else await updateTables(capture, before);
   const survey = await capture.survey();

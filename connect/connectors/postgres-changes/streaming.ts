@@ -95,13 +95,13 @@ class ChangeReader {
     }
     const holder = this.#deferred.get(oid)?.change(message);
     if (!isNew || !known.admit(format, this.#progress.transaction.commitLsn)) return [];
-    if (message.operation === "d" && !format.hasOldKeys && !events.skips("d")) {
+    const records = events.change(format, message, this.#origin(lsn));
+    if (message.operation === "d" && format.keySchema !== null && records[0]?.key === null) {
       const name = fullName(format.target);
       const problem = `a delete from ${name} has no key, because the replica identity does not cover it`;
       const remedy = "set REPLICA IDENTITY FULL and delete the row downstream";
       known.requireAccepted(name, this.#progress.transaction.xid, problem, remedy);
     }
-    const records = events.change(format, message, this.#origin(lsn));
     if (!holder) return records;
     const again: RowMessage = { ...message, operation: "c", before: null, after: holder };
     return [...records, ...events.change(format, again, this.#origin(lsn))];
@@ -126,7 +126,7 @@ class ChangeReader {
       if (format !== null) byTable.set(fullName(format.target), format);
     }
     return [...byTable].flatMap(([name, format]) => {
-      if (events.skips("t")) return [];
+      if (events.skipsTruncates) return [];
       if (options["skipped.operations"].length === 0) {
         if (known.shapeOf(name) === undefined) return [];
         const remedy =

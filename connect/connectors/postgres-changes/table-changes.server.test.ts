@@ -9,8 +9,11 @@ import {
 } from "../../../test/connect/change-reader.ts";
 import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
+import { TestWorker } from "../../../test/connect/test-worker.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
+import { Cluster } from "../../../testing/index.ts";
 import type { SourceOffset, SourceRecord } from "../../connector.ts";
+import { configTexts } from "../../options.ts";
 
 const table = (name: string, ...ids: readonly number[]): string =>
   `CREATE TABLE ${name} (id int PRIMARY KEY, n int NOT NULL DEFAULT 0);
@@ -35,6 +38,7 @@ const untilSeen = async (reader: ChangeReader, last: string): Promise<string[]> 
 
 describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, () => {
   let server: DatabaseServer;
+  let cluster: Cluster | undefined;
   const shopWith = (setup: string, publication: string | null = null) =>
     ChangeFixture.create(server, setup, publication);
 
@@ -42,7 +46,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     server = await startPostgres({ settings: ["autovacuum=off"] });
   }, 200_000);
 
-  afterAll(() => server?.[Symbol.asyncDispose]());
+  afterAll(() => Promise.all([server?.[Symbol.asyncDispose](), cluster?.stop()]));
 
   describe("and the application", () => {
     it("blocks no table, and stops once a captured one without an identity is updated", async () => {
@@ -146,7 +150,8 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await shop.db.sql(change);
       if (!isRunning) reader = shop.start(onlyT, reader.offset);
       await stopOf(reader, problem);
-      const accepted = await stopOf(shop.start(onlyT, reader.offset), problem);
+      reader = shop.start(onlyT, reader.offset);
+      const accepted = await stopOf(reader, problem);
       await using again = shop.start({ ...onlyT, ...accepted }, reader.offset);
       await untilSeen(again, row);
     });
@@ -186,8 +191,9 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await using shop = await shopWith(partitioned, publication);
       const { offset } = await shop.run(onlyT);
       await shop.db.sql("DROP TABLE p1");
-      const accepted = await stopOf(shop.start(onlyT, offset), /a partition of public\.t has been detached/);
-      expect((await shop.run({ ...onlyT, ...accepted }, offset)).summaries).toEqual([]);
+      const reader = shop.start(onlyT, offset);
+      const accepted = await stopOf(reader, /a partition of public\.t has been detached/);
+      expect((await shop.run({ ...onlyT, ...accepted }, reader.offset)).summaries).toEqual([]);
     });
   });
 
@@ -199,12 +205,45 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     expect(await untilSeen(reader, "r u 1")).toEqual(["c draft 1", "r u 1"]);
   });
 
+  it("refuses two tables with one topic, and an included table without its schema", async () => {
+    await using shop = await shopWith(table("a_b") + table('"a b"'));
+    await expect(shop.run(admin)).rejects.toThrow("share the topic shop.public.a_b");
+    const bare = { ...admin, "table.include.list": "a_b" };
+    await expect(shop.run(bare)).rejects.toThrow("lacks its schema; write public.a_b");
+    await shop.run({ ...admin, "table.include.list": "public.a_b" });
+  });
+
+  it.each([
+    "io.confluent.connect.avro.AvroConverter",
+    "io.confluent.connect.protobuf.ProtobufConverter",
+    "io.confluent.connect.json.JsonSchemaConverter",
+  ])("continues with %s when a key is added or the identity changes", async (converter) => {
+    await using shop = await shopWith(`${table("u", 1)} CREATE UNIQUE INDEX other ON u (n);
+      CREATE TABLE t (id int); ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES (1)`);
+    cluster ??= await Cluster.start({ brokers: 1 });
+    await using worker = await TestWorker.start(cluster, {});
+    const { name } = shop.db;
+    const settings = { "topic.prefix": name, "key.converter": converter, "value.converter": converter };
+    const config = configTexts({ ...shop.options, ...admin, ...settings, "accept.stale.rows": "public.u" });
+    const nulls = converter.includes("protobuf") && { "value.converter.optional.for.nullables": true };
+    await worker.put(name, { ...config, ...nulls, "connector.class": "postgres-changes" });
+    await expect.poll(() => worker.offsets(name)).toHaveLength(1);
+    await shop.db.sql(`ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (2);
+      ALTER TABLE u REPLICA IDENTITY USING INDEX other; DELETE FROM u; INSERT INTO u VALUES (2, 2);
+      ALTER TABLE u REPLICA IDENTITY DEFAULT; DELETE FROM u`);
+    const [row] = await shop.db.sql("SELECT (pg_current_wal_flush_lsn() - '0/0')::float8 AS lsn");
+    await expect.poll(async () => (await shop.slot())?.confirmed).toBeGreaterThanOrEqual(Number(row!.lsn));
+  });
+
   it("stops at a truncate unless skipped.operations says what to do", async () => {
     await using shop = await shopWith(table("t", 1));
     const { offset } = await shop.run(admin);
     await shop.db.sql("TRUNCATE t");
-    await stopOf(shop.start(admin, offset), /public\.t was truncated/);
-    expect((await shop.run({ ...admin, "skipped.operations": "none" }, offset)).summaries).toEqual(["t t"]);
+    const reader = shop.start(admin, offset);
+    await stopOf(reader, /public\.t was truncated/);
+    expect((await shop.run({ ...admin, "skipped.operations": "none" }, reader.offset)).summaries).toEqual([
+      "t t",
+    ]);
   });
 
   it("stops if a table is removed from the publication", async () => {

@@ -125,7 +125,7 @@ export class TableFormat {
       shape === undefined || (shape.isStrict && required.every(({ name }) => shape.key[name]));
     this.shape = {
       key: Object.fromEntries(key.map((column) => [column.name, required.includes(column)])),
-      isStrict: mayBeStrict && this.hasOldKeys && required.length > 0,
+      isStrict: mayBeStrict && (this.hasOldKeys || shape !== undefined) && required.length > 0,
     };
     const fields = (columns: readonly Column[], mayRequire: boolean): Field[] =>
       columns.map(({ name, index, schema }) => ({
