@@ -3,6 +3,7 @@ import { dayMs, floorDivide, tryParseTimestamp } from "../../data/calendar.ts";
 import { decimalOf, temporalNanos, temporalText, temporalType } from "../../data/logical-types.ts";
 import { quoted } from "../../data/quoted.ts";
 import { type Data, getField, isObject, kindOf } from "../../data/schema.ts";
+import { type UnixUnit, unitNanos, unixUnit } from "../../data/unix-unit.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { integer, list, type OptionsOf, oneOf, text } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
@@ -28,11 +29,7 @@ export const pathOptions = {
     "Wallclock",
   ),
   "timestamp.field": text("The field that holds the time, for the RecordField extractor.", "timestamp"),
-  "timestamp.unit": oneOf(
-    "The unit of a plain number in timestamp.field. By default, milliseconds in the years 1973 to 9999.",
-    ["", "seconds", "milliseconds", "microseconds", "nanoseconds"],
-    "",
-  ),
+  "timestamp.unit": unixUnit("The unit of a plain number in timestamp.field. By default, milliseconds."),
   timezone: text("The time zone of folder names and scheduled rotation, such as Europe/Berlin.", "UTC"),
   locale: text("The language of month and weekday names in path.format. English by default.", ""),
   "directory.delim": text("The separator between the parts of a path.", "/"),
@@ -97,25 +94,20 @@ function fieldText({ schema, value }: Data, path: string): string {
 
 const nanosToMs = (nanos: bigint): number => Number(floorDivide(nanos, 1_000_000n));
 
-const perSecond = { seconds: 1, milliseconds: 1e3, microseconds: 1e6, nanoseconds: 1e9 };
-
-/** Throws ConfigError if the count may be in another unit than milliseconds, and none is set. */
-function countToMs(count: number, { "timestamp.unit": unit, "timestamp.field": path }: PathOptions): number {
-  if (unit === "" && count !== 0 && (Math.abs(count) < 1e11 || count > latestMs)) {
-    throw new ConfigError(`The field ${path} is ${count}. Set timestamp.unit to its unit.`, "timestamp.unit");
-  }
-  const rate = perSecond[unit || "milliseconds"];
-  return Math.floor(rate === 1 ? count * 1e3 : count / (rate / 1e3));
-}
-
 /** The date of `Sat, 17 Jan 2026 05:30 GMT` or `Sat Jan 17 2026 05:30 GMT`, whose order is beyond doubt. */
 const namedDate = /^(?:[a-z]+,? )?(?:(\d\d?) [a-z]+|[a-z]+ (\d\d?),?) \d{4} /i;
 
 /** NaN if the value is not a time. A date, or a text without an offset, is a local time of `zone`. */
-function instantOf({ schema, value }: Data, zone: ZoneOffsets, options: PathOptions): number {
+function instantOf({ schema, value }: Data, zone: ZoneOffsets, unit: UnixUnit | null): number {
+  const fromCount = (count: number): number => {
+    const nanos = Number(unitNanos(count, unit, "timestamp.unit"));
+    return Math.floor(nanos > 1e6 ? count * 1e3 : count / (1e6 / nanos));
+  };
   const fromLocal = (ms: number): number => (ms >= earliestMs && ms <= latestMs ? zone.instantOf(ms) : ms);
   if (typeof value === "string") {
-    if (/^-?\d+$/.test(value)) return countToMs(Number(value), options);
+    // Eight digits could be a date, such as 20260117.
+    if (/^-?\d+$/.test(value))
+      return value.length === 8 && unit === null ? Number.NaN : fromCount(Number(value));
     const hasOffset = /:\d\d(?:[.,]\d+)?\s*(?:Z|GMT|UTC|[+-]\d\d)/i.test(value);
     const nanos = tryParseTimestamp(value.replaceAll("/", "-").replace(/ ?(?:GMT|UTC)$/, "Z"));
     if (nanos !== null) return hasOffset ? nanosToMs(nanos) : fromLocal(nanosToMs(nanos));
@@ -129,7 +121,7 @@ function instantOf({ schema, value }: Data, zone: ZoneOffsets, options: PathOpti
   const nanos = temporalNanos(value, schema);
   if (nanos !== null) return kind === "date" ? fromLocal(nanosToMs(nanos)) : nanosToMs(nanos);
   const isNumber = typeof value === "number" || typeof value === "bigint";
-  return countToMs(isNumber ? Number(value) : (decimalOf(value, schema)?.toNumber() ?? Number.NaN), options);
+  return fromCount(isNumber ? Number(value) : (decimalOf(value, schema)?.toNumber() ?? Number.NaN));
 }
 
 function timeFoldersOf(partitioner: string, options: PathOptions): ((timeMs: number) => string) | null {
@@ -190,7 +182,7 @@ export class FilePaths {
     const { "timestamp.extractor": extractor, "timestamp.field": path } = this.#options;
     if (this.#timeFolder === null || extractor !== "RecordField") return record.timestamp;
     const field = fieldOf(record, path);
-    const timeMs = instantOf(field, this.zone, this.#options);
+    const timeMs = instantOf(field, this.zone, this.#options["timestamp.unit"]);
     if (timeMs >= earliestMs && timeMs <= latestMs) return timeMs;
     const shown = typeof field.value === "object" ? kindOf(field.value) : quoted(String(field.value));
     throw new DataError(

@@ -10,6 +10,7 @@ import {
 import type { TestDatabase } from "../../../../test/connect/servers/database-server.ts";
 import type { Databases } from "../../../../test/connect/servers/databases.ts";
 import { skipWhen } from "../../../../test/parts/missing.ts";
+import { untilEqual } from "../../../../test/support/until.ts";
 import { jdbcSource } from "./jdbc-source.ts";
 
 type Create = (sql: string) => Promise<TestDatabase>;
@@ -120,7 +121,7 @@ function testReplacedTables(create: Create, name: string): void {
       poller.offset = offset;
       return await poller.ids().then(String, String);
     };
-    await expect.poll(outcome, { timeout: 30_000, interval: 300 }).toContain("has been replaced");
+    await untilEqual(async () => (await outcome()).includes("has been replaced"), true);
   });
 
   it("continues after updates, deletions, a new column and a copy of the same rows", async () => {
@@ -304,7 +305,7 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       expect([ids.length, new Set(ids).size, poller.offset.timestamp]).toEqual([100_010, 100_010, 1_001]);
     });
 
-    it("reads Unix seconds, unless it would have to compare them or microseconds with the clock", async () => {
+    it("reads Unix seconds, but compares only milliseconds with the clock", async () => {
       await using db = await create(timed("INTEGER", ["1579248000"]));
       expect(await new Poller(db, byTime).ids()).toEqual([1]);
       const delayed = new Poller(db, { ...byTime, "timestamp.delay.interval.ms": 5 });

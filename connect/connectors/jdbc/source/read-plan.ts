@@ -201,7 +201,8 @@ export class ReadPlan {
 
   /** The first timestamp column that is not null, as it is stored. */
   #coalesced(): string {
-    return `COALESCE(${this.timeColumns.map(({ name }) => `q.${quoteName(this.#dialect, name)}`).join(", ")}, NULL)`;
+    const columns = this.timeColumns.map(({ name }) => `q.${quoteName(this.#dialect, name)}`);
+    return `COALESCE(${columns.join(", ")}, NULL)`;
   }
 
   #compareTime(operator: "=" | ">" | ">=" | "<" | "<=", time: bigint): string {

@@ -1,4 +1,4 @@
-// shell: notices in incrementing mode that a table's ids have restarted, so that the offset would skip rows.
+// adapter: notices that a table's ids have restarted, so that an incrementing offset would skip rows.
 //
 // The offset carries a mark of the table's storage and its newest row. New storage alone proves nothing, as
 // after ALTER TABLE or a restore, and neither does a changed row. Both together mean another table.
