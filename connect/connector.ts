@@ -70,6 +70,15 @@ export interface SourceContext<Options = unknown, Offset = SourceOffset> extends
 /** Error messages by option name. */
 export type Problems = Readonly<Record<string, string>>;
 
+/** A table that a source copies to a topic. `${schema}` and `${table}` stand for any name. */
+export interface Feed {
+  /** `host:port`, or the file of a SQLite database. */
+  readonly server: string;
+  /** With its database and schema, as far as the server has them. */
+  readonly table: string;
+  readonly topic: string;
+}
+
 export interface SourceDefinition<T extends OptionTable, Offset> {
   /** The name to use in `connector.class`. Defaults to the name of the module's export. */
   readonly name?: string;
@@ -115,6 +124,8 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
     readonly offset: Offset;
     readonly table: string;
   }) => Promise<Offset>;
+  /** Lets a sink notice that it is about to write into the table that it is fed from. */
+  readonly feed?: (options: OptionsOf<T>, partition: SourcePartition) => Feed | null;
   /** Replaces `read` in `ottla connect preview`. Define it if `read` has side effects. */
   readonly sample?: (
     context: SourceContext<OptionsOf<T>, Offset>,
@@ -146,6 +157,8 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
   readonly commit: () => Promise<void>;
   /** For a sink with `isFull`. Poll it: each call checks the end offsets that an earlier one noted. */
   readonly caughtUp: () => Promise<CaughtUp>;
+  /** The tables that the sources of this worker group read. */
+  readonly feeds: () => Promise<readonly Feed[]>;
   /** For a sink with `isFull`: a record's value before the transforms, or null if that is unavailable. */
   readonly originalValue: (record: SinkRecord) => unknown;
 }

@@ -151,6 +151,7 @@ async function trySink(
         notes.set(`${origin.topic}-${origin.partition}`, writer.note?.(origin.topic, origin.partition) ?? "");
       }
     },
+    feeds: async () => [],
     caughtUp: async () => ({ ageMs: 0, isComplete: true }),
     originalValue: ({ value }: SinkRecord) => value,
     reject: async (record: SinkRecord, reason: string) => void rejected.push({ record, reason }),

@@ -34,6 +34,7 @@ it("resumes a paused task that has not started yet", async () => {
   const started = Promise.withResolvers<void>();
   const task = host.start({ connector: "slow", task: 0, config, partitions: [{}] }, true, {
     loadOffsets: async () => [],
+    loadFeeds: async () => [],
     onTopic: () => {},
     onRunning: started.resolve,
     onEnd: started.reject,

@@ -5,6 +5,7 @@ import { Worker } from "node:worker_threads";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { LogFields } from "../../base/ports/log.ts";
 import type { ConnectionConfig, OAuthBearerToken } from "../../client/core.ts";
+import type { Feed } from "../connector.ts";
 import { fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type {
@@ -20,6 +21,7 @@ import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
 export type ToThread =
   | { readonly kind: "token"; readonly call: number; readonly token: OAuthBearerToken }
   | { readonly kind: "noToken"; readonly call: number; readonly reason: string }
+  | { readonly kind: "feeds"; readonly feeds: readonly Feed[] }
   | { readonly kind: "pause" | "resume" | "stop" }
   | {
       readonly kind: "offsets";
@@ -29,6 +31,7 @@ export type ToThread =
 
 export type FromThread =
   | { readonly kind: "running" }
+  | { readonly kind: "feeds" }
   | { readonly kind: "topic"; readonly topic: string }
   | { readonly kind: "offsets" | "token"; readonly call: number }
   | { readonly kind: "metrics"; readonly metrics: TaskMetrics }
@@ -107,6 +110,8 @@ export class ThreadHost implements TaskHost {
       else if (message.kind === "metrics") Object.assign(metrics, message.metrics);
       else if (message.kind === "log") env.log[message.level](message.fields, message.message);
       else if (message.kind === "end") end(message.failure);
+      else if (message.kind === "feeds")
+        void events.loadFeeds().then((feeds) => send({ kind: "feeds", feeds }));
       else if (message.kind === "token") void sendToken(provide!, message.call, send);
       else {
         const { call } = message;

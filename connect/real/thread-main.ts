@@ -3,6 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { OAuthBearerToken } from "../../client/core.ts";
 import { redactorOf } from "../config/resolve-connector.ts";
+import type { Feed } from "../connector.ts";
 import { logThrough } from "../runtime/log-lines.ts";
 import { failureOf, startTask } from "../runtime/start-task.ts";
 import type { ConnectorTaskFailure } from "../runtime/task-host.ts";
@@ -19,6 +20,7 @@ const { spec, worker, connection, asksForTokens, isPaused: startsPaused } = work
 const send = (message: FromThread): void => port.postMessage(message);
 const calls = new Map<number, PromiseWithResolvers<readonly StoredSourceOffset[]>>();
 const tokenCalls = new Map<number, PromiseWithResolvers<OAuthBearerToken>>();
+const feedCalls: ((feeds: readonly Feed[]) => void)[] = [];
 let nextTokenCall = 0;
 const metrics = newMetrics();
 let running: RunningTask | null = null;
@@ -34,6 +36,11 @@ function loadOffsets(): Promise<readonly StoredSourceOffset[]> {
   return waiting.promise;
 }
 
+function loadFeeds(): Promise<readonly Feed[]> {
+  send({ kind: "feeds" });
+  return new Promise((resolve) => feedCalls.push(resolve));
+}
+
 function oauthBearerProvider(): Promise<OAuthBearerToken> {
   const call = nextTokenCall++;
   const waiting = Promise.withResolvers<OAuthBearerToken>();
@@ -45,6 +52,7 @@ function oauthBearerProvider(): Promise<OAuthBearerToken> {
 port.on("message", (message: ToThread) => {
   if (message.kind === "token") return tokenCalls.get(message.call)?.resolve(message.token);
   if (message.kind === "noToken") return tokenCalls.get(message.call)?.reject(new Error(message.reason));
+  if (message.kind === "feeds") return feedCalls.shift()?.(message.feeds);
   if (message.kind === "offsets") {
     const waiting = calls.get(message.call);
     if (message.offsets === null) waiting?.reject(new Error("the worker could not read the offsets"));
@@ -65,6 +73,7 @@ async function main(): Promise<void> {
   const log = logThrough((level, fields, message) => send({ kind: "log", level, fields, message }));
   const events = {
     loadOffsets,
+    loadFeeds,
     onRunning: () => send({ kind: "running" }),
     onTopic: (topic: string) => send({ kind: "topic", topic }),
   };

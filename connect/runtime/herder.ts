@@ -1,5 +1,6 @@
 // shell: the worker's reconciliation loop. The config topic and the group's assignment define what should
 // run, and a single loop starts and stops connectors and tasks to match.
+
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { asError } from "../../client/core.ts";
@@ -8,6 +9,7 @@ import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
 import { resolveVariables } from "../config/variables.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
+import type { Feed } from "../connector.ts";
 import type { Config } from "../options.ts";
 import type { ConfigCommand, ConnectorEntry } from "../state/config-state.ts";
 import { topicRecord, type WorkName } from "../state/status-table.ts";
@@ -331,6 +333,16 @@ export class Herder {
     return { env, facts, state: this.state, report };
   }
 
+  #feeds(): Feed[] {
+    const tasks = this.state.configs.connectors.flatMap(({ tasks }) => tasks);
+    return tasks.flatMap((config) => {
+      const settings = this.#settingsOf(config);
+      if (settings?.type.connector.kind !== "source") return [];
+      const { feed } = settings.type.connector.definition;
+      return partitionsOf(config).flatMap((partition) => feed?.(settings.options, partition) ?? []);
+    });
+  }
+
   #taskJob(work: Wanted, task: number): TaskJob {
     const { host, env, settings } = this.#deps;
     const { connector, config, version, entry } = work;
@@ -346,6 +358,7 @@ export class Herder {
         }
         return await this.state.offsetsOf(connector);
       },
+      loadFeeds: async () => this.#feeds(),
       onTopic: (topic: string) => {
         if (!settings.policy.tracksTopics || this.state.statuses.topicsOf(connector).includes(topic)) return;
         this.state.writeStatuses([topicRecord(connector, topic, task, env.clock.wallMs())]).catch(() => {});

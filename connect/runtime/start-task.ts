@@ -56,7 +56,7 @@ export function startTask(
   env: ClientEnv,
   facts: WorkerFacts,
   spec: TaskSpec,
-  events: Pick<TaskEvents, "loadOffsets" | "onRunning" | "onTopic">,
+  events: Pick<TaskEvents, "loadOffsets" | "loadFeeds" | "onRunning" | "onTopic">,
   metrics: TaskMetrics,
 ): RunningTask {
   // Source partitions are data: a file's name must not be resolved as a variable.
@@ -81,6 +81,7 @@ export function startTask(
       offsetsTopic: facts.offsetsTopic,
       groupId: facts.groupId,
       loadOffsets: () => events.loadOffsets(connector),
+      loadFeeds: events.loadFeeds,
       onRunning: events.onRunning,
       onTopic: events.onTopic,
       metrics,

@@ -1,5 +1,5 @@
 // port: where tasks run: each in a thread of its own, or all in the thread of the caller.
-import type { SourcePartition } from "../connector.ts";
+import type { Feed, SourcePartition } from "../connector.ts";
 import type { Config } from "../options.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
@@ -24,6 +24,7 @@ export interface ConnectorTaskFailure {
 
 export interface TaskEvents {
   readonly loadOffsets: (connector: string) => Promise<readonly StoredSourceOffset[]>;
+  readonly loadFeeds: () => Promise<readonly Feed[]>;
   readonly onRunning: () => void;
   readonly onTopic: (topic: string) => void;
   /** Called once, with null if the task was stopped. */

@@ -1,5 +1,7 @@
 // shell: a task on this worker. It starts the task, reports its status, and restarts it after a failure.
+
 import type { Timer } from "../../base/ports/clock.ts";
+import type { Feed } from "../connector.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 import type { JobDeps } from "./connector-job.ts";
@@ -17,6 +19,7 @@ export interface TaskJobDeps extends JobDeps {
   readonly onTopic: (topic: string) => void;
   /** Rejects if the task belongs to an earlier configuration. */
   readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
+  readonly loadFeeds: () => Promise<readonly Feed[]>;
   readonly restartsFailed: boolean;
 }
 
@@ -63,7 +66,7 @@ export class TaskJob {
   }
 
   #start(): void {
-    const { env, host, loadOffsets, onTopic } = this.#deps;
+    const { env, host, loadOffsets, loadFeeds, onTopic } = this.#deps;
     this.#timer = null;
     this.#nextAttemptMs = null;
     this.#reported = { reason: null, atMs: 0 };
@@ -73,6 +76,7 @@ export class TaskJob {
     const isCurrent = (): boolean => this.#hosted === hosted && !this.#isStopped;
     hosted = host.start(this.#spec, this.#isPaused, {
       loadOffsets,
+      loadFeeds,
       onTopic,
       onRunning: () => {
         if (!isCurrent()) return;

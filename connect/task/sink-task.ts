@@ -194,6 +194,7 @@ export class SinkTask implements RunningTask {
       reject: (record, reason) => this.#reject(record, reason),
       noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
       commit: () => this.#commit(this.#input.partitions),
+      feeds: this.#task.loadFeeds,
       caughtUp: () => this.#input.caughtUp(),
       originalValue: ({ origin }) => {
         const read = this.#originals.get(origin);

@@ -4,7 +4,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
-import type { SourcePartition } from "../connector.ts";
+import type { Feed, SourcePartition } from "../connector.ts";
 import type { Config } from "../options.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "./task-metrics.ts";
@@ -26,6 +26,7 @@ export interface TaskDeps {
   readonly groupId: string;
   /** Resolves with every offset of the connector that was stored in the worker's topic before the call. */
   readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
+  readonly loadFeeds: () => Promise<readonly Feed[]>;
   /** Called when the task has started. */
   readonly onRunning: () => void;
   /** Called for each topic that the task reads or writes. */

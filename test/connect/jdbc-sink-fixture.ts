@@ -75,6 +75,7 @@ export class SinkFixture {
       connector: "sink",
       originalValue: ({ value }: SinkRecord) => value,
       stalled: () => {},
+      feeds: async () => [],
       caughtUp: async () => ({ ageMs: 0, isComplete: true }),
       warn: (message: string) => void warnings.push(message),
       async reject({ offset }: SinkRecord, reason: string) {

@@ -209,3 +209,13 @@ export function placeOf(address: DatabaseAddress): string {
   const { dialect, host, port, database } = address;
   return `${dialect}://${host.includes(":") ? `[${host}]` : host}:${port}/${database}`;
 }
+
+/** `host:port`, or the file of a SQLite database. Empty for an invalid URL. */
+export function serverText(url: string): string {
+  try {
+    const address = parseJdbcUrl(url);
+    return address.dialect === "sqlite" ? address.file : `${address.host}:${address.port}`;
+  } catch {
+    return "";
+  }
+}

@@ -146,6 +146,11 @@ export const postgresChanges: Source = source({
   options: changeOptions,
   start: {} as Context["offset"],
   partitions: ({ options }) => [{ server: options["topic.prefix"] }],
+  feed: (options) => ({
+    server: `${options["database.hostname"]}:${options["database.port"]}`,
+    table: [options["database.dbname"], "${schema}", "${table}"].join("."),
+    topic: [options["topic.prefix"], "${schema}", "${table}"].join(options["topic.delimiter"]),
+  }),
   check: ({ options, signal }) =>
     check({ options, signal, warn: () => {} }).catch((error: unknown) => ({
       [(error instanceof ConfigError && error.option) || "database.hostname"]: fullMessage(error),

@@ -13,6 +13,7 @@ import {
   text,
   unsupported,
 } from "../../../options.ts";
+import { serverText } from "../jdbc-url.ts";
 import { type TimeZone, timeZone } from "../time-zone.ts";
 
 import { type Md5, placeholderTest } from "./toast-placeholder.ts";
@@ -217,6 +218,7 @@ export interface SinkSettings {
   readonly heldMax: number;
   readonly binaryText: Options["binary.text.encoding"];
   readonly omitsUnavailable: boolean;
+  readonly server: string;
   readonly allowsSource: boolean;
   readonly creates: boolean;
   readonly evolves: boolean;
@@ -237,7 +239,10 @@ export interface SinkSettings {
 type Options = OptionsOf<typeof sinkOptions>;
 
 /** Throws ConfigError. */
-export function sinkSettings(options: Options, md5: Md5): SinkSettings {
+export function sinkSettings(
+  options: Options & { readonly "connection.url": string },
+  md5: Md5,
+): SinkSettings {
   const mode = options["insert.mode"];
   const evolves = options["schema.evolution"] === "basic";
   const timeFields = options["timestamp.fields.list"];
@@ -263,6 +268,7 @@ export function sinkSettings(options: Options, md5: Md5): SinkSettings {
     heldMax: options["constraint.wait.records"],
     binaryText: options["binary.text.encoding"],
     omitsUnavailable: options["unavailable.value.on.insert"] === "omit",
+    server: serverText(options["connection.url"]),
     allowsSource: options["allow.source.table"],
     creates: options["auto.create"] || evolves,
     evolves: options["auto.evolve"] || evolves,

@@ -16,7 +16,7 @@ import type { Row, RowEncoder } from "./row-encoder.ts";
 import { sqliteForeignKey } from "./row-faults.ts";
 import { RowWriter, type Sorting } from "./row-writer.ts";
 import type { SinkSettings } from "./sink-options.ts";
-import { checkNotSource } from "./source-table.ts";
+import { checkNotFed, checkNotSource } from "./source-table.ts";
 import { missingFields, setUpTable } from "./table-setup.ts";
 
 /** How long a table's description is trusted, as long as all records fit it. */
@@ -120,8 +120,13 @@ export class JdbcSinkWriter implements SinkWriter {
       const encoded = new Map<RowChange, Row>();
       for (const own of Map.groupBy(changes, ({ table }) => table).values()) {
         const rows = await this.#rowsOf(writer.database, own);
-        if (!this.#settings.allowsSource)
+        if (!this.#settings.allowsSource) {
+          const feeds = (await this.#context.feeds()).filter(
+            ({ server }) => server === this.#settings.server,
+          );
+          await checkNotFed(writer.database, rows, feeds);
           await checkNotSource(writer.database, rows, this.#context.originalValue);
+        }
         for (const row of rows) encoded.set(row.change, row);
       }
       const rows = changes.flatMap((change) => encoded.get(change) ?? []);

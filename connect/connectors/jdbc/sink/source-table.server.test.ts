@@ -52,9 +52,24 @@ describe("a sink that is fed by postgres-changes", { ...skipWhen(kind.missing), 
       "transforms.x.type": "io.debezium.transforms.ExtractNewRecordState",
     };
     for (const [name, config] of Object.entries({ unwrapping, extracting })) {
-      await worker.put(name, { ...config, ...sink.db.configFor("writer") });
+      // Under another name for the host, only the server can tell that it is the same.
+      const url = sink.db.url.replace("127.0.0.1", "localhost");
+      await worker.put(name, { ...config, ...sink.db.configFor("writer"), "connection.url": url });
       await expect.poll(() => worker.state(name), soon).toMatch(/^FAILED: .*allow\.source\.table/);
     }
+    await worker.put("flat", {
+      ...common,
+      ...sink.db.configFor("writer"),
+      "auto.evolve": false,
+      transforms: "x,y",
+      "transforms.x.type": "ExtractField$Value",
+      "transforms.x.field": "after",
+      "transforms.y.type": "ReplaceField$Value",
+      "transforms.y.exclude": "id",
+      "pk.mode": "record_value",
+      "pk.fields": "n",
+    });
+    await expect.poll(() => worker.state("flat"), soon).toMatch(/^FAILED: .*-0-0 was captured/);
     await worker.put("extracting", { ...extracting, ...copy.configFor("writer") });
     await expect.poll(() => copy.sql("SELECT n FROM t"), soon).toEqual([{ n: 1 }]);
     expect(await valuesOf(cluster, topic)).toHaveLength(2);
@@ -73,3 +88,25 @@ describe("a sink that is fed by postgres-changes", { ...skipWhen(kind.missing), 
     expect(await sink.rows()).toEqual(["1|null"]);
   });
 });
+
+for (const each of databaseKinds) {
+  describe(`a sink that is fed by jdbc-source in ${each.name}`, {
+    ...skipWhen(each.missing),
+    timeout: 120_000,
+  }, () => {
+    const sink = new SinkFixture(each);
+
+    it("writes to any table but the source's", async () => {
+      await using cluster = await Cluster.start({ brokers: 1 });
+      await using worker = await TestWorker.start(cluster, {});
+      await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1)");
+      const reading = { mode: "incrementing", "incrementing.column.name": "id", "table.whitelist": "t" };
+      await worker.put("jdbc-source", { ...sink.db.configFor("reader"), ...reading, "topic.prefix": "" });
+      const writing = { ...sink.db.configFor("writer"), topics: "t", "auto.create": true };
+      await worker.put("jdbc-sink", writing);
+      await expect.poll(() => worker.state("jdbc-sink"), soon).toMatch(/^FAILED: .*allow\.source\.table/);
+      await worker.put("jdbc-sink", { ...writing, "table.name.format": "copied" });
+      await expect.poll(() => sink.rows("SELECT id FROM copied"), soon).toEqual(["1"]);
+    });
+  });
+}

@@ -1,9 +1,10 @@
-// shell: stops a sink that is about to write change events into the table that they were captured from.
+// shell: stops a sink that is about to write records into the table that they come from.
 // Equal names prove nothing, because a copy on another server usually has them too.
+import type { Feed } from "../../../connector.ts";
 import { isObject } from "../../../data/schema.ts";
 import { ConfigError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
-import type { Database } from "../database.ts";
+import type { Database, TableName } from "../database.ts";
 import { quoteTable, tableText } from "../sql.ts";
 import type { Row } from "./row-encoder.ts";
 import { versionStatement } from "./statements.ts";
@@ -43,12 +44,41 @@ export async function checkNotSource(
       const { sql, values } = versionStatement(row, BigInt.asUintN(32, BigInt(String(txId))));
       isSource = (await database.query(sql, values)).length > 0;
     }
-    if (!isSource) continue;
-    throw new ConfigError(
-      `the record ${row.change.record.id} was captured from ${tableText(row.table.name)}, ` +
-        "which is also its target; change connection.url or table.name.format, " +
-        "or set allow.source.table=true",
-      "table.name.format",
-    );
+    if (isSource) throw loopError(row.change.record, row.table.name);
   }
+}
+
+function loopError({ id }: SinkRecord, name: TableName): ConfigError {
+  return new ConfigError(
+    `the record ${id} was captured from ${tableText(name)}, which is also its target; ` +
+      "change connection.url or table.name.format, or set allow.source.table=true",
+    "table.name.format",
+  );
+}
+
+async function fullName(database: Database, name: TableName): Promise<TableName> {
+  if (database.dialect === "sqlite") return { ...name, schema: null };
+  const [row] = await (database.dialect === "mysql"
+    ? database.query("SELECT NULL AS db, coalesce($1, DATABASE()) AS space", [name.schema])
+    : database.query(
+        `SELECT current_database()::text AS db, nspname::text AS space
+         FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = to_regclass($1)`,
+        [quoteTable("postgresql", name)],
+      ));
+  return { catalog: row?.db as string | null, schema: row?.space as string, table: name.table };
+}
+
+/** `feeds` are those of the server of `database`, and `rows` are those of one table. */
+export async function checkNotFed(
+  database: Database,
+  rows: readonly Row[],
+  feeds: readonly Feed[],
+): Promise<void> {
+  if (feeds.length === 0 || rows.length === 0) return;
+  const name = await fullName(database, rows[0]!.table.name);
+  const fill = (text: string): string =>
+    text.replace("${schema}", () => name.schema ?? "").replace("${table}", () => name.table);
+  const topics = feeds.filter(({ table }) => fill(table) === tableText(name)).map(({ topic }) => fill(topic));
+  const fed = rows.find(({ change }) => topics.includes(change.record.origin.topic));
+  if (fed !== undefined) throw loopError(fed.change.record, fed.table.name);
 }

@@ -3,6 +3,7 @@
 import { type Problems, type Source, type SourcePartition, source } from "../../../connector.ts";
 import { ConfigError, fullMessage } from "../../../errors.ts";
 import type { Database, TableName } from "../database.ts";
+import { serverText } from "../jdbc-url.ts";
 import { MysqlDatabase } from "../mysql-database.ts";
 import { databaseError, openConfigured } from "../open-database.ts";
 import { PostgresDatabase } from "../postgres-database.ts";
@@ -158,6 +159,14 @@ export const jdbcSource: Source = source<typeof sourceOptions, TableOffset>({
     }),
   partitions,
   aliases,
+  feed(options, { table }) {
+    if (typeof table !== "string") return null;
+    return {
+      server: serverText(options["connection.url"]),
+      table,
+      topic: `${options["topic.prefix"]}\${table}`,
+    };
+  },
   async *read(context) {
     const { options, partition } = context;
     if (typeof partition.refused === "string") throw new ConfigError(partition.refused, "table.whitelist");
