@@ -120,3 +120,6 @@ export function formatTimestamp(nanos: bigint, style: TimeStyle = "iso", isZoned
   const zone = isZoned ? (style === "iso" ? "Z" : "+00") : "";
   return dateWith(Number(days), `${style === "iso" ? "T" : " "}${time}${zone}`, style);
 }
+
+/** As seconds, such a count would lie after the year 5000, and as microseconds within three years of 1970. */
+export const canOnlyBeMillis = (count: number): boolean => Math.abs(count) >= 1e11 && Math.abs(count) < 1e14;

@@ -146,8 +146,7 @@ function keys(sink: SinkFixture): void {
       { key: 2, value: { n: 2 } },
       { key: 1, value: {} },
     ];
-    await expect(sink.write(update, records)).rejects.toMatchObject({ option: "update.missing.row" });
-    const { rejected, warnings } = await sink.write({ ...update, "update.missing.row": "warn" }, records);
+    const { rejected, warnings } = await sink.write(update, records);
     expect([rejected, warnings]).toEqual([{}, [containing("match no row of t")]]);
     const strict = await sink.write({ ...update, "update.missing.row": "reject" }, records);
     expect(strict.rejected).toEqual({ 1: containing("t has no row") });
@@ -491,13 +490,10 @@ function changeEvents(sink: SinkFixture): void {
     expect([rejected, await sink.rows("SELECT id, Note FROM shop_public_Orders")]).toEqual([{}, ["2|c"]]);
   });
 
-  it("skips deletes and truncations only if told to", async () => {
+  it("warns about deletes and truncations that are not enabled", async () => {
     const named = { ...options, "collection.name.format": "${source.table}" };
-    const events = [event("c", 1, {}), event("d", 1), event("t", null)];
-    const keeping = { ...named, "delete.enabled": false };
-    await expect(sink.write(named, events)).rejects.toMatchObject({ option: "delete.enabled" });
-    await expect(sink.write(keeping, events)).rejects.toMatchObject({ option: "truncate.enabled" });
-    await sink.write({ ...keeping, "truncate.enabled": false }, events);
+    const { warnings } = await sink.write(named, [event("c", 1, {}), event("d", 1), event("t", null)]);
+    expect(warnings).toEqual([containing("delete.enabled"), containing("truncate.enabled")]);
     expect(await sink.rows()).toEqual(["1"]);
   });
 

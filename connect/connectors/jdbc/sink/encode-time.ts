@@ -1,5 +1,6 @@
 // core: encodes values for date, time, timestamp and interval columns.
 import {
+  canOnlyBeMillis,
   dayNanos,
   formatDate,
   formatTime,
@@ -39,6 +40,8 @@ interface Moment {
 
 const yearOne = parseTimestamp("0001-01-01");
 const yearTenThousand = parseTimestamp("+10000-01-01");
+/** The day of 9999-12-31. */
+const lastDay = 2_932_896;
 const mysqlTimeMax = parseTime("838:59:59.999999");
 const offsetAfterTime = /(?<=:\d\d(?:[.,]\d+)?) ?(Z|[+-]\d\d(?::?\d\d){0,2})(?: BC)?$/i;
 
@@ -84,7 +87,8 @@ function specialText(
   { dialect, unit }: Encoding,
 ): string | null {
   // Debezium's sentinel values for infinity are the extremes of its counts of days and of smaller units.
-  const counted = schema ?? (kind === "date" && unit === dayNanos ? debezium.date : debezium.microTimestamp);
+  const counted =
+    schema ?? (kind === "date" && (unit ?? dayNanos) === dayNanos ? debezium.date : debezium.microTimestamp);
   const isLarge = typeof value === "bigint" || (Number.isInteger(value) && Math.abs(value as number) > 2e9);
   const text = typeof value === "string" ? value : isLarge ? temporalText(value, counted) : null;
   if (text === null) return null;
@@ -109,6 +113,12 @@ function plainNanos(value: unknown, expected: string, unit: bigint | null): bigi
   );
 }
 
+/** JSON has dates as days and timestamps as milliseconds. Null if another unit would make sense too. */
+function jsonUnit(count: number, { kind }: TemporalColumnType): bigint | null {
+  if (canOnlyBeMillis(count)) return 1_000_000n;
+  return kind === "date" && Math.abs(count) <= lastDay ? dayNanos : null;
+}
+
 function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: Encoding): Moment {
   if (typeof value === "string")
     return { nanos: parseTimestamp(value), isInstant: offsetAfterTime.test(value) };
@@ -118,7 +128,8 @@ function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: E
   if (nanos !== null) {
     return { nanos, isInstant: kind === undefined || (kind === "timestamp" && isHeldInDate(schema!)) };
   }
-  return { nanos: plainNanos(value, `a ${type.kind}`, unit), isInstant: unit !== dayNanos };
+  const known = unit ?? jsonUnit(Number(value), type);
+  return { nanos: plainNanos(value, `a ${type.kind}`, known), isInstant: known !== dayNanos };
 }
 
 function checkDigits(text: string, { digits }: TemporalColumnType): string {

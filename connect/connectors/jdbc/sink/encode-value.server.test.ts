@@ -21,7 +21,7 @@ function values(sink: SinkFixture): void {
       .map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`)
       .join(", ");
 
-  it("reads JSON without schemas in the units and encoding that the options name", async () => {
+  it("reads JSON without schemas in JSON's own units, and stops for a value that may have another", async () => {
     await sink.db.sql(`CREATE TABLE t (${types}, amount DECIMAL(10, 2))`);
     const value = {
       day: 19_787,
@@ -31,11 +31,15 @@ function values(sink: SinkFixture): void {
       doc: '{"a": 1}',
       amount: 1.25,
     };
-    for (const field of ["day", "at", "clock", "raw"] as const) {
-      const stop = { name: "ConfigError", message: containing(`the field "${field}"`) };
-      await expect(sink.write({}, valuesOf({ [field]: value[field] }))).rejects.toMatchObject(stop);
+    const unclear = [
+      ...[{ day: 1_709_596_800 }, { at: 1_709_640_000 }, { at: 1_709_640_000_123_000 }, { clock: 45_000 }],
+      ...[{ raw: "plain text" }, { raw: "00ff00ff00ff00ff" }],
+    ];
+    for (const fields of unclear) {
+      const stop = { name: "ConfigError", message: containing(`the field "${Object.keys(fields)}"`) };
+      await expect(sink.write({}, valuesOf(fields))).rejects.toMatchObject(stop);
     }
-    expect((await sink.write(plain, valuesOf(value))).rejected).toEqual({});
+    expect((await sink.write({ "time.units": "clock:milliseconds" }, valuesOf(value))).rejected).toEqual({});
     const hex = dialect === "postgresql" ? "upper(encode(raw, 'hex'))" : "hex(raw)";
     expect(await sink.rows(`SELECT ${texts("day", "at", "clock", hex, "doc", "amount")} FROM t`)).toEqual([
       '2024-03-05|2024-03-05 12:00:00.123|12:30:00.001|00FF|{"a": 1}|1.25',

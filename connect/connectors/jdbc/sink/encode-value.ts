@@ -166,13 +166,16 @@ function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uin
   // PostgreSQL's own literal for bytes.
   const isLiteral = value.startsWith("\\x") && value.length % 2 === 0 && !/[^\da-f]/i.test(value.slice(2));
   if (isLiteral && encoding !== "utf8") return Buffer.from(value.slice(2), "hex");
-  if (encoding === "auto" && schema === null && value !== "") {
-    const option = "binary.text.encoding";
-    throw new ConfigError(`is text without a schema; set ${option} to base64 or utf8`, option);
-  }
-  if (encoding !== "base64" && value.isWellFormed()) return Buffer.from(value);
+  const isText = encoding === "utf8" || (encoding === "auto" && schema !== null);
+  if (isText && value.isWellFormed()) return Buffer.from(value);
+  // JSON has bytes as base64. Hexadecimal digits are valid base64 too, but hardly ever meant as that.
   const bytes = Buffer.from(value, "base64");
-  if (base64(bytes) !== value) throw new DataError(`${quoted(value)} is not base64`);
+  const isBase64 = base64(bytes) === value;
+  if (encoding === "auto" && schema === null && (!isBase64 || /^[\da-f]{16,}$/i.test(value))) {
+    const option = "binary.text.encoding";
+    throw new ConfigError(`is text in an unknown encoding; set ${option} to base64 or utf8`, option);
+  }
+  if (!isBase64) throw new DataError(`${quoted(value)} is not base64`);
   return bytes;
 }
 

@@ -18,6 +18,7 @@ export interface RowChange {
 /** A record that changes nothing. */
 export interface NoChange {
   readonly operation: "skip";
+  readonly warning?: string;
 }
 
 const kafkaColumns = ["__connect_topic", "__connect_partition", "__connect_offset"];
@@ -36,7 +37,7 @@ export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange 
   }
   // A tombstone follows a delete event, which has named the table.
   if (settings.deletes && !needsSource) return deleteOf(record, table, settings);
-  if (settings.unwraps) return skipped(record, "delete", settings.deletes);
+  if (settings.unwraps) return skippedDelete(settings);
   throw new DataError(
     "the value is null; set delete.enabled=true, or drop tombstones with a Filter transform",
   );
@@ -48,11 +49,10 @@ function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {
   return isObject(value.source) && ("after" in value || "before" in value || "tm".includes(value.op));
 }
 
-/** Skipping leaves rows in the table that the source no longer has, so the user must have asked for it. */
-function skipped({ id }: SinkRecord, what: "delete" | "truncate", isEnabled: boolean | null): NoChange {
-  if (isEnabled !== null) return { operation: "skip" };
-  const advice = `set ${what}.enabled=true to apply it, or false to keep the rows`;
-  throw new ConfigError(`the record ${id} reports a ${what}; ${advice}`, `${what}.enabled`);
+function skippedDelete({ deletes }: SinkSettings): NoChange {
+  return deletes
+    ? { operation: "skip" }
+    : { operation: "skip", warning: "Deleted rows stay in the table, because delete.enabled is false." };
 }
 
 function unwrap(record: SinkRecord, format: string, settings: SinkSettings): RowChange | NoChange {
@@ -64,11 +64,10 @@ function unwrap(record: SinkRecord, format: string, settings: SinkSettings): Row
     // The name comes from the record, so it must not select another schema.
     return part.replace(/[."`]/g, "_");
   });
-  if (op === "d")
-    return settings.deletes ? deleteOf(record, table, settings) : skipped(record, "delete", settings.deletes);
+  if (op === "d") return settings.deletes ? deleteOf(record, table, settings) : skippedDelete(settings);
   if (op === "t") {
     if (settings.truncates) return { record, table, operation: "truncate", fields: new Map(), keys: [] };
-    return skipped(record, "truncate", settings.truncates);
+    return { operation: "skip", warning: `${table} was not truncated, because truncate.enabled is false.` };
   }
   if (op !== "c" && op !== "r" && op !== "u") {
     throw new DataError(`the change event has the unknown operation ${quoted(String(op))}`);

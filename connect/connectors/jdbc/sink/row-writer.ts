@@ -1,6 +1,6 @@
 // shell: writes encoded rows through one connection, and finds the ones that the database refuses.
 import { quoted } from "../../../data/quoted.ts";
-import { ConfigError, DataError, fullMessage, isTransient } from "../../../errors.ts";
+import { DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, tableText } from "../sql.ts";
 import { type Blocked, Conflict, supersede } from "./held-rows.ts";
@@ -95,13 +95,13 @@ export class RowWriter {
     if ((await this.#run([row], updateStatement(row, dialect))) > 0) return;
     if (isUpsert) return await this.#insert([row]);
     const { onMissingRow } = this.#settings;
-    if (onMissingRow === "warn") this.#warn(`Records that match no row of ${table} are skipped.`);
-    if (onMissingRow === "warn" || onMissingRow === "ignore") return;
+    if (onMissingRow === "warn") {
+      this.#warn(`Records that match no row of ${table} are skipped. insert.mode=upsert would add them.`);
+    }
+    if (onMissingRow !== "reject") return;
     const advice = "use insert.mode=upsert to add it, or update.missing.row=ignore to skip it";
     const message = `${table} has no row with the ${key} of the record ${row.change.record.id}; ${advice}`;
-    throw this.#ifNotDeleted(
-      onMissingRow === "reject" ? new DataError(message) : new ConfigError(message, "update.missing.row"),
-    );
+    throw this.#ifNotDeleted(new DataError(message));
   }
 
   /** A replayed update finds no row if the delete that follows it was written too. */

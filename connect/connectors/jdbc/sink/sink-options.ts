@@ -7,7 +7,6 @@ import {
   ignored,
   integer,
   list,
-  type Option,
   type OptionsOf,
   oneOf,
   text,
@@ -25,9 +24,6 @@ const dotsToUnderscores = "io.debezium.sink.naming.DefaultCollectionNamingStrate
 const dotsKept = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy";
 const retries = "Transient errors are retried indefinitely, with delays of up to 30 seconds.";
 const oneConnection = "Each task has one connection.";
-
-/** A flag that has no default, because either value could lose data. */
-const choice = (help: string): Option<boolean | null> => flag(help, null as never);
 
 const unitNanos = new Map([
   ["days", 86_400_000_000_000n],
@@ -49,14 +45,11 @@ export const sinkOptions = {
     "The key's fields; by default all of them. For a primitive key, the name of its column.",
     [],
   ),
-  "delete.enabled": choice(
-    "Delete the row when a record's value is null. Needs pk.mode=record_key. " +
-      "If unset, a delete event stops the task.",
-  ),
+  "delete.enabled": flag("Delete the row when a record's value is null. Needs pk.mode=record_key.", false),
   "update.missing.row": oneOf(
     "With insert.mode=update, what to do with a record that matches no row. warn and ignore skip it.",
-    ["fail", "warn", "reject", "ignore"],
-    "fail",
+    ["warn", "reject", "ignore"],
+    "warn",
   ),
   "constraint.wait.ms": duration(
     "How long a row that violates a key constraint waits for other rows, once all tasks have caught up.",
@@ -94,7 +87,7 @@ export const sinkOptions = {
     [],
   ),
   "binary.text.encoding": oneOf(
-    "How text becomes bytes for a binary column. With auto, text that has no schema stops the task.",
+    "How text becomes bytes for a binary column. auto is utf8 with a schema, and base64 without one.",
     ["auto", "base64", "utf8"],
     "auto",
   ),
@@ -113,9 +106,7 @@ export const sinkOptions = {
     "always",
   ),
   "unwrap.change.events": flag("Apply Debezium change events to the table, rather than storing them.", false),
-  "truncate.enabled": choice(
-    "Empty the table when a change event reports a TRUNCATE. If unset, that stops the task.",
-  ),
+  "truncate.enabled": flag("Empty the table when a change event reports a TRUNCATE.", false),
   "unavailable.value.placeholder": text(
     "Debezium's marker for an unchanged TOAST value. Updates leave such a column alone.",
     "__debezium_unavailable_value",
@@ -209,9 +200,8 @@ export interface SinkSettings {
   readonly mode: "insert" | "upsert" | "update";
   readonly keyMode: (typeof keyModes)[number];
   readonly keyFields: readonly string[];
-  /** Null if the user has not chosen. */
-  readonly deletes: boolean | null;
-  readonly truncates: boolean | null;
+  readonly deletes: boolean;
+  readonly truncates: boolean;
   readonly unwraps: boolean;
   readonly onMissingRow: Options["update.missing.row"];
   readonly waitMs: number;

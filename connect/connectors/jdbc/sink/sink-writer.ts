@@ -173,6 +173,7 @@ export class JdbcSinkWriter implements SinkWriter {
       try {
         const change = changeOf(record, this.#settings);
         if (change.operation !== "skip") changes.push(change);
+        else if (change.warning !== undefined) this.#context.warn(change.warning);
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
         await this.#reject(record, error.message);
