@@ -1,9 +1,9 @@
 // core: reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
 import { tryParseTimestamp } from "../../data/calendar.ts";
-import { JavaDateFormat } from "../../data/java-date-format.ts";
+import { fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { quoted } from "../../data/quoted.ts";
-import { ConfigError, fullMessage } from "../../errors.ts";
+import { ConfigError } from "../../errors.ts";
 import type { HttpSourceOptions } from "./source-options.ts";
 
 export const unitOption = "http.response.record.timestamp.unit";
@@ -89,10 +89,11 @@ export class Timestamps {
   }
 
   #parse(text: string, pattern: string): number {
-    try {
-      return this.#format(pattern).parse(text);
-    } catch (error) {
-      throw new ConfigError(`${fullMessage(error)}; check ${patternOption} and ${zoneOption}`, patternOption);
-    }
+    // A record's timestamp cannot precede 1970. The earlier of two times keeps the items in their order.
+    const choices = { year: (year: number) => fullYear(year, 1970, patternOption), repeated: Math.min };
+    const ms = this.#format(pattern).parse(text, choices);
+    if (ms !== null) return ms;
+    const problem = `the timestamp ${quoted(text)} does not fit ${pattern}`;
+    throw new ConfigError(`${problem}; check ${patternOption} and ${zoneOption}`, patternOption);
   }
 }
