@@ -21,7 +21,7 @@ function values(sink: SinkFixture): void {
       .map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`)
       .join(", ");
 
-  it("reads JSON without schemas in JSON's own units, and stops for a value that may have another", async () => {
+  it("reads plain JSON in JSON's own units, and stops for a value that may have another", async () => {
     await sink.db.sql(`CREATE TABLE t (${types}, amount DECIMAL(10, 2))`);
     const value = {
       day: 19_787,
