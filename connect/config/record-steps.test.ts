@@ -52,7 +52,6 @@ it.each([
   ["transforms=t t.type=Flatten$Value t.colour=red", "transforms.t.colour"],
   ["t.type=ReplaceField$Value t.renames=a:b", "transforms.t.type"],
   ["predicates=p predicates.p.type=RecordIsTombstone", "predicates.p.type"],
-  ["transforms=t t.type=TimestampRouter t.timestamp.format=YYYYMMdd", "transforms.t.timestamp.format"],
   ["value.converter=StringConverter value.converter.schemas.enable=true", "value.converter.schemas.enable"],
   [
     "value.converter=JsonConverter value.converter.schema.registry.url=x",

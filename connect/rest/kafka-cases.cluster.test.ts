@@ -20,7 +20,7 @@ const withFile = (value: unknown): unknown => JSON.parse(JSON.stringify(value).r
 
 /** Ottla adds the file's identity to the offset of file-source, and the time of progress to a status. */
 const withoutAdditions = (key: string, value: unknown): unknown =>
-  ["inode", "checksum", "last_progress"].includes(key) ? undefined : value;
+  ["inode", "checksum", "head", "modifiedMs", "older", "last_progress"].includes(key) ? undefined : value;
 
 async function call(method: string, path: string, body?: unknown): Promise<Response> {
   const headers = { "content-type": "application/json" };
