@@ -2,12 +2,10 @@
 // are, so a reader can tell "7" from 7, and the empty string from null.
 import { csvRowsOf } from "../../base/formats/csv.ts";
 import { jsonForm } from "../data/json-form.ts";
-import { jsonText } from "../data/json-text.ts";
+import { isRawJSON, jsonText } from "../data/json-text.ts";
 import { type Data, isObject } from "../data/schema.ts";
 import { DataError } from "../errors.ts";
 import { list, type OptionsOf, oneOf } from "../options.ts";
-
-const { isRawJSON } = JSON as unknown as { isRawJSON(value: unknown): boolean };
 
 const separators = { comma: ",", semicolon: ";", tab: "\t", pipe: "|" } as const;
 

@@ -1,10 +1,19 @@
 // adapter: generates sample records for demos and tests, like Confluent's Datagen connector.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Problems, type Source, source } from "../connector.ts";
+import { getField } from "../data/schema.ts";
 import { duration, ignored, integer, type Option, oneOf, text, unsupported } from "../options.ts";
 
 const kinds = ["orders", "users", "clickstream", "ratings", "stock_trades", "pageviews"] as const;
 type Kind = (typeof kinds)[number];
+
+/** The other kinds have the key `userid`. */
+const keyFields: Partial<Record<Kind, string>> = {
+  orders: "orderid",
+  ratings: "rating_id",
+  stock_trades: "symbol",
+};
 
 const regions = ["Bohemia", "Moravia", "Silesia", "Vienna"];
 const names = ["Gregor", "Grete", "Josef", "Karl", "Frieda", "Leni", "Georg", "Olga"];
@@ -34,71 +43,47 @@ function randomFrom(id: number, seed: number): (limit: number) => number {
   };
 }
 
-function recordOf(
-  kind: Kind,
-  id: number,
-  seed: number,
-): { readonly key: string; readonly value: Readonly<Record<string, unknown>> } {
+function sampleOf(kind: Kind, id: number, seed: number): Readonly<Record<string, unknown>> {
   const random = randomFrom(id, seed);
   const pick = <T>(items: readonly T[]): T => items[random(items.length)]!;
-  const user = `user_${random(1_000)}`;
+  const userid = `user_${random(1_000)}`;
   switch (kind) {
     case "orders":
       return {
-        key: String(id),
-        value: {
-          orderid: id,
-          itemid: `item_${random(500)}`,
-          units: 1 + random(9),
-          price: random(10_000) / 100,
-          region: pick(regions),
-        },
+        orderid: id,
+        itemid: `item_${random(500)}`,
+        units: 1 + random(9),
+        price: random(10_000) / 100,
+        region: pick(regions),
       };
     case "users":
       return {
-        key: user,
-        value: {
-          userid: user,
-          name: pick(names),
-          regionid: pick(regions),
-          registered: 1_700_000_000_000 + random(1_000_000) * 1_000,
-        },
+        userid,
+        name: pick(names),
+        regionid: pick(regions),
+        registered: 1_700_000_000_000 + random(1_000_000) * 1_000,
       };
     case "clickstream":
       return {
-        key: user,
-        value: {
-          userid: user,
-          request: `GET ${pick(pages)}`,
-          status: pick([200, 200, 200, 302, 404, 500]),
-          bytes: random(20_000),
-        },
+        userid,
+        request: `GET ${pick(pages)}`,
+        status: pick([200, 200, 200, 302, 404, 500]),
+        bytes: random(20_000),
       };
     case "ratings":
       return {
-        key: String(id),
-        value: {
-          rating_id: id,
-          user_id: random(1_000),
-          stars: 1 + random(5),
-          channel: pick(["web", "ios", "android"]),
-        },
+        rating_id: id,
+        user_id: random(1_000),
+        stars: 1 + random(5),
+        channel: pick(["web", "ios", "android"]),
       };
     case "stock_trades": {
       const symbol = pick(symbols);
-      return {
-        key: symbol,
-        value: {
-          side: pick(["BUY", "SELL"]),
-          quantity: 1 + random(5_000),
-          symbol,
-          price: 100 + random(900),
-          userid: user,
-        },
-      };
+      const side = pick(["BUY", "SELL"]);
+      return { side, quantity: 1 + random(5_000), symbol, price: 100 + random(900), userid };
     }
     default:
-      return { key: user, value: { viewtime: id, userid: user, pageid: `page_${random(100)}` } };
+      return { viewtime: id, userid, pageid: `page_${random(100)}` };
   }
 }
 
@@ -121,7 +106,7 @@ export const generator: Source = source({
   check({ options }): Problems {
     if ((options["kafka.topic"] ?? options.topic) === null)
       return { "kafka.topic": "Set kafka.topic to the topic that the records should go to." };
-    const fields = Object.keys(recordOf(options.quickstart, 0, 0).value);
+    const fields = Object.keys(sampleOf(options.quickstart, 0, 0));
     if (options["schema.keyfield"] === "" || fields.includes(options["schema.keyfield"])) return {};
     return { "schema.keyfield": `schema.keyfield should be one of ${fields.join(", ")}.` };
   },
@@ -131,10 +116,10 @@ export const generator: Source = source({
     const keyField = options["schema.keyfield"];
     const pauseMs = options["max.interval"];
     for (let next = offset.next; next < end && !signal.aborted; next++) {
-      const { key, value } = recordOf(options.quickstart, next, options["random.seed"] ?? 0);
+      const value = sampleOf(options.quickstart, next, options["random.seed"] ?? 0);
       yield {
         ...(topic === null ? {} : { topic }),
-        key: Object.hasOwn(value, keyField) ? String(value[keyField]) : key,
+        key: String(getField(value, keyField) ?? value[keyFields[options.quickstart] ?? "userid"]),
         value,
         offset: { next: next + 1 },
       };

@@ -21,27 +21,19 @@ export function floorDivide(value: bigint, divisor: bigint): bigint {
   return value / divisor - (value % divisor < 0n ? 1n : 0n);
 }
 
-/** Days since 1970. Both directions count in 400-year eras of years that begin in March. */
+/** The calendar repeats every 400 years, so a Date can stand in for a year beyond its range. */
+const eraDays = 146_097;
+
+/** Days since 1970. */
 export function daysFromCivil({ year, month, day }: CivilDate): number {
-  const marchYear = month <= 2 ? year - 1 : year;
-  const era = Math.floor(marchYear / 400);
-  const yearOfEra = marchYear - era * 400;
-  const dayOfYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1;
-  const leapDays = Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100);
-  return era * 146_097 + yearOfEra * 365 + leapDays + dayOfYear - 719_468;
+  const eras = Math.floor((year - 2000) / 400);
+  return Date.UTC(year - eras * 400, month - 1, day) / dayMs + eras * eraDays;
 }
 
 export function civilFromDays(days: number): CivilDate {
-  const era = Math.floor((days + 719_468) / 146_097);
-  const dayOfEra = days + 719_468 - era * 146_097;
-  const skipped =
-    Math.floor(dayOfEra / 1460) - Math.floor(dayOfEra / 36_524) + Math.floor(dayOfEra / 146_096);
-  const yearOfEra = Math.floor((dayOfEra - skipped) / 365);
-  const dayOfYear = dayOfEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100));
-  const marchMonth = Math.floor((5 * dayOfYear + 2) / 153);
-  const month = ((marchMonth + 2) % 12) + 1;
-  const day = dayOfYear - Math.floor((153 * marchMonth + 2) / 5) + 1;
-  return { year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day };
+  const eras = Math.floor(days / eraDays);
+  const date = new Date((days - eras * eraDays) * dayMs);
+  return { year: date.getUTCFullYear() + eras * 400, month: date.getUTCMonth() + 1, day: date.getUTCDate() };
 }
 
 const datePart = String.raw`([+-]?\d{4,9})-(\d\d)-(\d\d)`;

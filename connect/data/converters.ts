@@ -11,7 +11,7 @@ import {
   oneOf,
   text,
 } from "../options.ts";
-import { type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
+import { bufferOf, type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
 import type { Converter, ConverterPart, ConverterType } from "./converter.ts";
 import { guessValue } from "./header-values.ts";
 import { JsonConverter, readJson } from "./json-converter.ts";
@@ -19,9 +19,7 @@ import { jsonFormText } from "./json-form.ts";
 import { dateCount } from "./json-payload.ts";
 import { schemaFromJson } from "./json-schema.ts";
 import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from "./numbers.ts";
-import { avroConverter } from "./registry/avro-converter.ts";
-import { jsonSchemaConverter } from "./registry/json-schema-converter.ts";
-import { protobufConverter } from "./registry/protobuf-converter.ts";
+import { registryConverters } from "./registry/converter-classes.ts";
 import { type Data, exactNumber, isNull, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
 
@@ -151,30 +149,35 @@ const simpleHeader = converterType(headerClass, noEnvelope, () => ({
   write: (data) => (isNull(data.value) ? null : utf8Bytes(valueText(data))),
 }));
 
-/** A converter for values of `size` bytes, big-endian. `write` gets only values that fit `type`. */
-function fixedWidth(
-  name: string,
-  type: SchemaType,
-  size: number,
-  read: (view: DataView) => unknown,
-  write: (view: DataView, value: number | bigint) => void,
-): [string, ConverterType] {
+/** A converter for values of `size` bytes, big-endian. */
+function fixedWidth(name: string, type: SchemaType, size: number): [string, ConverterType] {
   const schema: Schema = { type, optional: true };
   return converterType(`${convertersPackage}${name}Converter`, noEnvelope, () => ({
     read(bytes) {
       if (bytes === null) return { schema, value: null };
-      if (bytes.length !== size) {
-        throw new DataError(`${name}Converter expects ${size} bytes, but the record has ${bytes.length}`);
-      }
-      return { schema, value: read(new DataView(bytes.buffer, bytes.byteOffset, size)) };
+      if (bytes.length === size) return { schema, value: readFixed(bufferOf(bytes), type) };
+      throw new DataError(`${name}Converter expects ${size} bytes, but the record has ${bytes.length}`);
     },
     write(data) {
       if (isNull(data.value)) return null;
+      const value = fitNumber(data, type);
       const bytes = new Uint8Array(size);
-      write(new DataView(bytes.buffer), fitNumber(data, type));
+      if (type === "int64") bufferOf(bytes).writeBigInt64BE(BigInt(value));
+      else if (type === "float64") bufferOf(bytes).writeDoubleBE(Number(value));
+      else if (type === "float32") bufferOf(bytes).writeFloatBE(Number(value));
+      else bufferOf(bytes).writeIntBE(Number(value), 0, size);
       return bytes;
     },
   }));
+}
+
+function readFixed(bytes: Buffer, type: SchemaType): unknown {
+  if (type === "int64") return exactNumber(bytes.readBigInt64BE());
+  if (type === "float64") return bytes.readDoubleBE();
+  if (type === "float32") return roundToFloat32(bytes.readFloatBE());
+  if (type !== "boolean") return bytes.readIntBE(0, bytes.length);
+  if (bytes[0]! > 1) throw new DataError(`BooleanConverter expects 0 or 1, not ${bytes[0]}`);
+  return bytes[0] === 1;
 }
 
 function fitNumber({ schema, value: given }: Data, type: SchemaType): number | bigint {
@@ -193,55 +196,18 @@ function fitNumber({ schema, value: given }: Data, type: SchemaType): number | b
   throw typeMismatch(value, type);
 }
 
-function readBoolean(view: DataView): boolean {
-  if (view.getUint8(0) > 1) throw new DataError(`BooleanConverter expects 0 or 1, not ${view.getUint8(0)}`);
-  return view.getUint8(0) === 1;
-}
-
 const converterTypes: ReadonlyMap<string, ConverterType> = new Map([
   json,
   string,
   byteArray,
   simpleHeader,
-  avroConverter,
-  jsonSchemaConverter,
-  protobufConverter,
-  fixedWidth(
-    "Long",
-    "int64",
-    8,
-    (view) => exactNumber(view.getBigInt64(0)),
-    (view, value) => view.setBigInt64(0, BigInt(value)),
-  ),
-  fixedWidth(
-    "Integer",
-    "int32",
-    4,
-    (view) => view.getInt32(0),
-    (view, value) => view.setInt32(0, Number(value)),
-  ),
-  fixedWidth(
-    "Short",
-    "int16",
-    2,
-    (view) => view.getInt16(0),
-    (view, value) => view.setInt16(0, Number(value)),
-  ),
-  fixedWidth(
-    "Double",
-    "float64",
-    8,
-    (view) => view.getFloat64(0),
-    (view, value) => view.setFloat64(0, Number(value)),
-  ),
-  fixedWidth(
-    "Float",
-    "float32",
-    4,
-    (view) => roundToFloat32(view.getFloat32(0)),
-    (view, value) => view.setFloat32(0, Number(value)),
-  ),
-  fixedWidth("Boolean", "boolean", 1, readBoolean, (view, value) => view.setInt8(0, Number(value))),
+  ...registryConverters,
+  fixedWidth("Long", "int64", 8),
+  fixedWidth("Integer", "int32", 4),
+  fixedWidth("Short", "int16", 2),
+  fixedWidth("Double", "float64", 8),
+  fixedWidth("Float", "float32", 4),
+  fixedWidth("Boolean", "boolean", 1),
 ]);
 
 /** The full names of the converters for keys and values. */

@@ -1,6 +1,6 @@
 // core: the JSON form in which all sinks and commands write values.
 import { DataError } from "../errors.ts";
-import { jsonNumber, parseJson } from "./json-text.ts";
+import { isRawJSON, jsonNumber, parseJson } from "./json-text.ts";
 import {
   decimalOf,
   epochMs,
@@ -18,8 +18,6 @@ import { base64, checkDepth, Decimal, isOpaque, kindOf, type Schema, setField } 
  * - "numbers": as JsonConverter writes them. Only a Date without a schema is an ISO timestamp.
  */
 export type TimeForm = "dates" | "text" | "numbers";
-
-const { isRawJSON } = JSON as unknown as { isRawJSON(value: unknown): boolean };
 
 /**
  * Returns a tree for `jsonText` or `JSON.stringify`. Decimals and big integers become exact numbers, bytes

@@ -4,7 +4,13 @@ import { checkDepth, Decimal, depthMax } from "./schema.ts";
 // TypeScript's library declares neither of these.
 type Reviver = (key: string, value: unknown, context: { source?: string }) => unknown;
 const parseWithSource = JSON.parse as (text: string, reviver?: Reviver) => unknown;
-const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+const { rawJSON, isRawJSON } = JSON as unknown as {
+  rawJSON(text: string): unknown;
+  isRawJSON(value: unknown): boolean;
+};
+
+/** `exactJson` makes `jsonText` and `JSON.stringify` write these digits as a number. */
+export { isRawJSON, rawJSON as exactJson };
 
 /** A double holds every number of up to 15 digits with an exponent of up to two digits. */
 const mayBeInexact = /[\d.]{16}|[eE][+-]?\d{3,}(?:[\s,\]}]|$)/;
@@ -69,9 +75,4 @@ export function jsonNumber(value: number | bigint): unknown {
   if (typeof value === "bigint") return rawJSON(String(value));
   if (!Number.isFinite(value)) return String(value);
   return Object.is(value, -0) ? rawJSON("-0") : value;
-}
-
-/** Makes `jsonText` and `JSON.stringify` write these digits as a number. */
-export function exactJson(digits: string): unknown {
-  return rawJSON(digits);
 }

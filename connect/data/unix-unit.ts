@@ -2,13 +2,16 @@
 import { ConfigError } from "../errors.ts";
 import { type Option, oneOf } from "../options.ts";
 
-const unixUnits = ["seconds", "milliseconds", "microseconds", "nanoseconds"] as const;
+export const unixUnits = ["seconds", "milliseconds", "microseconds", "nanoseconds"] as const;
 export type UnixUnit = (typeof unixUnits)[number];
 
 export const unixUnit = (help: string): Option<UnixUnit | null> => ({
   ...oneOf(help, unixUnits, "milliseconds"),
   defaultValue: null,
 });
+
+export const nanosPer = (unit: UnixUnit): bigint =>
+  1_000_000_000n / 1_000n ** BigInt(unixUnits.indexOf(unit));
 
 /**
  * Nanoseconds per unit of a Unix time. `unit` is the value of `option`, by default milliseconds. Throws
@@ -19,5 +22,5 @@ export function unitNanos(time: number, unit: UnixUnit | null, option: string): 
     const remedy = `Set ${option} to one of ${unixUnits.join(", ")}`;
     throw new ConfigError(`The Unix time ${time} may not be in milliseconds. ${remedy}.`, option);
   }
-  return 1_000_000_000n / 1_000n ** BigInt(unixUnits.indexOf(unit ?? "milliseconds"));
+  return nanosPer(unit ?? "milliseconds");
 }

@@ -33,14 +33,10 @@ const checkTimeoutMs = 5_000;
 function serversOf(options: ElasticsearchOptions, signal: AbortSignal): HttpRequest[] {
   const urls = options["connection.url"].map((url) => parseUrl(url.replace(/\/?$/, "/"), "connection.url"));
   if (urls.length === 0) throw new ConfigError("connection.url contains no server address", "connection.url");
-  if (
-    options["elastic.security.protocol"]?.toUpperCase() === "SSL" &&
-    urls.some((url) => url.protocol !== "https:")
-  ) {
-    throw new ConfigError(
-      "with elastic.security.protocol=SSL, connection.url must use https",
-      "connection.url",
-    );
+  const needsTls = options["elastic.security.protocol"]?.toUpperCase() === "SSL";
+  if (needsTls && urls.some((url) => url.protocol !== "https:")) {
+    const message = "with elastic.security.protocol=SSL, connection.url must use https";
+    throw new ConfigError(message, "connection.url");
   }
   const headers = new Headers({ "content-type": "application/x-ndjson" });
   const { "connection.username": user, "connection.password": password } = options;

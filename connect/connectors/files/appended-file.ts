@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import type { ConnectorContext } from "../../connector.ts";
-import { nullIfMissing, syncToDisk, systemCode } from "./file-access.ts";
+import { nullIfMissing, readAt, syncToDisk, systemCode } from "./file-access.ts";
 
 const lineFeed = 0x0a;
 const quote = 0x22;
@@ -154,7 +154,7 @@ export class AppendedFile {
     if (this.#boundary !== null && (await this.#endsLine(this.#boundary))) return true;
     const next = from === 0 && format.header !== "" ? format.header : await format.lines(() => this.#head());
     if (size - from > Buffer.byteLength(next)) return false;
-    const rest = await this.#read(from, size - from);
+    const rest = await readAt(this.#handle, from, size - from);
     return Buffer.from(`\n${next}`).includes(Buffer.concat([Buffer.of(lineFeed), rest]));
   }
 
@@ -162,7 +162,7 @@ export class AppendedFile {
     let end = this.#boundary ?? 0;
     let isQuoted = false;
     for (let from = end; from < size; from += blockBytes) {
-      const block = await this.#read(from, Math.min(blockBytes, size - from));
+      const block = await readAt(this.#handle, from, Math.min(blockBytes, size - from));
       for (let at = 0; at < block.length; at++) {
         if (block[at] === quote) isQuoted = hasQuotes && !isQuoted;
         else if (block[at] === lineFeed && !isQuoted) end = from + at + 1;
@@ -188,15 +188,10 @@ export class AppendedFile {
   }
 
   async #endsLine(size: number): Promise<boolean> {
-    return size === 0 || (await this.#read(size - 1, 1))[0] === lineFeed;
+    return size === 0 || (await readAt(this.#handle, size - 1, 1))[0] === lineFeed;
   }
 
   async #head(): Promise<string> {
-    return (await this.#read(0, 256 * 1024)).toString();
-  }
-
-  async #read(from: number, length: number): Promise<Buffer> {
-    const { buffer, bytesRead } = await this.#handle.read(Buffer.allocUnsafe(length), 0, length, from);
-    return buffer.subarray(0, bytesRead);
+    return (await readAt(this.#handle, 0, 256 * 1024)).toString();
   }
 }

@@ -1,6 +1,6 @@
-// adapter: what the file connectors share: errors of the file system, syncing, and who writes a file.
+// adapter: what the file connectors share: file system errors, reading, syncing, and who writes a file.
 import { readdirSync, readlinkSync } from "node:fs";
-import { lstat, open, realpath, stat } from "node:fs/promises";
+import { type FileHandle, lstat, open, realpath, stat } from "node:fs/promises";
 import { basename } from "node:path";
 
 /** The code of a system call's error, such as ENOENT, also if it is the cause of another error. */
@@ -13,6 +13,12 @@ export function systemCode(error: unknown): string | null {
 export function nullIfMissing(error: unknown): null {
   if (systemCode(error) === "ENOENT") return null;
   throw error;
+}
+
+/** Shorter than `length` at the end of the file. */
+export async function readAt(handle: FileHandle, from: number, length: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(length), 0, length, from);
+  return buffer.subarray(0, bytesRead);
 }
 
 /**

@@ -96,11 +96,7 @@ class Poll {
     this.#progress.removed = await stillWatched(watched, signal);
     // The offset that this poll started with may not have been stored yet.
     if (this.#leaving.size > 0 || this.#progress.removed.length < watched.length) yield this.#offset();
-    for (
-      let waitedMs = 0;
-      this.#leaving.size > 0 && waitedMs < storeWaitMs && !signal.aborted;
-      waitedMs += 20
-    ) {
+    for (let ms = 0; this.#leaving.size > 0 && ms < storeWaitMs && !signal.aborted; ms += 20) {
       if (this.#stored === null) await sleep(20);
       yield* this.#cleanUp();
     }
@@ -277,17 +273,12 @@ async function folderProblems(options: FolderOptions): Promise<Problems> {
   } catch (error) {
     return { "input.file.pattern": (error as Error).message };
   }
-  return await sameFolderProblems(options);
-}
-
-/** A file that is moved into the input folder would be read again and again. */
-async function sameFolderProblems(options: FolderOptions): Promise<Problems> {
-  const real = (path: string): Promise<string | null> => realpath(path).catch(() => null);
-  const input = await real(options["input.path"]);
-  if (input === null) return {};
-  if (options["cleanup.policy"].startsWith("MOVE") && (await real(finishedFolder(options))) === input)
+  // A file that is moved into the input folder would be read again and again.
+  const real = await realpath(input);
+  const isInput = async (path: string): Promise<boolean> => (await realpath(path).catch(() => null)) === real;
+  if (options["cleanup.policy"].startsWith("MOVE") && (await isInput(finishedFolder(options))))
     return { "finished.path": "finished.path should differ from input.path; or set cleanup.policy=NONE." };
-  if (!options["halt.on.error"] && (await real(failedFolder(options))) === input)
+  if (!options["halt.on.error"] && (await isInput(failedFolder(options))))
     return { "error.path": "error.path should differ from input.path." };
   return {};
 }

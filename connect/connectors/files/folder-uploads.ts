@@ -1,8 +1,10 @@
 // adapter: notices uploads that are not complete. Not every writer is visible, so the files that were moved
 // or deleted last are watched for a while, in case their upload continues.
+
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { crc32 } from "node:zlib";
 import { ConfigError } from "../../errors.ts";
+import { readAt } from "./file-access.ts";
 import { type FoundFile, identityOf } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
 import type { RemovedFile } from "./folder-progress.ts";
@@ -20,12 +22,8 @@ export interface FileEnds {
 
 export async function endsOf({ path, size }: FoundFile, options: FolderOptions): Promise<FileEnds> {
   await using handle = await open(path, "r");
-  const textAt = async (position: number): Promise<string> => {
-    const { buffer, bytesRead } = await handle.read(Buffer.alloc(1024), 0, 1024, position);
-    return buffer.toString("latin1", 0, bytesRead);
-  };
-  const head = await textAt(0);
-  const tail = await textAt(Math.max(0, size - 2));
+  const head = (await readAt(handle, 0, 1024)).toString("latin1");
+  const tail = (await readAt(handle, Math.max(0, size - 2), 1024)).toString("latin1");
   if (head.startsWith("\x1f\x8b")) return { lastLine: "unknown", columns: [] };
   const is = (format: string, names: RegExp): boolean =>
     options.format === format || (options.format === "auto" && names.test(path));

@@ -4,7 +4,7 @@ import { type FileHandle, lstat, open, readdir, realpath, stat } from "node:fs/p
 import { basename, dirname, join } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { crc32, createGunzip, createZstdDecompress } from "node:zlib";
-import { nullIfMissing, systemCode } from "./file-access.ts";
+import { nullIfMissing, readAt, systemCode } from "./file-access.ts";
 import { contextBytes } from "./line-decoder.ts";
 import { type RotatedFile, readName } from "./rotation-order.ts";
 
@@ -73,10 +73,7 @@ export class LogFile {
 
   /** Shorter than `length` at the end of the file. */
   async bytes(from: number, length: number): Promise<Buffer> {
-    if (!this.isCompressed) {
-      const { buffer, bytesRead } = await this.#handle.read(Buffer.allocUnsafe(length), 0, length, from);
-      return buffer.subarray(0, bytesRead);
-    }
+    if (!this.isCompressed) return await readAt(this.#handle, from, length);
     let bytes: Buffer = Buffer.alloc(0);
     for await (const chunk of this.#unpacked(from)) {
       bytes = Buffer.concat([bytes, chunk]);
@@ -147,10 +144,10 @@ export class LogFile {
 
   async *#packed(): AsyncGenerator<Buffer> {
     for (let position = 0; ; ) {
-      const { buffer, bytesRead } = await this.#handle.read({ buffer: Buffer.alloc(blockBytes), position });
-      if (bytesRead === 0) return;
-      yield buffer.subarray(0, bytesRead);
-      position += bytesRead;
+      const block = await readAt(this.#handle, position, blockBytes);
+      if (block.length === 0) return;
+      yield block;
+      position += block.length;
     }
   }
 }

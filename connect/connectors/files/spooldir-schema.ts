@@ -1,7 +1,10 @@
 // core: the schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
 // their types. An integer or a decimal that does not fit its type is an error.
+
 import { dayMs } from "../../data/calendar.ts";
 import { jsonText, parseJson } from "../../data/json-text.ts";
+import { isHeldInDate } from "../../data/logical-types.ts";
+import { integerBits } from "../../data/numbers.ts";
 import { quoted } from "../../data/quoted.ts";
 import {
   Decimal,
@@ -12,12 +15,10 @@ import {
   isObject,
   type Schema,
   type SchemaType,
-  timeName,
   timestampName,
 } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 
-const integerBits: Partial<Record<SchemaType, number>> = { int8: 8, int16: 16, int32: 32, int64: 64 };
 const plainTypes = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"];
 
 /** Returns milliseconds since 1970 of a text or a Unix time. Throws DataError or ConfigError. */
@@ -33,18 +34,15 @@ function fieldNames(text: string): string[] {
 
 function commonOf(json: Readonly<Record<string, unknown>>): Omit<Schema, "type"> {
   const { name, version, doc, isOptional, parameters } = json;
+  const texts = isObject(parameters)
+    ? Object.entries(parameters).map(([key, item]) => [key, String(item)])
+    : null;
   return {
     optional: isOptional === true,
     ...(typeof name === "string" ? { name } : {}),
     ...(typeof version === "number" ? { version } : {}),
     ...(typeof doc === "string" ? { doc } : {}),
-    ...(isObject(parameters)
-      ? {
-          parameters: Object.fromEntries(
-            Object.entries(parameters).map(([key, item]) => [key, String(item)]),
-          ),
-        }
-      : {}),
+    ...(texts === null ? {} : { parameters: Object.fromEntries(texts) }),
   };
 }
 
@@ -108,8 +106,7 @@ function typed(value: unknown, schema: Schema, parseDate: DateParser): unknown {
     throw new DataError("it has no value, and is not optional");
   }
   if (schema.name === decimalName) return Decimal.parse(text).withScale(Number(schema.parameters?.scale));
-  if (schema.name === timestampName || schema.name === dateName || schema.name === timeName)
-    return timeOf(value, text, schema, parseDate);
+  if (isHeldInDate(schema)) return timeOf(value, text, schema, parseDate);
   const bits = integerBits[schema.type];
   if (bits !== undefined) {
     const integer = /^[+-]?\d{1,30}$/.test(text) ? BigInt(text) : null;

@@ -10,6 +10,7 @@ import {
   basicAuthorization,
   failureText,
   type HttpResponse,
+  itemsIn,
   parseHeaders,
   parseUrl,
   send,
@@ -49,7 +50,8 @@ function endpointOf(options: HttpSinkOptions, signal: AbortSignal): Endpoint {
     template.replace(/\$\{(topic|key)\}/g, (_all, name) =>
       urlPart(name, name === "topic" ? record.topic : keyText(record)),
     );
-  return { urlOf, headers: headersOf(options), tokens: tokensOf(options, signal) };
+  const hasTokens = options["http.authorization.type"] === "oauth2" || options["auth.type"] === "oauth2";
+  return { urlOf, headers: headersOf(options), tokens: hasTokens ? new OauthTokens(options, signal) : null };
 }
 
 function urlPart(name: string, text: string | null): string {
@@ -66,8 +68,6 @@ function keyText({ key, keySchema }: SinkRecord): string | null {
 }
 
 function headersOf(options: HttpSinkOptions): Headers {
-  const items = (text: string | null, separator: string): string[] =>
-    (text ?? "").split(separator).filter((item) => item.trim() !== "");
   const one = (name: string, value: string, option: string): Headers =>
     parseHeaders([`${name}:${value}`], option);
   const { "http.headers.authorization": authorization, "connection.user": user } = options;
@@ -79,34 +79,14 @@ function headersOf(options: HttpSinkOptions): Headers {
   }
   const headers = one("content-type", options["http.headers.content.type"], "http.headers.content.type");
   const more = [
-    ...parseHeaders(items(options["http.headers.additional"], ","), "http.headers.additional"),
-    ...parseHeaders(items(options.headers, options["header.separator"]), "headers"),
+    ...parseHeaders(itemsIn(options["http.headers.additional"], ","), "http.headers.additional"),
+    ...parseHeaders(itemsIn(options.headers, options["header.separator"]), "headers"),
     ...(authorization === null ? [] : one("authorization", authorization, "http.headers.authorization")),
   ];
   for (const [name, value] of more) headers.set(name, value);
   if (user !== null)
     headers.set("authorization", basicAuthorization(user, options["connection.password"] ?? ""));
   return headers;
-}
-
-function tokensOf(options: HttpSinkOptions, signal: AbortSignal): OauthTokens | null {
-  if (options["http.authorization.type"] !== "oauth2" && options["auth.type"] !== "oauth2") return null;
-  const url = options["oauth2.access.token.url"] ?? options["oauth2.token.url"];
-  const { "oauth2.client.id": id, "oauth2.client.secret": secret } = options;
-  if (url === null || id === null || secret === null) {
-    const needed = "oauth2.access.token.url, oauth2.client.id and oauth2.client.secret";
-    throw new ConfigError(`the type oauth2 needs ${needed}`, "http.authorization.type");
-  }
-  const settings = {
-    url: parseUrl(url, "oauth2.access.token.url"),
-    id,
-    secret,
-    scope: options["oauth2.client.scope"],
-    mode: options["oauth2.client.authorization.mode"],
-    tokenField: options["oauth2.response.token.property"],
-    timeoutMs: options["http.timeout"] * 1_000,
-  };
-  return new OauthTokens(settings, signal);
 }
 
 function bodyOf({ value, valueSchema }: SinkRecord): Uint8Array {
@@ -132,12 +112,9 @@ class HttpWriter implements SinkWriter {
     const { options, signal, warn } = context;
     this.#context = context;
     this.#endpoint = endpointOf(options, signal);
-    if (
-      !options["batching.enabled"] &&
-      options["batch.max.size"] !== httpSinkOptions["batch.max.size"].defaultValue
-    ) {
+    const hasSize = options["batch.max.size"] !== httpSinkOptions["batch.max.size"].defaultValue;
+    if (hasSize && !options["batching.enabled"])
       warn("batch.max.size has no effect without batching.enabled=true");
-    }
     if (this.#endpoint.tokens === null && options["oauth2.client.id"] !== null) {
       warn("the oauth2 options have no effect without http.authorization.type=oauth2");
     }
@@ -234,12 +211,9 @@ class HttpWriter implements SinkWriter {
     const { options, reject } = this.#context;
     const response = await this.#request(batch);
     const status = String(response.status);
-    const { record } = batch[0]!;
+    const records = batch.map(({ record }) => record);
     if (response.isOk || options["accepted.statuses"].includes(status)) {
-      for (const {
-        record: { origin },
-      } of batch)
-        this.#ledger(origin).delivered(origin.offset);
+      for (const { origin } of records) this.#ledger(origin).delivered(origin.offset);
     } else if (!options["rejected.statuses"].includes(status)) {
       throw new Error(failureText(response));
     } else if (batch.length > 1) {
@@ -248,6 +222,7 @@ class HttpWriter implements SinkWriter {
       await this.#send(batch.slice(0, half));
       await this.#send(batch.slice(half));
     } else {
+      const record = records[0]!;
       await reject(record, failureText(response));
       this.#ledger(record.origin).rejected(record.origin.offset);
     }
@@ -278,14 +253,13 @@ class HttpWriter implements SinkWriter {
   }
 
   #batchBody(batch: readonly Outgoing[]): Uint8Array {
-    const { options } = this.#context;
-    const separator = Buffer.from(options["batch.separator"]);
-    const parts = batch.flatMap(({ body }) => [separator, body]).slice(1);
-    return Buffer.concat([
-      Buffer.from(options["batch.prefix"]),
-      ...parts,
-      Buffer.from(options["batch.suffix"]),
-    ]);
+    const {
+      "batch.prefix": prefix,
+      "batch.separator": between,
+      "batch.suffix": suffix,
+    } = this.#context.options;
+    const parts = batch.flatMap(({ body }, at) => [Buffer.from(at === 0 ? prefix : between), body]);
+    return Buffer.concat([...parts, Buffer.from(suffix)]);
   }
 }
 
@@ -294,13 +268,8 @@ export const httpSink: Sink = sink({
   help: "Sends records to an HTTP server.",
   options: httpSinkOptions,
   check({ options, signal }): Problems {
-    try {
-      endpointOf(options, signal);
-      return {};
-    } catch (error) {
-      if (!(error instanceof ConfigError)) throw error;
-      return { [error.option ?? "http.url"]: error.message };
-    }
+    endpointOf(options, signal);
+    return {};
   },
   open: (context) => new HttpWriter(context),
   explain(records, { options }) {

@@ -14,7 +14,7 @@ import { quoted } from "../../data/quoted.ts";
 import { ConfigError, retriable } from "../../errors.ts";
 import { directionOf, fingerprintLength, type Item, positionOf, SeenItems } from "./listing.ts";
 import { firstPageRequest, type Page, type PageRequest, pageOf, valueAt } from "./pages.ts";
-import { basicAuthorization, parseHeaders, parseUrl, send, shownUrl } from "./request.ts";
+import { basicAuthorization, itemsIn, parseHeaders, parseUrl, send, shownUrl } from "./request.ts";
 import { type Fill, inBody, inUrl, templateFiller } from "./request-template.ts";
 import { type HttpSourceOptions, httpSourceOptions } from "./source-options.ts";
 import { fieldText, Timestamps, unitOption, zoneOption } from "./timestamps.ts";
@@ -39,8 +39,7 @@ const gapOption = "behavior.on.gap";
 const repeatsOption = "http.response.last.page.repeats";
 
 function pairsOf(text: string, separator: string, option: string): [string, string][] {
-  const items = text.split(separator).filter((item) => item.trim() !== "");
-  return items.map((item, index) => {
+  return itemsIn(text, separator).map((item, index) => {
     const at = item.indexOf("=");
     if (at < 0) throw new ConfigError(`item ${index + 1} of ${option} must have the form name=value`, option);
     return [item.slice(0, at).trim(), item.slice(at + 1).trim()];
@@ -72,8 +71,9 @@ function firstRequest(options: HttpSourceOptions, newest: SourceOffset, signal: 
 
 function headersOf(options: HttpSourceOptions, fill: Fill): Headers {
   const { "http.auth.type": type, "http.auth.user": user, "http.auth.password": password } = options;
-  const items = (options["http.request.headers"] ?? "").split(",").filter((item) => item.trim() !== "");
-  const filled = items.map((item) => fill(item, "http.request.headers"));
+  const filled = itemsIn(options["http.request.headers"], ",").map((item) =>
+    fill(item, "http.request.headers"),
+  );
   const headers = parseHeaders(filled, "http.request.headers");
   if (!headers.has("accept")) headers.set("accept", "application/json");
   if (type === "None") return headers;
@@ -81,8 +81,8 @@ function headersOf(options: HttpSourceOptions, fill: Fill): Headers {
     type === "Basic" ? user === null && "http.auth.user" : password === null && "http.auth.password";
   if (missing) throw new ConfigError(`http.auth.type=${type} needs ${missing}`, missing);
   const value = type === "Basic" ? basicAuthorization(user!, password ?? "") : `Bearer ${password}`;
-  const [[name, checked] = ["", ""]] = parseHeaders([`authorization:${value}`], "http.auth.password");
-  headers.set(name, checked);
+  const checked = parseHeaders([`authorization:${value}`], "http.auth.password");
+  headers.set("authorization", checked.get("authorization")!);
   return headers;
 }
 

@@ -1,19 +1,10 @@
 // adapter: access tokens from OAuth 2's client credentials grant (RFC 6749, section 4.4).
-import { basicAuthorization, failureText, send, shownUrl } from "./request.ts";
+
+import { ConfigError } from "../../errors.ts";
+import { basicAuthorization, failureText, type HttpRequest, parseUrl, send, shownUrl } from "./request.ts";
+import type { HttpSinkOptions } from "./sink-options.ts";
 
 const renewEarlyMs = 30_000;
-
-export interface OauthSettings {
-  readonly url: URL;
-  readonly id: string;
-  readonly secret: string;
-  readonly scope: string | null;
-  /** Where the client's credentials go: in the Authorization header, or in the form. */
-  readonly mode: "header" | "url";
-  /** The field of the response that holds the token. */
-  readonly tokenField: string;
-  readonly timeoutMs: number;
-}
 
 interface Token {
   readonly header: string;
@@ -21,14 +12,34 @@ interface Token {
 }
 
 export class OauthTokens {
-  readonly #settings: OauthSettings;
-  readonly #signal: AbortSignal;
+  readonly #request: HttpRequest;
+  /** The field of the response that holds the token. */
+  readonly #tokenField: string;
   #token: Token | null = null;
   #fetching: Promise<Token> | null = null;
 
-  constructor(settings: OauthSettings, signal: AbortSignal) {
-    this.#settings = settings;
-    this.#signal = signal;
+  /** Throws ConfigError. */
+  constructor(options: HttpSinkOptions, signal: AbortSignal) {
+    const url = options["oauth2.access.token.url"] ?? options["oauth2.token.url"];
+    const { "oauth2.client.id": id, "oauth2.client.secret": secret, "oauth2.client.scope": scope } = options;
+    if (url === null || id === null || secret === null) {
+      const needed = "oauth2.access.token.url, oauth2.client.id and oauth2.client.secret";
+      throw new ConfigError(`the type oauth2 needs ${needed}`, "http.authorization.type");
+    }
+    const form = new URLSearchParams({ grant_type: "client_credentials" });
+    const headers = new Headers({ "content-type": "application/x-www-form-urlencoded" });
+    const hasSecretBody = options["oauth2.client.authorization.mode"] === "url";
+    if (scope !== null) form.set("scope", scope);
+    if (hasSecretBody) {
+      form.set("client_id", id);
+      form.set("client_secret", secret);
+    } else {
+      headers.set("authorization", basicAuthorization(encodeURIComponent(id), encodeURIComponent(secret)));
+    }
+    const request = { method: "POST", headers, body: form.toString(), hasSecretBody, signal };
+    const timeoutMs = options["http.timeout"] * 1_000;
+    this.#request = { ...request, url: parseUrl(url, "oauth2.access.token.url"), timeoutMs };
+    this.#tokenField = options["oauth2.response.token.property"];
   }
 
   /** The Authorization header. Concurrent requests share one request for a token. */
@@ -48,23 +59,13 @@ export class OauthTokens {
   }
 
   async #fetch(): Promise<Token> {
-    const { url, id, secret, scope, mode, tokenField, timeoutMs } = this.#settings;
-    const form = new URLSearchParams({ grant_type: "client_credentials" });
-    const headers = new Headers({ "content-type": "application/x-www-form-urlencoded" });
-    if (scope !== null) form.set("scope", scope);
-    if (mode === "header") {
-      headers.set("authorization", basicAuthorization(encodeURIComponent(id), encodeURIComponent(secret)));
-    } else {
-      form.set("client_id", id);
-      form.set("client_secret", secret);
-    }
-    const request = { url, method: "POST", headers, body: form.toString(), hasSecretBody: mode === "url" };
-    const response = await send({ ...request, signal: this.#signal, timeoutMs });
+    const response = await send(this.#request);
     if (!response.isOk) throw new Error(`could not get a token: ${failureText(response)}`);
     const fields = fieldsOf(response.body);
-    const token = fields[tokenField];
+    const token = fields[this.#tokenField];
     if (typeof token !== "string" || !/^[\x20-\x7e]+$/.test(token)) {
-      throw new Error(`the response of ${shownUrl(url)} has no token in the JSON field ${tokenField}`);
+      const url = shownUrl(this.#request.url);
+      throw new Error(`the response of ${url} has no token in the JSON field ${this.#tokenField}`);
     }
     const lifeMs = (Number(fields.expires_in) || 300) * 1_000;
     return { header: `Bearer ${token}`, renewAtMs: Date.now() + Math.max(lifeMs / 2, lifeMs - renewEarlyMs) };

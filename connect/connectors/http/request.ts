@@ -1,5 +1,6 @@
 // adapter: HTTP requests for connectors. It classifies failures as transient or permanent, and follows a
 // redirect only if the request stays the same.
+import { percentDecoded } from "../../data/bytes.ts";
 import { quoted } from "../../data/quoted.ts";
 import { ConfigError, fullMessage, RetriableError } from "../../errors.ts";
 
@@ -40,6 +41,11 @@ export function parseUrl(text: string, option: string): URL {
   const url = URL.parse(text);
   if (url?.protocol === "http:" || url?.protocol === "https:") return url;
   throw new ConfigError(`${option} must be a URL such as https://HOST/PATH`, option);
+}
+
+/** The items of an option, without the empty ones. */
+export function itemsIn(text: string | null, separator: string): string[] {
+  return (text ?? "").split(separator).filter((item) => item.trim() !== "");
 }
 
 /** Parses items of the form name:value. Throws ConfigError. */
@@ -122,7 +128,8 @@ async function exchange(request: HttpRequest, signal: AbortSignal): Promise<Http
   const url = new URL(request.url);
   const headers = new Headers(request.headers);
   if (url.username !== "" && !headers.has("authorization")) {
-    headers.set("authorization", basicAuthorization(unescaped(url.username), unescaped(url.password)));
+    const login = basicAuthorization(percentDecoded(url.username), percentDecoded(url.password));
+    headers.set("authorization", login);
   }
   url.username = "";
   url.password = "";
@@ -133,13 +140,8 @@ async function exchange(request: HttpRequest, signal: AbortSignal): Promise<Http
     const isDiscarded = response.ok && request.discardsBody === true;
     if (isDiscarded) await response.body?.cancel().catch(() => {});
     const bytes = isDiscarded ? Buffer.alloc(0) : await readBody(response);
-    return {
-      url: request.url,
-      status: response.status,
-      isOk: response.ok,
-      headers: response.headers,
-      body: bytes,
-    };
+    const { status, ok: isOk } = response;
+    return { url: request.url, status, isOk, headers: response.headers, body: bytes };
   } catch (error) {
     if (request.signal.aborted) throw error;
     const reason = signal.aborted ? `no response within ${request.timeoutMs} ms` : fullMessage(error);
@@ -168,17 +170,7 @@ export function bodyText({ url, headers, body }: HttpResponse): string {
   }
 }
 
-function unescaped(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
-
-/**
- * Null leaves the delay to the task's backoff, which also keeps "Retry-After: 0" from causing a busy loop.
- */
+/** Null leaves the delay to the task's backoff, which keeps "Retry-After: 0" from causing a busy loop. */
 function retryAfterMs(headers: Headers): number | null {
   const text = headers.get("retry-after") ?? "";
   const ms = /^[\d.]+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - Date.now();

@@ -1,4 +1,5 @@
 // core: the options of http-source, under the names of castorm's connector.
+import { unixUnits } from "../../data/unix-unit.ts";
 import {
   duration,
   flag,
@@ -15,7 +16,7 @@ import { proxyOption } from "./shared-options.ts";
 
 const castorm = "com.github.castorm.kafka.connect.";
 const noPlugins = "Java classes cannot be plugged in.";
-const units = ["seconds", "milliseconds", "microseconds", "nanoseconds", "none"] as const;
+const units = [...unixUnits, "none"] as const;
 const timestampUnit: Option<(typeof units)[number] | null> = {
   ...oneOf("The unit of a numeric timestamp. With none, timestamps only order the items.", units, "none"),
   defaultText: null,

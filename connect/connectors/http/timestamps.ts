@@ -1,15 +1,16 @@
 // core: reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
-import { tryParseTimestamp } from "../../data/calendar.ts";
+
+import { canOnlyBeMillis, tryParseTimestamp } from "../../data/calendar.ts";
 import { fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { quoted } from "../../data/quoted.ts";
+import { nanosPer } from "../../data/unix-unit.ts";
 import { ConfigError } from "../../errors.ts";
 import type { HttpSourceOptions } from "./source-options.ts";
 
 export const unitOption = "http.response.record.timestamp.unit";
 export const zoneOption = "http.response.record.timestamp.parser.zone";
 const patternOption = "http.response.record.timestamp.parser.pattern";
-const unitDigits = { seconds: 3n, milliseconds: 6n, microseconds: 9n, nanoseconds: 12n, none: 6n };
 const dateMaxMs = 8.64e15;
 const numeric = /^(\d{1,19})(?:\.(\d+))?$/;
 const zoneless = /^\d{4}-\d\d-\d\d(?:[T ][\d:.,]+)?$/;
@@ -46,8 +47,9 @@ export class Timestamps {
     const text = fieldText(value);
     const position = this.position(value);
     if (position === null) return null;
-    const digits = unitDigits[(numeric.test(text) && this.#options[unitOption]) || "milliseconds"];
-    const ms = Number(position / 10n ** digits);
+    const unit = numeric.test(text) ? this.#options[unitOption] : null;
+    const nanos = unit === null || unit === "none" ? position : (position * nanosPer(unit)) / 1_000_000n;
+    const ms = Number(nanos / 1_000_000n);
     if (this.#options[zoneOption] === "UTC" || !zoneless.test(text)) return ms;
     return this.#parse(new Date(ms).toISOString(), "yyyy-MM-dd'T'HH:mm:ss.SSS'Z'");
   }
@@ -63,8 +65,8 @@ export class Timestamps {
       throw new ConfigError(`the timestamp ${quoted(text)} is not in ISO 8601; ${remedy}`, patternOption);
     }
     if (ms === null || ms < 0 || ms > dateMaxMs) return null;
-    // Without a unit, a number must be milliseconds from 1973 to 5138, or too small for a time in any unit.
-    if (unit !== null || !numeric.test(text) || (ms >= 1e11 && ms < 1e14)) return ms;
+    // Without a unit, a number must be milliseconds, or too small for a time in any unit.
+    if (unit !== null || !numeric.test(text) || canOnlyBeMillis(ms)) return ms;
     if (ms < 1e8) return null;
     const remedy = `set ${unitOption} to its unit, such as seconds, or to none if it is not a time`;
     throw new ConfigError(`the timestamp ${text} has no known unit; ${remedy}`, unitOption);

@@ -26,9 +26,7 @@ export const simpleAvroName = (fullName: string): string => fullName.slice(fullN
 
 /** Confluent's replacement: Java's URL encoding, in which all but letters and digits then become `_`. */
 export function scrubbedName(name: string): string {
-  const encoded = encodeURIComponent(name.toWellFormed())
-    .replace(/[!'()~]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`)
-    .replaceAll("%20", "+");
+  const encoded = new URLSearchParams({ n: name }).toString().slice("n=".length);
   return encoded.replace(/^(?![A-Za-z_])/, "x").replace(/\W/g, "_");
 }
 

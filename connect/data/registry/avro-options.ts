@@ -1,5 +1,7 @@
 // core: the options of AvroConverter, apart from those for the registry.
+
 import { flag, ignored, type OptionsOf, unsupported } from "../../options.ts";
+import type { NullOption } from "./registry-options.ts";
 
 /** Avro files have these too. */
 export const avroSchemaOptions = {
@@ -20,6 +22,4 @@ export const avroOptions = {
   "schema.cache.size": ignored("The size of the cache is fixed."),
 };
 
-export type AvroOptions = OptionsOf<typeof avroSchemaOptions> & {
-  readonly "ignore.default.for.nullables": boolean | null;
-};
+export type AvroOptions = OptionsOf<typeof avroSchemaOptions> & NullOption;

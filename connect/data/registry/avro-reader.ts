@@ -207,10 +207,8 @@ export class AvroReaders {
         },
       };
     }
-    const [keys, values] = type.fields.map((field) => this.#of(field.type, depth + 1)) as [
-      TypeReader,
-      TypeReader,
-    ];
+    const keys = this.#of(type.fields[0]!.type, depth + 1);
+    const values = this.#of(type.fields[1]!.type, depth + 1);
     return {
       schema: { type: "map", keys: keys.schema, values: values.schema },
       read(input) {

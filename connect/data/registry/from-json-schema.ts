@@ -187,12 +187,8 @@ class Mapper {
   #struct(node: PlainNode): Mapped {
     const fields = inIndexOrder([...node.properties], ([, own]) => own).map(([field, own]) => {
       const mapped = this.map(own);
-      return {
-        field,
-        ...(this.#options["use.optional.for.nonrequired"] && !node.required.has(field)
-          ? optional(mapped)
-          : mapped),
-      };
+      const isOptional = this.#options["use.optional.for.nonrequired"] && !node.required.has(field);
+      return { field, ...(isOptional ? optional(mapped) : mapped) };
     });
     return {
       schema: { type: "struct", fields: fields.map(({ field, schema }) => ({ field, schema })) },

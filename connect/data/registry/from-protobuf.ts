@@ -92,12 +92,9 @@ function structOf(name: string, members: (Mapped & { readonly name: string })[])
     schema: { type: "struct", name, fields: members.map((one) => ({ field: one.name, schema: one.schema })) },
     convert(fields) {
       const result: Record<string, unknown> = {};
-      for (const member of members) {
-        setField(
-          result,
-          member.name,
-          inField(member.name, () => member.convert(fields)),
-        );
+      for (const { name: field, convert } of members) {
+        const value = inField(field, () => convert(fields));
+        setField(result, field, value);
       }
       return result;
     },
@@ -192,12 +189,8 @@ class Mapper {
     }
     const { schema, convert } = this.#item(field);
     const [key, value, ...others] = schema.fields ?? [];
-    if (
-      schema.name?.endsWith("Entry") &&
-      key?.field === "key" &&
-      value?.field === "value" &&
-      others.length === 0
-    ) {
+    const isPair = key?.field === "key" && value?.field === "value" && others.length === 0;
+    if (isPair && schema.name?.endsWith("Entry")) {
       return mapOf(schema.name, key.schema, value.schema, (entries) => {
         const pairs = (entries as unknown[]).map((entry) => Object.values(convert(entry) as object));
         if (new Set(pairs.map(([one]) => one)).size === pairs.length) return pairs as [unknown, unknown][];

@@ -3,14 +3,13 @@ import type { SchemaText } from "../../../proto/schemas/types.ts";
 import { jsonFormat } from "../../../registry/formats/json/json-format.ts";
 import { readJson } from "../json-converter.ts";
 import { fromJsonSchema, type ReadOptions } from "./from-json-schema.ts";
-import { nullFormat } from "./registry-options.ts";
+import { type NullOption, nullFormat } from "./registry-options.ts";
 import type { Encode, SchemaMapping } from "./schema-mapping.ts";
 import { toJsonSchema, toJsonText } from "./to-json-schema.ts";
 
-interface JsonSchemaOptions extends ReadOptions {
+interface JsonSchemaOptions extends ReadOptions, NullOption {
   readonly "decimal.format": "BASE64" | "NUMERIC";
   readonly "object.additional.properties": boolean;
-  readonly "ignore.default.for.nullables": boolean | null;
 }
 
 /** Both calls throw DataError. */

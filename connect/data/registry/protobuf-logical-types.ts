@@ -1,6 +1,6 @@
 // core: Connect's four logical types as the Protobuf messages that Confluent's converter uses for them.
 import { DataError } from "../../errors.ts";
-import { dayMs, formatTimestamp } from "../calendar.ts";
+import { dayMs, formatTimestamp, secondNanos } from "../calendar.ts";
 import { scaleOf } from "../json-payload.ts";
 import { dateOrCount, debezium, temporalNanos } from "../logical-types.ts";
 import {
@@ -103,7 +103,7 @@ export const logicalMessages: readonly LogicalMessage[] = [
     exact: {
       schema: debezium.zonedTimestamp,
       fromParts: ([seconds, nanos]) =>
-        formatTimestamp(BigInt(seconds as bigint) * 1_000_000_000n + BigInt(nanos as number), "iso", true),
+        formatTimestamp(BigInt(seconds as bigint) * secondNanos + BigInt(nanos as number), "iso", true),
     },
   },
 ];

@@ -1,5 +1,7 @@
 // core: the options of the ProtobufConverter, and the names with which it marks Connect schemas.
+
 import { flag, type OptionsOf, oneOf, unsupported } from "../../options.ts";
+import type { NullOption } from "./registry-options.ts";
 
 export const protobufOptions = {
   "optional.for.nullables": flag("Keep null by marking optional fields with the keyword optional.", false),
@@ -27,9 +29,7 @@ export const protobufOptions = {
   ),
 };
 
-export type ProtobufOptions = OptionsOf<typeof protobufOptions> & {
-  readonly "ignore.default.for.nullables": boolean | null;
-};
+export type ProtobufOptions = OptionsOf<typeof protobufOptions> & NullOption;
 
 const prefix = "io.confluent.connect.protobuf";
 export const tagParameter = `${prefix}.Tag`;

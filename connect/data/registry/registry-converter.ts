@@ -20,19 +20,20 @@ import {
 } from "./registry-options.ts";
 import type { Encode, MappedReader, MappedWriter, SchemaMapping } from "./schema-mapping.ts";
 
-export interface RegistryConverterDefinition<T extends OptionTable> {
+interface Definition<T extends OptionTable> {
   readonly className: string;
   readonly type: SchemaType;
   /** Those that it has besides `registryOptions`. */
   readonly options: T;
+  /** Throws ConfigError. */
+  readonly check?: (options: OptionsOf<T>) => void;
   readonly load: (options: OptionsOf<T> & RegistryOptions) => Promise<SchemaMapping>;
 }
 
-export function registryConverter<T extends OptionTable>(
-  definition: RegistryConverterDefinition<T>,
-): [string, ConverterType] {
+export function registryConverter<T extends OptionTable>(definition: Definition<T>): [string, ConverterType] {
   const { className, type, load } = definition;
   const create: ConverterType["create"] = (options, part) => {
+    definition.check?.(options);
     if (part === "header") throw new ConfigError(`${className} converts only keys and values`);
     return new RegistryConverter({ className, type, part, load: () => load(options) }, options);
   };
@@ -67,24 +68,12 @@ function inConnectTerms(error: unknown): string {
     .replace("set useLatest", "set use.latest.version=true");
 }
 
-function remember<K, V>(cache: Map<K, V>, key: K, value: V): V {
-  if (cache.size >= limits.schemasCachedMax) cache.clear();
-  cache.set(key, value);
-  return value;
-}
-
 /** Calls `use` at once if the answer is cached. */
 function whenKnown<T>(answer: T | Promise<T>, use: (value: T) => void): Promise<void> | undefined {
   if (answer instanceof Promise) return answer.then(use);
   use(answer);
   return undefined;
 }
-
-const refusing =
-  (reason: string): Reader =>
-  () => {
-    throw new DataError(reason);
-  };
 
 function withVersion(reader: MappedReader, version: number | null): Reader {
   const versioned = new WeakMap<Schema, Schema>();
@@ -137,9 +126,7 @@ class RegistryConverter implements Converter {
   /** Null if the strategy needs a name that the schema lacks. */
   #subject(topic: string, name: string | null): string | null {
     const { part } = this.#identity;
-    const options = this.#options;
-    const strategy =
-      part === "key" ? options["key.subject.name.strategy"] : options["value.subject.name.strategy"];
+    const strategy = this.#options[`${part}.subject.name.strategy`];
     if (strategy === "TopicNameStrategy") return `${topic}-${part}`;
     return name === null || strategy === "RecordNameStrategy" ? name : `${topic}-${name}`;
   }
@@ -163,7 +150,8 @@ class RegistryConverter implements Converter {
       const { mapped, byTopic } = writers;
       const request = this.#request(topic, mapped);
       return whenKnown(this.#source!.writer(request), (registered) => {
-        remember(byTopic, topic, { id: registered.id, encode: this.#encoder(mapped, request, registered) });
+        if (byTopic.size >= limits.schemasCachedMax) byTopic.clear();
+        byTopic.set(topic, { id: registered.id, encode: this.#encoder(mapped, request, registered) });
       })?.catch(refuse);
     } catch (error) {
       return refuse(error);
@@ -242,7 +230,9 @@ class RegistryConverter implements Converter {
       if (type !== this.#identity.type) throw new Error(`set ${this.#option} to ${classNames[type]}`);
       mapped = this.#mapping.reader(registered);
     } catch (error) {
-      return void keep(refusing(`schema ${id} cannot be used: ${fullMessage(error)}`));
+      return void keep(() => {
+        throw new DataError(`schema ${id} cannot be used: ${fullMessage(error)}`);
+      });
     }
     const subject = this.#subject(topic, mapped.name);
     const version = subject === null ? null : source.versionIn(subject, registered);

@@ -1,4 +1,5 @@
 // core: the options that all converters with a schema registry share, under Confluent's names.
+
 import { connectionFromProperties, type SchemaRegistryOptions } from "../../../client/core.ts";
 import { ConfigError, fullMessage } from "../../errors.ts";
 import {
@@ -14,6 +15,7 @@ import {
   text,
   unsupported,
 } from "../../options.ts";
+import { percentDecoded } from "../bytes.ts";
 
 const strategies = ["TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy"] as const;
 
@@ -24,7 +26,6 @@ function strategy(part: string): Option<(typeof strategies)[number]> {
 
 const retried = ignored("Requests to the registry are retried until it answers.");
 const ownCache = ignored("The size of the cache is fixed.");
-const noRules = unsupported("Rules are not run.", "");
 
 export const registryOptions = {
   "schema.registry.url": list("The URLs of the registry. By default, the registry in Ottla's brokers.", []),
@@ -77,14 +78,14 @@ export const registryOptions = {
   ),
   "schema.format": unsupported("Schemas are exchanged as text.", ""),
   "propagate.schema.tags": unsupported("Tags are not supported.", "false"),
-  "rule.*": noRules,
+  "rule.*": unsupported("Rules are not run.", ""),
 };
 
 export type RegistryOptions = OptionsOf<typeof registryOptions>;
 
-export function nullFormat(options: Pick<RegistryOptions, "ignore.default.for.nullables">): {
-  replacesNull: boolean | null;
-} {
+export type NullOption = Pick<RegistryOptions, "ignore.default.for.nullables">;
+
+export function nullFormat(options: NullOption): { replacesNull: boolean | null } {
   const keepsNull = options["ignore.default.for.nullables"];
   return { replacesNull: keepsNull === null ? null : !keepsNull };
 }
@@ -111,14 +112,6 @@ function loginOf(options: RegistryOptions, urls: readonly URL[]): Login {
   const colon = login.indexOf(":");
   if (colon > 0) return { username: login.slice(0, colon), password: login.slice(colon + 1) };
   throw new ConfigError("basic.auth.user.info should be USER:PASSWORD", "basic.auth.user.info");
-}
-
-function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 function sslOf(options: RegistryOptions, urls: readonly URL[]): Pick<SchemaRegistryOptions, "ssl"> {

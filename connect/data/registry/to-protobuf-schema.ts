@@ -119,13 +119,8 @@ class Generator {
     let position = 0;
     const next = ({ field, schema }: { field: string; schema: Schema }): ProtoField => {
       position++;
-      return this.#field(
-        message,
-        field,
-        schema,
-        Number(schema.parameters?.[tagParameter] ?? position),
-        depth,
-      );
+      const number = Number(schema.parameters?.[tagParameter] ?? position);
+      return this.#field(message, field, schema, number, depth);
     };
     for (const one of fields) {
       if (!isUnion(one.schema)) {

@@ -1,8 +1,12 @@
-// core: Confluent's JsonSchemaConverter: its options. The code that converts is loaded on first use.
+// core: Confluent's three converter classes. The code that converts is loaded on first use.
+import { ConfigError } from "../../errors.ts";
 import { flag, oneOf, unsupported } from "../../options.ts";
+import type { ConverterType } from "../converter.ts";
+import { avroOptions } from "./avro-options.ts";
+import { protobufOptions } from "./protobuf-options.ts";
 import { registryConverter } from "./registry-converter.ts";
 
-const options = {
+const jsonSchemaOptions = {
   "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
   "object.additional.properties": flag("Allow other properties in the objects of structs.", true),
   "use.optional.for.nonrequired": flag("Read properties that are not required as optional fields.", false),
@@ -21,13 +25,34 @@ const options = {
   "json.indent.output": unsupported("JSON is written without white space.", "false"),
 };
 
-export const jsonSchemaConverter = registryConverter({
+const avro = registryConverter({
+  className: "io.confluent.connect.avro.AvroConverter",
+  type: "AVRO",
+  options: avroOptions,
+  load: (given) => import("./avro-mapping.ts").then(({ avroMapping }) => avroMapping(given)),
+});
+
+const jsonSchema = registryConverter({
   className: "io.confluent.connect.json.JsonSchemaConverter",
   type: "JSON",
-  options,
+  options: jsonSchemaOptions,
   load: (given) =>
     Promise.all([
       import("./json-schema-mapping.ts"),
       given["json.fail.invalid.schema"] ? import("./ajv-validation.ts").then((ajv) => ajv.loadAjv()) : null,
     ]).then(([{ jsonSchemaMapping }, validation]) => jsonSchemaMapping(given, validation)),
 });
+
+const protobuf = registryConverter({
+  className: "io.confluent.connect.protobuf.ProtobufConverter",
+  type: "PROTOBUF",
+  options: protobufOptions,
+  check(given) {
+    if (!given["optional.for.nullables"] || !given["wrapper.for.nullables"]) return;
+    const message = "wrapper.for.nullables cannot be used with optional.for.nullables";
+    throw new ConfigError(message, "wrapper.for.nullables");
+  },
+  load: (given) => import("./protobuf-mapping.ts").then(({ protobufMapping }) => protobufMapping(given)),
+});
+
+export const registryConverters: readonly [string, ConverterType][] = [avro, jsonSchema, protobuf];
