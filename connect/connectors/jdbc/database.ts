@@ -17,11 +17,6 @@ export interface TableName {
   readonly table: string;
 }
 
-export interface Credentials {
-  readonly user: string | null;
-  readonly password: string | null;
-}
-
 /** Disposing of it also ends a statement that is still running. */
 export interface Database extends AsyncDisposable {
   readonly dialect: Dialect;

@@ -10,7 +10,7 @@ import type { SinkRecord } from "../../record.ts";
 import { connectionOptions } from "./connection-options.ts";
 import type { Database } from "./database.ts";
 import { parseJdbcUrl } from "./jdbc-url.ts";
-import { type OpenOptions, openConfigured } from "./open-database.ts";
+import { type OpenOptions, openDatabase } from "./open-database.ts";
 import { changeOf } from "./sink/row-change.ts";
 import { type SinkSettings, sinkOptions, sinkSettings } from "./sink/sink-options.ts";
 import { JdbcSinkWriter } from "./sink/sink-writer.ts";
@@ -21,7 +21,7 @@ const md5 = (bytes: Uint8Array): Buffer => createHash("md5").update(bytes).diges
 
 function connect(options: OptionsOf<typeof table>, how: OpenOptions): Promise<Database> {
   const user = options["connection.user"] ?? options["connection.username"];
-  return openConfigured({ ...options, "connection.user": user }, how);
+  return openDatabase({ ...options, "connection.user": user }, how);
 }
 
 const verbs = {

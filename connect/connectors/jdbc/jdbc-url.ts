@@ -60,6 +60,9 @@ const securityWords = [
   /socketfactory|socks|proxy|pipe$|localsocket|unixsocket/i,
 ];
 
+const keyStoreRemedy =
+  ". Java key stores cannot be read; name the CA's PEM file in sslrootcert or serverSslCert.";
+
 /** Parameters that describe what the connectors do anyway. */
 const harmlessParameters = [
   /^(useUnicode=true|characterEncoding=utf-?8(mb4)?|(serverTimezone|connectionTimeZone)=UTC)$/i,
@@ -105,16 +108,11 @@ export function parseJdbcUrl(url: string): DatabaseAddress {
     if (harmlessParameters.some((pattern) => pattern.test(`${name}=${value}`))) continue;
     const what = /^[\w.-]{1,64}$/.test(name) ? `the parameter ${name}` : "a parameter with an invalid name";
     if (securityWords.some((pattern) => pattern.test(name))) {
-      throw invalid(`has ${what}, which cannot be honoured${remedy(name)}`);
+      throw invalid(`has ${what}, which cannot be honoured${/store/i.test(name) ? keyStoreRemedy : ""}`);
     }
     warnings.push(`connection.url has ${what}, which has no effect.`);
   }
   return { ...address, warnings };
-}
-
-function remedy(name: string): string {
-  if (!/store/i.test(name)) return "";
-  return ". Java key stores cannot be read; name the CA's PEM file in sslrootcert or serverSslCert.";
 }
 
 function addressOf(scheme: string, rest: string, parameter: Parameter): Address {

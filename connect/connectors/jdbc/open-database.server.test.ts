@@ -9,9 +9,11 @@ import { missingPostgres, startPostgres } from "../../../test/connect/servers/po
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { RetriableError } from "../../errors.ts";
 import type { Database } from "./database.ts";
-import { databaseError, openDatabase } from "./open-database.ts";
+import { databaseError, openDatabase as openConfigured } from "./open-database.ts";
 import { quoteName } from "./sql.ts";
 
+const openDatabase = (url: string, { user, password }: Record<"user" | "password", string | null>) =>
+  openConfigured({ "connection.url": url, "connection.user": user, "connection.password": password });
 const open = (url: string, user = "reader"): Promise<Database> => openDatabase(url, { user, password });
 
 async function isEncrypted(url: string, user?: string): Promise<boolean> {

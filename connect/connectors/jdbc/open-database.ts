@@ -1,7 +1,7 @@
 // adapter: opens the database that a URL names, and classifies failures as transient or permanent.
 import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import type { ConnectionOptions } from "./connection-options.ts";
-import type { Credentials, Database } from "./database.ts";
+import type { Database } from "./database.ts";
 import { parseJdbcUrl, placeOf } from "./jdbc-url.ts";
 import { isTransientInMysql, MysqlDatabase } from "./mysql-database.ts";
 import { isTransientInPostgres, PostgresDatabase } from "./postgres-database.ts";
@@ -16,16 +16,9 @@ export interface OpenOptions {
   readonly applicationName?: string;
 }
 
-/** Opens the database of a connector's configuration. Throws as `openDatabase` does. */
-export function openConfigured(options: ConnectionOptions, how: OpenOptions = {}): Promise<Database> {
-  const credentials = { user: options["connection.user"], password: options["connection.password"] };
-  return openDatabase(options["connection.url"], credentials, how);
-}
-
 /** Throws ConfigError for an invalid URL, and RetriableError if the server is unavailable. */
 export async function openDatabase(
-  url: string,
-  { user, password }: Credentials,
+  { "connection.url": url, "connection.user": user, "connection.password": password }: ConnectionOptions,
   { warn, mayCreate = true, applicationName }: OpenOptions = {},
 ): Promise<Database> {
   const address = parseJdbcUrl(url);

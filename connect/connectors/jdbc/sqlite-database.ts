@@ -19,13 +19,10 @@ function sqliteValue(value: unknown): SQLInputValue {
   return isPlain ? (value as SQLInputValue) : String(value);
 }
 
-const readRow = (row: object): DatabaseRow =>
-  Object.fromEntries(
-    Object.entries(row).map(([name, value]) => [
-      name,
-      typeof value === "bigint" ? exactNumber(value) : value,
-    ]),
-  );
+function readRow(row: object): DatabaseRow {
+  const exact = (value: unknown): unknown => (typeof value === "bigint" ? exactNumber(value) : value);
+  return Object.fromEntries(Object.entries(row).map(([name, value]) => [name, exact(value)]));
+}
 
 export function isTransientInSqlite(error: unknown): boolean {
   const { code, errcode = 0 } = error as { code?: string; errcode?: number };
@@ -62,7 +59,7 @@ export class SqliteDatabase implements Database {
 
   async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
     const { prepared, given } = this.#prepare(sql, values);
-    return prepared.all(...given).map((row) => readRow(row));
+    return prepared.all(...given).map(readRow);
   }
 
   async execute(sql: string, values: readonly unknown[] = []): Promise<{ readonly rows: number }> {

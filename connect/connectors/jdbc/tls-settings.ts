@@ -49,12 +49,8 @@ function unusedCa(name: string, remedy: string): string {
   return `${name} has no effect, because the server's certificate is not verified. Set ${remedy}.`;
 }
 
-export type PostgresTlsParameters = {
-  readonly [Name in "ssl" | "sslmode" | "sslrootcert" | "sslcert" | "sslkey" | "sslpassword" | "sslfactory"]?:
-    | string
-    | null
-    | undefined;
-};
+type PostgresTlsName = "ssl" | `ssl${"mode" | "rootcert" | "cert" | "key" | "password" | "factory"}`;
+type PostgresTlsParameters = { readonly [Name in PostgresTlsName]?: string | null | undefined };
 
 const nonValidatingFactory = "org.postgresql.ssl.NonValidatingFactory";
 

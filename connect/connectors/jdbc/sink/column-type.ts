@@ -98,25 +98,17 @@ function postgresType(name: string, size: number | null, scale: number | null): 
   return first === "character" && size !== null ? { kind: "text", charactersMax: size } : { kind: "text" };
 }
 
-const mysqlIntegerBits = new Map([
-  ["tinyint", 8],
-  ["smallint", 16],
-  ["mediumint", 24],
-  ["int", 32],
-  ["bigint", 64],
-]);
+type ByName = Readonly<Record<string, number>>;
+
+const mysqlIntegerBits: ByName = { tinyint: 8, smallint: 16, mediumint: 24, int: 32, bigint: 64 };
 const mysqlBinary = /blob$|^(vector|geom\w+|(multi)?(point|linestring|polygon))$/;
 
 /** MySQL refuses text that is too long for a TEXT column, unless the excess is spaces. */
-const mysqlTextBytes = new Map([
-  ["tinytext", 255],
-  ["text", 65_535],
-  ["mediumtext", 16_777_215],
-]);
+const mysqlTextBytes: ByName = { tinytext: 255, text: 65_535, mediumtext: 16_777_215 };
 
 function mysqlType(declared: string, size: number | null, scale: number | null): ColumnType {
   const name = /^\w+/.exec(declared)?.[0].toLowerCase() ?? "";
-  const bits = mysqlIntegerBits.get(name);
+  const bits = mysqlIntegerBits[name];
   if (bits !== undefined) return integerType(bits, declared.includes("unsigned"));
   if (mysqlBinary.test(name)) return { kind: "bytes", length: null, isFixed: false };
   switch (name) {
@@ -146,7 +138,7 @@ function mysqlType(declared: string, size: number | null, scale: number | null):
     case "timestamp":
       return { kind: "timestamp", digits: size ?? 0, isZoned: name === "timestamp" };
   }
-  const bytesMax = mysqlTextBytes.get(name);
+  const bytesMax = mysqlTextBytes[name];
   return bytesMax === undefined ? { kind: "text" } : { kind: "text", bytesMax };
 }
 

@@ -18,7 +18,7 @@ const words = new Map([
 ]);
 
 /** Dates and times count in the unit of their schema, as they do in JSON. Throws DataError. */
-export function numberOf({ value, schema }: Data): number | Decimal {
+function numberOf({ value, schema }: Data): number | Decimal {
   if (typeof value === "number") return value;
   if (typeof value === "bigint") return new Decimal(value, 0);
   if (typeof value === "boolean") return value ? 1 : 0;
@@ -46,7 +46,7 @@ function variableScaleJson(json: unknown): Decimal | null {
 const shown = (number: number | Decimal): string => quoted(String(number)).slice(1, -1);
 
 /** A double stands for its shortest decimal form, which is what JSON shows. */
-export function asDecimal(number: number | Decimal): Decimal {
+function asDecimal(number: number | Decimal): Decimal {
   if (typeof number !== "number") return number;
   if (!Number.isFinite(number)) throw new DataError(`the database cannot store ${number} here`);
   return Decimal.parse(String(number));
@@ -56,7 +56,7 @@ export function asDecimal(number: number | Decimal): Decimal {
  * The digits of `decimal` at the given scale, or null if that would round it. Throws DataError for a number
  * such as 1e999999999, whose digits would take minutes to compute.
  */
-export function unscaledAt(decimal: Decimal, scale: number): bigint | null {
+function unscaledAt(decimal: Decimal, scale: number): bigint | null {
   const isRounded = decimal.scale > scale && decimal.unscaled !== 0n && decimal.stripped().scale > scale;
   return isRounded ? null : decimal.withScale(scale).unscaled;
 }
@@ -103,7 +103,7 @@ export function encodeDecimal(data: Data, { size, isMoney }: DecimalType, dialec
 }
 
 /** The double that reads back as `number`, or null if there is none. */
-export function exactDouble(number: number | Decimal): number | null {
+function exactDouble(number: number | Decimal): number | null {
   if (typeof number === "number") return number;
   const double = Number(number.toString());
   if (!Number.isFinite(double)) return null;

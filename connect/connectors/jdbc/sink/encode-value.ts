@@ -160,6 +160,8 @@ function encodeHstore(data: Data, encoding: Encoding): string {
 
 // ---- Bytes and bits ----
 
+type Binary = TypeOf<"bytes" | "bits">;
+
 function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value !== "string") throw new DataError(`expected bytes, found ${kindOf(value)}`);
@@ -179,11 +181,7 @@ function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uin
   return bytes;
 }
 
-function encodeBytes(
-  data: Data,
-  { length, isFixed }: TypeOf<"bytes" | "bits">,
-  { binaryText }: Encoding,
-): Uint8Array {
+function encodeBytes(data: Data, { length, isFixed }: Binary, { binaryText }: Encoding): Uint8Array {
   const bytes = bytesOf(data, binaryText);
   // MySQL would pad a short value with zeros.
   if (length !== null && (isFixed ? bytes.length !== length : bytes.length > length)) {
@@ -213,7 +211,7 @@ function digitsOf(data: Data): string {
   return bitsText(bytes.toReversed(), 1);
 }
 
-function encodeBits(data: Data, { length, isFixed }: TypeOf<"bytes" | "bits">): string {
+function encodeBits(data: Data, { length, isFixed }: Binary): string {
   const given = digitsOf(data);
   if (length === null) return given;
   const digits = isFixed ? given.replace(/^0+/, "").padStart(length, "0") : given;

@@ -2,8 +2,9 @@
 import { ConfigError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database, TableName } from "../database.ts";
+import { describeTable } from "./describe-table.ts";
 import { partitionLane as keyOf } from "./held-rows.ts";
-import { checkTransactional, ensureTable, exactCollation } from "./table-setup.ts";
+import { checkTransactional, define, exactCollation } from "./table-setup.ts";
 
 const name: TableName = { catalog: null, schema: null, table: "ottla_offsets" };
 const ofPartition = "connector = $1 AND topic = $2 AND part = $3";
@@ -12,27 +13,22 @@ export class OffsetsTable {
   readonly #connector: string;
   /** The next offset that this task expects of each partition. */
   readonly #expected = new Map<string, number>();
-  #isReady = false;
 
   constructor(connector: string) {
     this.#connector = connector;
   }
 
   async prepare(database: Database): Promise<void> {
-    if (this.#isReady) return;
-    const table = await ensureTable(database, name, async () => {
-      const isMysql = database.dialect === "mysql";
-      const text = isMysql ? `VARCHAR(249) COLLATE ${await exactCollation(database)}` : "TEXT";
-      return `CREATE TABLE ottla_offsets (
-        connector ${text} NOT NULL, topic ${text} NOT NULL, part INT NOT NULL, next_offset BIGINT NOT NULL,
-        PRIMARY KEY (connector, topic, part))${isMysql ? " ENGINE = InnoDB" : ""}`;
-    });
-    checkTransactional(table);
-    this.#isReady = true;
+    const isMysql = database.dialect === "mysql";
+    const text = isMysql ? `VARCHAR(249) COLLATE ${await exactCollation(database)}` : "TEXT";
+    const sql = `CREATE TABLE ottla_offsets (
+      connector ${text} NOT NULL, topic ${text} NOT NULL, part INT NOT NULL, next_offset BIGINT NOT NULL,
+      PRIMARY KEY (connector, topic, part))${isMysql ? " ENGINE = InnoDB" : ""}`;
+    // Looks first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create tables.
+    checkTransactional((await describeTable(database, name)) ?? (await define(database, name, sql)));
   }
 
   async startOf(database: Database, topic: string, partition: number): Promise<number | null> {
-    await this.prepare(database);
     const offset = await this.#read(database, topic, partition, "");
     this.#expected.set(keyOf({ topic, partition }), offset ?? 0);
     return offset;

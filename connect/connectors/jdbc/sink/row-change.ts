@@ -28,16 +28,17 @@ const kafkaSchemas: readonly Schema[] = [{ type: "string" }, { type: "int32" }, 
 export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange | NoChange {
   const { value, valueSchema } = record;
   const table = settings.tableOf(record.topic);
-  if (settings.unwraps && isChangeEvent(record)) return unwrap(record, table, settings);
-  if (settings.unwraps && valueSchema?.name?.includes("SchemaChangeValue")) return { operation: "skip" };
+  const { "unwrap.change.events": unwraps, "delete.enabled": deletes } = settings;
+  if (unwraps && isChangeEvent(record)) return unwrap(record, table, settings);
+  if (unwraps && valueSchema?.name?.includes("SchemaChangeValue")) return { operation: "skip" };
   const needsSource = table.includes("${source.");
   if (value !== null && value !== undefined) {
     if (needsSource) throw new DataError(`the table's name ${table} needs a change event`);
     return writeOf(record, table, { value, schema: valueSchema }, settings);
   }
   // A tombstone follows a delete event, which has named the table.
-  if (settings.deletes && !needsSource) return deleteOf(record, table, settings);
-  if (settings.unwraps) return skippedDelete(settings);
+  if (deletes && !needsSource) return deleteOf(record, table, settings);
+  if (unwraps) return deletes ? { operation: "skip" } : skippedDelete;
   throw new DataError(
     "the value is null; set delete.enabled=true, or drop tombstones with a Filter transform",
   );
@@ -49,11 +50,10 @@ function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {
   return isObject(value.source) && ("after" in value || "before" in value || "tm".includes(value.op));
 }
 
-function skippedDelete({ deletes }: SinkSettings): NoChange {
-  return deletes
-    ? { operation: "skip" }
-    : { operation: "skip", warning: "Deleted rows stay in the table, because delete.enabled is false." };
-}
+const skippedDelete: NoChange = {
+  operation: "skip",
+  warning: "Deleted rows stay in the table, because delete.enabled is false.",
+};
 
 function unwrap(record: SinkRecord, format: string, settings: SinkSettings): RowChange | NoChange {
   const { op, source, after } = record.value as Readonly<Record<string, unknown>>;
@@ -64,9 +64,10 @@ function unwrap(record: SinkRecord, format: string, settings: SinkSettings): Row
     // The name comes from the record, so it must not select another schema.
     return part.replace(/[."`]/g, "_");
   });
-  if (op === "d") return settings.deletes ? deleteOf(record, table, settings) : skippedDelete(settings);
+  if (op === "d") return settings["delete.enabled"] ? deleteOf(record, table, settings) : skippedDelete;
   if (op === "t") {
-    if (settings.truncates) return { record, table, operation: "truncate", fields: new Map(), keys: [] };
+    if (settings["truncate.enabled"])
+      return { record, table, operation: "truncate", fields: new Map(), keys: [] };
     return { operation: "skip", warning: `${table} was not truncated, because truncate.enabled is false.` };
   }
   if (op !== "c" && op !== "r" && op !== "u") {
@@ -91,7 +92,7 @@ function fieldsOf({ value, schema }: Data): Map<string, Data> | null {
 }
 
 function writeOf(record: SinkRecord, table: string, row: Data, settings: SinkSettings): RowChange {
-  const { valueColumn } = settings;
+  const valueColumn = settings["string.output.value.column.name"];
   const fields = fieldsOf(row) ?? (valueColumn === null ? null : new Map([[valueColumn, row]]));
   if (fields === null) {
     const advice = "check value.converter, or name a column in string.output.value.column.name";

@@ -1,5 +1,4 @@
 // core: matches the fields of changes with a table's columns, and encodes them.
-import { debezium } from "../../../data/logical-types.ts";
 import { quoted } from "../../../data/quoted.ts";
 import type { Data } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
@@ -24,15 +23,6 @@ export interface Row {
 export function columnText({ name, declared }: TargetColumn, table: TargetTable): string {
   const type = declared === "" ? "" : ` (${quoted(declared).slice(1, -1)})`;
   return `the column ${quoted(name)}${type} of ${tableText(table.name)}`;
-}
-
-/** The placeholder for a JSON document is not valid JSON, so a JSON column gets it as a string. */
-function storablePlaceholder(data: Data, { type }: TargetColumn, dialect: Dialect): Data {
-  const { value, schema } = data;
-  if ((type.kind === "array" ? type.items : type).kind === "json") return { value, schema: null };
-  // MariaDB's JSON is text with a CHECK constraint.
-  const mayBeChecked = dialect === "mysql" && schema?.name === debezium.json.name;
-  return mayBeChecked ? { value: JSON.stringify(value), schema } : data;
 }
 
 /** Not for a DataError: the record is sound, and skipping it would lose the row. */
@@ -96,19 +86,12 @@ export class RowEncoder {
 
   #encodeCell(field: string, data: Data, column: TargetColumn): Parameter {
     const dialect = this.#dialect;
-    const { zone, unitOf, binaryText, isPlaceholder } = this.#settings;
+    const { zone, unitOf, "binary.text.encoding": binaryText } = this.#settings;
     try {
       // MySQL can store the current time in place of null.
-      if (
-        data.value === null &&
-        !column.isNullable &&
-        dialect === "mysql" &&
-        column.type.kind === "timestamp"
-      ) {
-        throw new DataError("it cannot be null");
-      }
-      const given = isPlaceholder(data.value) ? storablePlaceholder(data, column, dialect) : data;
-      return encodeValue(given, column.type, { dialect, zone, unit: unitOf(field), binaryText });
+      const refusesNull = dialect === "mysql" && column.type.kind === "timestamp" && !column.isNullable;
+      if (data.value === null && refusesNull) throw new DataError("it cannot be null");
+      return encodeValue(data, column.type, { dialect, zone, unit: unitOf(field), binaryText });
     } catch (error) {
       if (error instanceof ConfigError) {
         const subject = `the field ${quoted(field)} for ${columnText(column, this.table)}`;

@@ -66,11 +66,8 @@ export class RowWriter {
   /** Throws DataError or Conflict only for a statement with a single row. */
   async write(rows: readonly Row[]): Promise<void> {
     const { dialect } = this.database;
-    const limits = {
-      rows: this.#settings.batchSize,
-      bytes: Math.min(statementBytesMax, this.#packetMax / 2),
-    };
-    for (const group of groupRows(rows, dialect, limits)) {
+    const bytesMax = Math.min(statementBytesMax, this.#packetMax / 2);
+    for (const group of groupRows(rows, dialect, this.#settings["batch.size"], bytesMax)) {
       const first = group[0]!;
       const { operation } = first.change;
       if (operation === "insert") await this.#insert(group);
@@ -94,7 +91,7 @@ export class RowWriter {
     }
     if ((await this.#run([row], updateStatement(row, dialect))) > 0) return;
     if (isUpsert) return await this.#insert([row]);
-    const { onMissingRow } = this.#settings;
+    const onMissingRow = this.#settings["update.missing.row"];
     if (onMissingRow === "warn") {
       this.#warn(`Records that match no row of ${table} are skipped. insert.mode=upsert would add them.`);
     }
@@ -106,14 +103,15 @@ export class RowWriter {
 
   /** A replayed update finds no row if the delete that follows it was written too. */
   #ifNotDeleted(error: Error): Error {
-    return this.#settings.deletes || this.#settings.truncates ? new Conflict(error) : error;
+    const mayBeDeleted = this.#settings["delete.enabled"] || this.#settings["truncate.enabled"];
+    return mayBeDeleted ? new Conflict(error) : error;
   }
 
   async #insert(rows: readonly Row[]): Promise<void> {
     for (const { change, table, unavailable } of rows) {
       for (const column of unavailable ?? []) {
         const mayOmit = column.isNullable || column.hasDefault;
-        if (!mayOmit || !this.#settings.omitsUnavailable) {
+        if (!mayOmit || this.#settings["unavailable.value.on.insert"] !== "omit") {
           const remedies = [
             ...(change.operation === "upsert" ? ["copy the row from the source"] : []),
             `${mayOmit ? "" : "make the column nullable and "}set unavailable.value.on.insert=omit`,
@@ -147,7 +145,7 @@ export class RowWriter {
       const subject = fault.column === undefined ? `the table ${table}` : columnText(fault.column, row.table);
       const error = new DataError(`${subject} refuses the record: ${reason}`, { cause });
       // If rows are only added, a duplicate stays one.
-      const mayFree = this.#settings.mode !== "insert" || this.#settings.deletes;
+      const mayFree = this.#settings.mode !== "insert" || this.#settings["delete.enabled"];
       throw fault.key === "foreign" || (fault.key === "unique" && mayFree) ? new Conflict(error) : error;
     }
   }

@@ -14,7 +14,6 @@ import {
 } from "../../../options.ts";
 import { serverText } from "../jdbc-url.ts";
 import { type TimeZone, timeZone } from "../time-zone.ts";
-
 import { type Md5, placeholderTest } from "./toast-placeholder.ts";
 
 const high = { importance: "HIGH" } as const;
@@ -196,32 +195,20 @@ export const debeziumSinkDefaults: Config = {
   "quote.identifiers": "false",
 };
 
-export interface SinkSettings {
+/** The options, and what several of them decide together. */
+export interface SinkSettings extends Options {
   readonly mode: "insert" | "upsert" | "update";
   readonly keyMode: (typeof keyModes)[number];
   readonly keyFields: readonly string[];
-  readonly deletes: boolean;
-  readonly truncates: boolean;
-  readonly unwraps: boolean;
-  readonly onMissingRow: Options["update.missing.row"];
-  readonly waitMs: number;
-  readonly heldMax: number;
-  readonly binaryText: Options["binary.text.encoding"];
-  readonly omitsUnavailable: boolean;
   readonly server: string;
-  readonly allowsSource: boolean;
   readonly creates: boolean;
   readonly evolves: boolean;
   readonly foldsNames: boolean;
-  readonly isExactlyOnce: boolean;
-  readonly batchSize: number;
   readonly zone: TimeZone | null;
   readonly isPlaceholder: (value: unknown) => boolean;
-  readonly valueColumn: string | null;
   /** May still contain `${source.*}`. */
   readonly tableOf: (topic: string) => string;
   readonly includes: (topic: string, field: string) => boolean;
-  readonly timeFields: readonly string[];
   /** Nanoseconds per unit of a field's plain numbers. */
   readonly unitOf: (field: string) => bigint | null;
 }
@@ -235,10 +222,8 @@ export function sinkSettings(
 ): SinkSettings {
   const mode = options["insert.mode"];
   const evolves = options["schema.evolution"] === "basic";
-  const timeFields = options["timestamp.fields.list"];
-  const units = new Map(
-    timeFields.map((field) => [field, unitNanos.get(options["timestamp.precision.mode"])]),
-  );
+  const listedUnit = unitNanos.get(options["timestamp.precision.mode"]);
+  const units = new Map(options["timestamp.fields.list"].map((field) => [field, listedUnit]));
   for (const pair of options["time.units"]) {
     const [, field, unit = ""] = /^(.+):(\w+)$/.exec(pair) ?? [];
     if (!unitNanos.has(unit)) {
@@ -247,53 +232,34 @@ export function sinkSettings(
     units.set(field!, unitNanos.get(unit));
   }
   const settings: SinkSettings = {
+    ...options,
     mode: mode === "multi" ? "insert" : mode,
     keyMode: options["primary.key.mode"] === "none" ? options["pk.mode"] : options["primary.key.mode"],
     keyFields: options["pk.fields"].length > 0 ? options["pk.fields"] : options["primary.key.fields"],
-    deletes: options["delete.enabled"],
-    truncates: options["truncate.enabled"],
-    unwraps: options["unwrap.change.events"],
-    onMissingRow: options["update.missing.row"],
-    waitMs: options["constraint.wait.ms"],
-    heldMax: options["constraint.wait.records"],
-    binaryText: options["binary.text.encoding"],
-    omitsUnavailable: options["unavailable.value.on.insert"] === "omit",
     server: serverText(options["connection.url"]),
-    allowsSource: options["allow.source.table"],
     creates: options["auto.create"] || evolves,
     evolves: options["auto.evolve"] || evolves,
     foldsNames:
       options["quote.sql.identifiers"] === "never" ||
       !options["quote.identifiers"] ||
       !options["sql.quote.identifiers"],
-    isExactlyOnce: options["exactly.once"],
-    batchSize: options["batch.size"],
     zone: options["db.timezone"] ?? options["use.time.zone"] ?? options["database.time_zone"],
     isPlaceholder: placeholderTest(options["unavailable.value.placeholder"], md5),
-    valueColumn: options["string.output.value.column.name"],
     tableOf: tableNaming(options),
     includes: fieldFilter(options),
-    timeFields,
     unitOf: (field) => units.get(field) ?? units.get("*") ?? null,
   };
   checkSettings(settings);
   return settings;
 }
 
-function checkSettings({
-  mode,
-  keyMode,
-  keyFields,
-  deletes,
-  truncates,
-  unwraps,
-  tableOf,
-}: SinkSettings): void {
+function checkSettings(settings: SinkSettings): void {
+  const { mode, keyMode, keyFields, tableOf, "truncate.enabled": truncates } = settings;
   if (mode !== "insert" && keyMode === "none") {
     const advice = "set pk.mode to record_key or record_value";
     throw new ConfigError(`insert.mode=${mode} needs a primary key; ${advice}`, "pk.mode");
   }
-  if (deletes && keyMode !== "record_key") {
+  if (settings["delete.enabled"] && keyMode !== "record_key") {
     const reason = "only the key identifies the row to delete";
     throw new ConfigError(`delete.enabled needs pk.mode=record_key, because ${reason}`, "delete.enabled");
   }
@@ -301,7 +267,7 @@ function checkSettings({
     const expected = "three columns, for the topic, the partition and the offset";
     throw new ConfigError(`with pk.mode=kafka, pk.fields must name ${expected}`, "pk.fields");
   }
-  if (!unwraps && (truncates || tableOf("").includes("${source."))) {
+  if (!settings["unwrap.change.events"] && (truncates || tableOf("").includes("${source."))) {
     const what = truncates ? "truncate.enabled" : "${source.*} in a table's name";
     throw new ConfigError(`${what} needs unwrap.change.events=true`, "unwrap.change.events");
   }
@@ -330,19 +296,12 @@ function fieldFilter(options: Options): (topic: string, field: string) => boolea
   const whitelist = new Set(options["fields.whitelist"]);
   const included = options["field.include.list"];
   const excluded = options["field.exclude.list"];
+  const refusal = (message: string): ConfigError => new ConfigError(message, "field.exclude.list");
   if (included.length > 0 && excluded.length > 0) {
-    throw new ConfigError(
-      "set either field.include.list or field.exclude.list, not both",
-      "field.exclude.list",
-    );
+    throw refusal("set either field.include.list or field.exclude.list, not both");
   }
   const pattern = excluded.find((entry) => /[*\\[(|]/.test(entry));
-  if (pattern !== undefined) {
-    throw new ConfigError(
-      `field.exclude.list takes names, not patterns such as ${pattern}`,
-      "field.exclude.list",
-    );
-  }
+  if (pattern !== undefined) throw refusal(`field.exclude.list takes names, not patterns such as ${pattern}`);
   const lists = (entries: readonly string[], topic: string, field: string): boolean =>
     entries.length > 0 && (entries.includes(field) || entries.includes(`${topic}:${field}`));
 

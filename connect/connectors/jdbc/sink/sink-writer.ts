@@ -48,9 +48,9 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context = context;
     this.#settings = settings;
     this.#connect = connect;
-    this.#keepsOrder = settings.isExactlyOnce || settings.mode === "insert" || settings.truncates === true;
+    this.#keepsOrder = settings["exactly.once"] || settings.mode === "insert" || settings["truncate.enabled"];
     this.#laneOf = this.#keepsOrder ? partitionOf : keyLane;
-    const offsets = settings.isExactlyOnce ? new OffsetsTable(context.connector) : null;
+    const offsets = settings["exactly.once"] ? new OffsetsTable(context.connector) : null;
     this.#offsets = offsets;
     if (offsets === null) return;
     this.startOf = (topic, partition) =>
@@ -91,7 +91,10 @@ export class JdbcSinkWriter implements SinkWriter {
     if (this.#held.reason === null || performance.now() < this.#retryAtMs) return;
     const caughtUp = await this.#context.caughtUp();
     const startMs = performance.now();
-    await this.#apply(this.#held.records, this.#held.expired(caughtUp, this.#settings.waitMs, startMs));
+    await this.#apply(
+      this.#held.records,
+      this.#held.expired(caughtUp, this.#settings["constraint.wait.ms"], startMs),
+    );
     // Most of the time is left to the records that the held ones wait for.
     this.#retryAtMs = performance.now() + Math.max(retryMs, 4 * (performance.now() - startMs));
   }
@@ -101,7 +104,7 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   isFull(topic: string, partition: number): boolean {
-    return this.#held.of(topic, partition).length >= this.#settings.heldMax;
+    return this.#held.of(topic, partition).length >= this.#settings["constraint.wait.records"];
   }
 
   release(topic: string, partition: number): void {
@@ -120,11 +123,8 @@ export class JdbcSinkWriter implements SinkWriter {
       const encoded = new Map<RowChange, Row>();
       for (const own of Map.groupBy(changes, ({ table }) => table).values()) {
         const rows = await this.#rowsOf(writer.database, own);
-        if (!this.#settings.allowsSource) {
-          const feeds = (await this.#context.feeds()).filter(
-            ({ server }) => server === this.#settings.server,
-          );
-          await checkNotFed(writer.database, rows, feeds);
+        if (!this.#settings["allow.source.table"]) {
+          await checkNotFed(writer.database, rows, await this.#context.feeds(), this.#settings.server);
           await checkNotSource(writer.database, rows, this.#context.originalValue);
         }
         for (const row of rows) encoded.set(row.change, row);
@@ -132,7 +132,7 @@ export class JdbcSinkWriter implements SinkWriter {
       const rows = changes.flatMap((change) => encoded.get(change) ?? []);
       const blocked = new Map(expired === null ? this.#held.behind(rows, this.#laneOf) : []);
       const isExpired = ({ change }: Row): boolean =>
-        this.#settings.waitMs === 0 || expired?.has(change.record) === true;
+        this.#settings["constraint.wait.ms"] === 0 || expired?.has(change.record) === true;
       let due = records;
       if (expired === null && this.#keepsOrder) {
         due = records.filter(({ origin }) => this.#held.of(origin.topic, origin.partition).length === 0);

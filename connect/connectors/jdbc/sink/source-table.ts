@@ -31,12 +31,8 @@ export async function checkNotSource(
     if (!isObject(event) || !isObject(event.source)) return;
     const { db, schema, table, lsn, txId } = event.source;
     if (table !== row.table.name.table) return;
-    const slots = await database.query(slotsQuery, [
-      quoteTable("postgresql", row.table.name),
-      db,
-      schema,
-      table,
-    ]);
+    const target = quoteTable("postgresql", row.table.name);
+    const slots = await database.query(slotsQuery, [target, db, schema, table]);
     if (slots.length === 0) return;
     // A snapshot is taken where its slot starts. A change leaves its transaction's id on the row.
     let isSource = event.op === "r" && slots.some((slot) => slot.lsn === String(lsn));
@@ -68,12 +64,14 @@ async function fullName(database: Database, name: TableName): Promise<TableName>
   return { catalog: row?.db as string | null, schema: row?.space as string, table: name.table };
 }
 
-/** `feeds` are those of the server of `database`, and `rows` are those of one table. */
+/** `rows` are those of one table, and `server` is that of `database`. */
 export async function checkNotFed(
   database: Database,
   rows: readonly Row[],
-  feeds: readonly Feed[],
+  allFeeds: readonly Feed[],
+  server: string,
 ): Promise<void> {
+  const feeds = allFeeds.filter((feed) => feed.server === server);
   if (feeds.length === 0 || rows.length === 0) return;
   const name = await fullName(database, rows[0]!.table.name);
   const fill = (text: string): string =>

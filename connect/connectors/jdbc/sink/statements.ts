@@ -14,11 +14,6 @@ export interface Statement {
   readonly columns: readonly TargetColumn[];
 }
 
-export interface StatementLimits {
-  readonly rows: number;
-  readonly bytes: number;
-}
-
 /** PostgreSQL takes 65,535 parameters per statement, and SQLite 32,766. */
 const parametersMax = 30_000;
 /** A DELETE nests one level deeper with each row, and SQLite allows 1,000 levels. */
@@ -26,15 +21,6 @@ const deletesMax = 500;
 
 function isOwnKey({ columns, isPlain }: UniqueKey, { keys }: Row): boolean {
   return isPlain && columns.length === keys.length && keys.every(({ name }) => columns.includes(name));
-}
-
-/** The unique keys other than the record's on which the row could collide. */
-function rivalKeys(row: Row): UniqueKey[] {
-  const isFresh = (name: string | null): boolean =>
-    row.table.columns.some(
-      (column) => column.name === name && column.isAutoIncrement && !row.cells.has(column),
-    );
-  return row.table.uniqueKeys.filter((key) => !isOwnKey(key, row) && !key.columns.some(isFresh));
 }
 
 export function hasUniqueIndex(row: Row): boolean {
@@ -51,7 +37,10 @@ export function upsertsNatively(row: Row, dialect: Dialect): boolean {
     (column) => column.isNullable || column.hasDefault || column.isGenerated || row.cells.has(column),
   );
   if (!isComplete || row.unavailable !== null || !hasUniqueIndex(row)) return false;
-  return dialect !== "mysql" || rivalKeys(row).length === 0;
+  const isFresh = (name: string | null): boolean =>
+    row.table.columns.some((it) => it.name === name && it.isAutoIncrement && !row.cells.has(it));
+  const isHarmless = (key: UniqueKey): boolean => isOwnKey(key, row) || key.columns.some(isFresh);
+  return dialect !== "mysql" || row.table.uniqueKeys.every(isHarmless);
 }
 
 /** An upper estimate of a row's size in a statement. MySQL gets bytes as hexadecimal digits. */
@@ -92,7 +81,12 @@ function isIndependent({ change, table, keys }: Row): boolean {
 }
 
 /** Splits rows into groups that each take one statement, in the order in which to write them. */
-export function groupRows(rows: readonly Row[], dialect: Dialect, limits: StatementLimits): Row[][] {
+export function groupRows(
+  rows: readonly Row[],
+  dialect: Dialect,
+  batchSize: number,
+  bytesMax: number,
+): Row[][] {
   const groups: Group[] = [];
   const open = new Map<string, Group>();
   const lastOfKey = new Map<string, number>();
@@ -110,10 +104,9 @@ export function groupRows(rows: readonly Row[], dialect: Dialect, limits: Statem
     const shape = shapeOf(row, dialect);
     const bytes = sizeOf(row);
     const width = operation === "insert" ? row.table.columns.length : row.cells.size;
-    const rowsMax = Math.min(limits.rows, operation === "delete" ? deletesMax : parametersMax / (width + 1));
+    const rowsMax = Math.min(batchSize, operation === "delete" ? deletesMax : parametersMax / (width + 1));
     let group = open.get(shape);
-    const isFull =
-      group !== undefined && (group.rows.length >= rowsMax || group.bytes + bytes > limits.bytes);
+    const isFull = group !== undefined && (group.rows.length >= rowsMax || group.bytes + bytes > bytesMax);
     if (group === undefined || group.index < earliest || isFull) {
       group = { index: groups.length, rows: [], bytes: 0 };
       groups.push(group);

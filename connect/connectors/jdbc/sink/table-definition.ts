@@ -84,11 +84,8 @@ const widenings: readonly (readonly Kind[])[] = [
 const isUntyped = ({ value, schema }: Data): boolean => value === null && schema === null;
 
 function commonKind(values: readonly Data[]): Kind {
-  const kinds = new Set<Kind>();
-  for (const { value, schema } of values) {
-    if (schema !== null || value !== null)
-      kinds.add(schema === null ? kindOfValue(value) : kindOfSchema(schema));
-  }
+  const kindOf = ({ value, schema }: Data): Kind => (schema ? kindOfSchema(schema) : kindOfValue(value));
+  const kinds = new Set(values.filter((data) => !isUntyped(data)).map(kindOf));
   if (kinds.size <= 1) return [...kinds][0] ?? "string";
   const chain = widenings.find((wider) => [...kinds].every((kind) => wider.includes(kind)));
   const widest = chain?.findLast((kind) => kinds.has(kind)) ?? (kinds.has("json") ? "json" : "string");
@@ -115,92 +112,76 @@ function mysqlDecimal(values: readonly Data[]): string {
   return `DECIMAL(65,${isOpen ? Math.max(scale, Math.min(30, 55 - whole)) : scale})`;
 }
 
-export interface DefinitionContext {
-  readonly dialect: Dialect;
-  readonly settings: SinkSettings;
-  /** The MySQL collation under which keys that differ in case, accents or trailing spaces stay distinct. */
-  readonly exactCollation: string;
+/** The name for a new column. Outside PostgreSQL, fields that differ only in case share the first's. */
+function columnName(dialect: Dialect, { foldsNames }: SinkSettings, field: string, known: Columns): string {
+  const folded = field.toLowerCase();
+  if (dialect === "postgresql") return foldsNames ? folded : field;
+  return known.has(field) ? field : (known.keys().find((name) => name.toLowerCase() === folded) ?? field);
 }
 
-export class TableDefinition {
-  readonly #context: DefinitionContext;
-  readonly #table: TableName;
-  /** The values of each new column. */
-  readonly #columns = new Map<string, Data[]>();
-  readonly #keys: readonly string[];
+/** The values of each new column, by its name. */
+type Columns = Map<string, Data[]>;
 
-  /** Takes the fields of `changes` for which `isMissing` is true. */
-  constructor(
-    context: DefinitionContext,
-    table: TableName,
-    changes: readonly RowChange[],
-    isMissing: (field: string) => boolean,
-  ) {
-    this.#context = context;
-    this.#table = table;
-    const spellings = new Map<string, string>();
-    const nameOf = (field: string): string => {
-      if (context.dialect === "postgresql") return context.settings.foldsNames ? field.toLowerCase() : field;
-      if (!spellings.has(field.toLowerCase())) spellings.set(field.toLowerCase(), field);
-      return spellings.get(field.toLowerCase())!;
-    };
-    for (const { fields, keys } of changes) {
-      const canWait = context.settings.evolves && ![...fields.values()].every(isUntyped);
-      for (const [field, data] of fields) {
-        if (!isMissing(field)) continue;
-        // A null without a schema says nothing about the type, so its column can wait for a value.
-        if (isUntyped(data) && canWait && !keys.includes(field)) continue;
-        const name = nameOf(field);
-        if (!this.#columns.has(name)) this.#columns.set(name, []);
-        this.#columns
-          .get(name)!
-          .push(context.settings.timeFields.includes(field) ? this.#asTime(field) : data);
-      }
+export function newColumns(
+  dialect: Dialect,
+  settings: SinkSettings,
+  changes: readonly RowChange[],
+  isMissing: (field: string) => boolean,
+): Columns {
+  const columns: Columns = new Map();
+  for (const { fields, keys } of changes) {
+    const canWait = settings.evolves && ![...fields.values()].every(isUntyped);
+    for (const [field, data] of fields) {
+      if (!isMissing(field)) continue;
+      // A null without a schema says nothing about the type, so its column can wait for a value.
+      if (isUntyped(data) && canWait && !keys.includes(field)) continue;
+      const name = columnName(dialect, settings, field, columns);
+      const schema = settings.unitOf(field) === 1n ? debezium.nanoTimestamp : debezium.microTimestamp;
+      const isTime = settings["timestamp.fields.list"].includes(field);
+      if (!columns.has(name)) columns.set(name, []);
+      columns.get(name)!.push(isTime ? { value: null, schema } : data);
     }
-    this.#keys = [...new Set(changes[0]?.keys.map(nameOf))];
   }
+  return columns;
+}
 
-  #asTime(field: string): Data {
-    const isMicro = this.#context.settings.unitOf(field) !== 1n;
-    return { value: null, schema: isMicro ? debezium.microTimestamp : debezium.nanoTimestamp };
-  }
+/** `collation` is for MySQL's text keys. */
+export function createStatement(
+  dialect: Dialect,
+  settings: SinkSettings,
+  table: TableName,
+  changes: readonly RowChange[],
+  collation: string,
+): string {
+  checkName(dialect, "table", table.table);
+  const columns = newColumns(dialect, settings, changes, () => true);
+  const keys = [...new Set(changes[0]!.keys.map((field) => columnName(dialect, settings, field, columns)))];
+  // An index of MySQL holds 3072 bytes, and a character can take four.
+  const key = { length: Math.min(255, Math.floor(768 / keys.length)), collation };
+  const parts = [...columns].map(([name, own]) => columnSql(dialect, name, own, keys.includes(name) && key));
+  if (keys.length > 0) parts.push(`PRIMARY KEY (${keys.map((name) => quoteName(dialect, name)).join(", ")})`);
+  return `CREATE TABLE ${quoteTable(dialect, table)} (${parts.join(", ")})`;
+}
 
-  get columns(): readonly string[] {
-    return [...this.#columns.keys()];
-  }
+export function addStatement(dialect: Dialect, table: TableName, column: string, values: Data[]): string {
+  return `ALTER TABLE ${quoteTable(dialect, table)} ADD ${columnSql(dialect, column, values, false)}`;
+}
 
-  create(): string {
-    const { dialect } = this.#context;
-    checkName(dialect, "table", this.#table.table);
-    const parts = this.columns.map((name) => this.#column(name, this.#keys.includes(name)));
-    if (this.#keys.length > 0) {
-      parts.push(`PRIMARY KEY (${this.#keys.map((name) => quoteName(dialect, name)).join(", ")})`);
-    }
-    return `CREATE TABLE ${quoteTable(dialect, this.#table)} (${parts.join(", ")})`;
-  }
+/** False for a column that is not part of the key. */
+type MysqlKey = { readonly length: number; readonly collation: string } | false;
 
-  add(column: string): string {
-    return `ALTER TABLE ${quoteTable(this.#context.dialect, this.#table)} ADD ${this.#column(column, false)}`;
-  }
+function columnSql(dialect: Dialect, name: string, values: readonly Data[], key: MysqlKey): string {
+  checkName(dialect, "column", name);
+  const type = dialect === "mysql" ? mysqlType(values, key) : portableType(dialect, values);
+  return `${quoteName(dialect, name)} ${type}`;
+}
 
-  #column(name: string, isKey: boolean): string {
-    const { dialect } = this.#context;
-    checkName(dialect, "column", name);
-    const values = this.#columns.get(name)!;
-    const type = dialect === "mysql" ? this.#mysqlType(values, isKey) : portableType(dialect, values);
-    return `${quoteName(dialect, name)} ${type}`;
-  }
-
-  #mysqlType(values: readonly Data[], isKey: boolean): string {
-    const kind = commonKind(values);
-    const type = kind === "decimal" ? mysqlDecimal(values) : sqlTypes[kind][dialectIndex.mysql];
-    if (!isKey) return type === "LONGTEXT" ? "LONGTEXT CHARACTER SET utf8mb4" : type;
-    // An index holds 3072 bytes, and a character can take four.
-    const length = Math.min(255, Math.floor(768 / this.#keys.length));
-    if (type === "LONGBLOB") return `VARBINARY(${length})`;
-    const isText = type === "LONGTEXT" || type === "JSON";
-    return isText ? `VARCHAR(${length}) COLLATE ${this.#context.exactCollation}` : type;
-  }
+function mysqlType(values: readonly Data[], key: MysqlKey): string {
+  const kind = commonKind(values);
+  const type = kind === "decimal" ? mysqlDecimal(values) : sqlTypes[kind][dialectIndex.mysql];
+  if (!key) return type === "LONGTEXT" ? "LONGTEXT CHARACTER SET utf8mb4" : type;
+  if (type === "LONGBLOB") return `VARBINARY(${key.length})`;
+  return type === "LONGTEXT" || type === "JSON" ? `VARCHAR(${key.length}) COLLATE ${key.collation}` : type;
 }
 
 function portableType(dialect: Dialect, values: readonly Data[]): string {

@@ -10,9 +10,10 @@ import { describeTable } from "./describe-table.ts";
 import type { RowChange } from "./row-change.ts";
 import { RowEncoder } from "./row-encoder.ts";
 import type { SinkSettings } from "./sink-options.ts";
-import { TableDefinition } from "./table-definition.ts";
+import { addStatement, createStatement, newColumns } from "./table-definition.ts";
 import type { TargetTable } from "./target-table.ts";
 
+/** The MySQL collation under which keys that differ in case, accents or trailing spaces stay distinct. */
 export async function exactCollation(database: Database): Promise<string> {
   const [row] = await database.query("SELECT VERSION() AS version");
   const version = String(row!.version);
@@ -29,11 +30,11 @@ export function checkTransactional({ name, isTransactional }: TargetTable): void
 }
 
 /** Runs DDL. Another task may be doing the same, so only the outcome counts. */
-async function define(
+export async function define(
   database: Database,
   name: TableName,
   sql: string,
-  isDone: (table: TargetTable) => boolean,
+  isDone: (table: TargetTable) => boolean = () => true,
 ): Promise<TargetTable> {
   let cause: unknown = "the user cannot see the result";
   try {
@@ -46,21 +47,6 @@ async function define(
   if (table !== null && isDone(table)) return table;
   const verb = sql.startsWith("CREATE") ? "create" : "add a column to";
   throw new Error(`cannot ${verb} the table ${tableText(name)}: ${fullMessage(cause)}`, { cause });
-}
-
-/** Checks first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create tables. */
-export async function ensureTable(
-  database: Database,
-  name: TableName,
-  createSql: () => Promise<string>,
-): Promise<TargetTable> {
-  return (
-    (await describeTable(database, name)) ?? (await define(database, name, await createSql(), () => true))
-  );
-}
-
-function lowerCase({ catalog, schema, table }: TableName): TableName {
-  return { catalog, schema: schema?.toLowerCase() ?? null, table: table.toLowerCase() };
 }
 
 /** Drops the first of three parts if the topic or the change event supplied it, or it names this database. */
@@ -109,36 +95,30 @@ export async function setUpTable(
 ): Promise<RowEncoder | null> {
   const { dialect } = database;
   const given = await nameOf(database, settings, changes[0]!);
-  const name = settings.foldsNames && dialect === "postgresql" ? lowerCase(given) : given;
+  const folded = { ...given, schema: given.schema?.toLowerCase() ?? null, table: given.table.toLowerCase() };
+  const name = settings.foldsNames && dialect === "postgresql" ? folded : given;
   if (dialect === "postgresql") await checkUnambiguous(database, given, name);
   const writes = changes.filter(({ operation }) => operation !== "delete" && operation !== "truncate");
-  const definitionOf = async (
-    of: TableName,
-    isMissing: (field: string) => boolean,
-  ): Promise<TableDefinition> => {
-    const collation = dialect === "mysql" ? await exactCollation(database) : "";
-    return new TableDefinition({ dialect, settings, exactCollation: collation }, of, writes, isMissing);
-  };
   let table = await describeTable(database, given);
   if (table === null && name !== given) table = await describeTable(database, name);
   if (table === null) {
     if (!settings.creates) throw missingTable(name);
     if (writes.length === 0) return null;
-    table = await define(database, name, (await definitionOf(name, () => true)).create(), () => true);
+    const collation = dialect === "mysql" ? await exactCollation(database) : "";
+    table = await define(database, name, createStatement(dialect, settings, name, writes, collation));
   }
-  if (settings.isExactlyOnce) checkTransactional(table);
+  if (settings["exactly.once"]) checkTransactional(table);
   const encoderOf = (of: TargetTable): RowEncoder => new RowEncoder(of, dialect, settings);
   const before = encoderOf(table);
   const missing = missingFields(before, changes);
   if (missing.length === 0) return before;
   // A new key column would be null in the existing rows, so none of them would ever match.
   const keys = missing.filter((field) => changes.some((change) => change.keys.includes(field)));
-  const needsKey = keys.length > 0 && (settings.mode !== "insert" || settings.deletes === true);
+  const needsKey = keys.length > 0 && (settings.mode !== "insert" || settings["delete.enabled"]);
   if (!settings.evolves || needsKey) throw missingColumns(table, needsKey ? keys : missing, needsKey);
-  const definition = await definitionOf(table.name, (field) => before.columnOf(field) === undefined);
-  for (const column of definition.columns) {
+  for (const [column, values] of newColumns(dialect, settings, writes, (field) => missing.includes(field))) {
     const isAdded = (now: TargetTable): boolean => encoderOf(now).columnOf(column) !== undefined;
-    table = await define(database, table.name, definition.add(column), isAdded);
+    table = await define(database, table.name, addStatement(dialect, table.name, column, values), isAdded);
   }
   return encoderOf(table);
 }

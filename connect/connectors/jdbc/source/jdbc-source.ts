@@ -5,18 +5,18 @@ import { ConfigError, fullMessage } from "../../../errors.ts";
 import type { Database, TableName } from "../database.ts";
 import { serverText } from "../jdbc-url.ts";
 import { MysqlDatabase } from "../mysql-database.ts";
-import { databaseError, openConfigured } from "../open-database.ts";
+import { databaseError, openDatabase } from "../open-database.ts";
 import { PostgresDatabase } from "../postgres-database.ts";
 import { tableText } from "../sql.ts";
 import type { SqliteDatabase } from "../sqlite-database.ts";
 import { CommitWaiter } from "./commit-waiter.ts";
-import { MysqlSource } from "./mysql-source.ts";
+import { mysqlSource, readCommitted } from "./mysql-source.ts";
 import type { TableOffset } from "./positions.ts";
-import { PostgresSource, sourceApplicationName } from "./postgres-source.ts";
+import { postgresSource, sourceApplicationName } from "./postgres-source.ts";
 import { queryOf, ReadPlan, relationOf } from "./read-plan.ts";
 import type { SourceDatabase, Table } from "./source-database.ts";
 import { inapplicableOptions, type SourceOptions, sourceOptions } from "./source-options.ts";
-import { SqliteSource } from "./sqlite-source.ts";
+import { sqliteSource } from "./sqlite-source.ts";
 import { selectTables } from "./table-filter.ts";
 import { TableReader } from "./table-reader.ts";
 
@@ -27,20 +27,19 @@ interface Caller {
 }
 
 async function sourceOf(connection: Database): Promise<SourceDatabase> {
-  if (connection instanceof PostgresDatabase) return new PostgresSource(connection);
-  if (connection instanceof MysqlDatabase) return await MysqlSource.on(connection);
-  return new SqliteSource(connection as SqliteDatabase);
+  if (connection instanceof PostgresDatabase) return postgresSource(connection);
+  if (!(connection instanceof MysqlDatabase)) return sqliteSource(connection as SqliteDatabase);
+  // The server's default may be to read uncommitted rows.
+  await connection.query(readCommitted);
+  return mysqlSource(connection);
 }
 
 /** The connection is also closed when `signal` aborts, which ends a query that is still running. */
-async function open({
-  options,
-  signal,
-  warn,
-}: Caller): Promise<{ database: SourceDatabase } & AsyncDisposable> {
+async function open(caller: Caller): Promise<{ database: SourceDatabase } & AsyncDisposable> {
+  const { options, signal, warn } = caller;
   for (const warning of inapplicableOptions(options)) warn?.(warning);
   const how = { warn, mayCreate: false, applicationName: sourceApplicationName };
-  const connection = await openConfigured(options, how);
+  const connection = await openDatabase(options, how);
   const close = async (): Promise<void> => {
     signal.removeEventListener("abort", close);
     await connection[Symbol.asyncDispose]();

@@ -5,15 +5,10 @@ import type { PostgresDatabase } from "../postgres-database.ts";
 import { quoteName, quoteTable } from "../sql.ts";
 import type {
   ColumnType,
-  DatabaseTime,
   Listing,
   OpenTransaction,
-  Relation,
   Scope,
-  SourceColumn,
   SourceDatabase,
-  Table,
-  TableOrigin,
   TableType,
 } from "./source-database.ts";
 
@@ -134,15 +129,41 @@ function openTransaction({ id, pid, name }: DatabaseRow): OpenTransaction {
   return { id: `${id} ${pid}`, description, isPrepared: pid === null };
 }
 
-export class PostgresSource implements SourceDatabase {
-  readonly connection: PostgresDatabase;
+const nameOf = (table: TableName): string => quoteTable("postgresql", table);
 
-  constructor(connection: PostgresDatabase) {
-    this.connection = connection;
+async function listerOf(
+  database: PostgresDatabase,
+  scope: Scope,
+  warn: (message: string) => void,
+): Promise<() => Promise<Listing>> {
+  const [state] = await database.query(
+    "SELECT pg_is_in_recovery() AS standby, txid_snapshot_xmax(txid_current_snapshot()) AS xmax",
+  );
+  if (state!.standby === true) {
+    warn(standbyWarning);
+    const oldest = "SELECT xmin FROM txid_snapshot_xmin(txid_current_snapshot()) AS xmin WHERE xmin < $1";
+    return async () =>
+      (await database.query(oldest, [state!.xmax])).map(({ xmin }) => ({
+        id: "primary",
+        description: `the transaction with xid ${xmin} on the primary`,
+        isPrepared: false,
+      }));
   }
+  if (scope.by === "time") {
+    const latest = scope.instant === null ? null : formatTimestamp(scope.instant * 1_000n, "sql");
+    return async () => (await database.query(timeWriters, [latest])).map(openTransaction);
+  }
+  const { table, column } = scope;
+  const relations = table === null ? [] : await database.query(idRelations, [nameOf(table), column]);
+  const oids = relations.map(({ oid }) => oid);
+  return async () => (await database.query(idWriters, [oids])).map(openTransaction);
+}
 
-  async tables(): Promise<readonly Table[]> {
-    const rows = await this.connection.query(
+export const postgresSource = (connection: PostgresDatabase): SourceDatabase => ({
+  connection,
+
+  async tables() {
+    const rows = await connection.query(
       `SELECT current_database() AS catalog, nspname AS schema, relname AS name, relkind AS kind,
          has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT') AS readable
        FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -156,13 +177,13 @@ export class PostgresSource implements SourceDatabase {
       type: tableTypes[String(row.kind)]!,
       isReadable: row.readable === true,
     }));
-  }
+  },
 
-  async columns({ table, from }: Relation): Promise<readonly SourceColumn[]> {
-    const fields = await this.connection.describe(`SELECT * FROM ${from} LIMIT 0`);
-    const types = await this.connection.query(derivedTypes, [fields.map((field) => field.dataTypeID)]);
+  async columns({ table, from }) {
+    const fields = await connection.describe(`SELECT * FROM ${from} LIMIT 0`);
+    const types = await connection.query(derivedTypes, [fields.map((field) => field.dataTypeID)]);
     const derived = new Map(types.map((row) => [row.oid, row]));
-    const declared = table === null ? [] : await this.connection.query(attributes, [this.#name(table)]);
+    const declared = table === null ? [] : await connection.query(attributes, [nameOf(table)]);
     return fields.map(({ name, dataTypeID, dataTypeModifier }) => {
       const row = declared.find((item) => item.name === name);
       return {
@@ -174,71 +195,32 @@ export class PostgresSource implements SourceDatabase {
         expression: `q.${quoteName("postgresql", name)}`,
       };
     });
-  }
-
-  #name(table: TableName): string {
-    return quoteTable("postgresql", table);
-  }
+  },
 
   /** RESTART IDENTITY gives the sequence a new file, and VACUUM FULL does not. */
-  async origin(table: TableName, column: string): Promise<TableOrigin | null> {
-    const [row] = await this.connection.query(
+  async origin(table, column) {
+    const [row] = await connection.query(
       `SELECT concat(oid, '-', pg_relation_filenode(coalesce(pg_get_serial_sequence($1, $2)::regclass, oid)))
          AS storage FROM pg_class WHERE oid = $1::regclass AND relkind IN ('r', 'p')`,
-      [this.#name(table), column],
+      [nameOf(table), column],
     );
     return row === undefined ? null : { storage: String(row.storage), nextId: null };
-  }
+  },
 
-  async time(): Promise<DatabaseTime> {
-    const [row] = await this.connection.query(
-      `SELECT (extract(epoch FROM now()) * 1000000)::bigint AS now,
+  timeQuery: `SELECT (extract(epoch FROM now()) * 1000000)::bigint AS now,
          extract(epoch FROM (now() AT TIME ZONE reset_val) - now()::timestamp)::int AS seconds,
          timezone(reset_val, now() + '1h') - timezone(reset_val, now() - interval '1h') < '2h' AS back
        FROM pg_settings WHERE name = 'TimeZone'`,
-    );
-    const zoneOffset = BigInt(String(row!.seconds)) * 1_000_000n;
-    return { now: BigInt(String(row!.now)), zoneOffset, isSetBack: row!.back === true };
-  }
 
-  timeExpression({ type, expression }: SourceColumn): string | null {
+  timeExpression({ type, expression }) {
     return ["instant", "timestamp", "date"].includes(type.kind) ? expression : null;
-  }
+  },
 
-  timeLiteral(micros: bigint): string {
-    return `'${formatTimestamp(micros * 1_000n, "sql")}'`;
-  }
-
-  watch(scope: Scope, warn: (message: string) => void): () => Promise<Listing> {
+  watch(scope, warn) {
     let list: (() => Promise<Listing>) | undefined;
     return async () => {
-      list ??= await this.#lister(scope, warn);
+      list ??= await listerOf(connection, scope, warn);
       return await list();
     };
-  }
-
-  async #lister(scope: Scope, warn: (message: string) => void): Promise<() => Promise<Listing>> {
-    const database = this.connection;
-    const [state] = await database.query(
-      "SELECT pg_is_in_recovery() AS standby, txid_snapshot_xmax(txid_current_snapshot()) AS xmax",
-    );
-    if (state!.standby === true) {
-      warn(standbyWarning);
-      const oldest = "SELECT xmin FROM txid_snapshot_xmin(txid_current_snapshot()) AS xmin WHERE xmin < $1";
-      return async () =>
-        (await database.query(oldest, [state!.xmax])).map(({ xmin }) => ({
-          id: "primary",
-          description: `the transaction with xid ${xmin} on the primary`,
-          isPrepared: false,
-        }));
-    }
-    if (scope.by === "time") {
-      const latest = scope.instant === null ? null : formatTimestamp(scope.instant * 1_000n, "sql");
-      return async () => (await database.query(timeWriters, [latest])).map(openTransaction);
-    }
-    const { table, column } = scope;
-    const relations = table === null ? [] : await database.query(idRelations, [this.#name(table), column]);
-    const oids = relations.map(({ oid }) => oid);
-    return async () => (await database.query(idWriters, [oids])).map(openTransaction);
-  }
-}
+  },
+});

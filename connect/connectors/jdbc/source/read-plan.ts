@@ -1,5 +1,6 @@
 // core: how to read one table or query: its columns, the order of its rows, and the SQL for a range of them.
-import { tryParseTimestamp } from "../../../data/calendar.ts";
+import { duplicatesOf } from "../../../../base/duplicates.ts";
+import { formatTimestamp, tryParseTimestamp } from "../../../data/calendar.ts";
 import { quoted } from "../../../data/quoted.ts";
 import { ConfigError } from "../../../errors.ts";
 import type { RawRow, TableName } from "../database.ts";
@@ -46,8 +47,6 @@ export interface TimeLimits {
 /** Whether a timestamp column may hold any text, not only valid times. */
 const mayHoldText = ({ type }: SourceColumn): boolean => type.kind === "loose" || type.kind === "string";
 
-type TimeSql = Pick<SourceDatabase, "timeExpression" | "timeLiteral">;
-
 export class ReadPlan {
   /** Names the table or query in messages. */
   readonly name: string;
@@ -57,7 +56,7 @@ export class ReadPlan {
   readonly timeColumns: readonly SourceColumn[];
   readonly pageSize: number;
   readonly #columns: readonly SourceColumn[];
-  readonly #sql: TimeSql;
+  readonly #expressions: readonly string[];
   readonly #dialect: Dialect;
   readonly #id: string | null;
   readonly #time: string | null;
@@ -65,7 +64,7 @@ export class ReadPlan {
 
   /** Throws ConfigError if the options do not fit the columns. */
   constructor(
-    database: TimeSql & { readonly connection: { readonly dialect: Dialect } },
+    database: SourceDatabase,
     relation: Relation,
     columns: readonly SourceColumn[],
     options: SourceOptions,
@@ -74,14 +73,14 @@ export class ReadPlan {
     this.name = table === null ? "the query" : tableText(table);
     this.relation = relation;
     this.#columns = columns;
-    this.#sql = database;
+    this.#expressions = columns.map(({ expression }) => expression);
     this.#dialect = database.connection.dialect;
-    const twice = columns.find(({ name }, index) => columns.findIndex((item) => item.name === name) < index);
+    const [twice] = duplicatesOf(columns.map(({ name }) => name));
     if (twice !== undefined) {
-      throw new ConfigError(`the query has two columns named ${twice.name}; give one an alias`, "query");
+      throw new ConfigError(`the query has two columns named ${twice}; give one an alias`, "query");
     }
     this.idColumn = options.mode.includes("incrementing") ? this.#findIdColumn(options) : null;
-    this.timeColumns = options.mode.includes("timestamp") ? this.#findTimeColumns(options) : [];
+    this.timeColumns = options.mode.includes("timestamp") ? this.#findTimeColumns(database, options) : [];
     if (options["validate.non.null"] && table !== null) this.#refuseNullable();
     this.#id = this.idColumn === null ? null : `q.${quoteName(this.#dialect, this.idColumn.name)}`;
     const times = this.timeColumns.map((column) => database.timeExpression(column)!);
@@ -120,10 +119,8 @@ export class ReadPlan {
 
   #findIdColumn(options: SourceOptions): SourceColumn {
     const option = "incrementing.column.name";
-    const mapping = options["incrementing.column.mapping"];
-    const name =
-      mappedColumns(mapping, "incrementing.column.mapping", this.relation.table)?.[0] ??
-      options["incrementing.column.name"];
+    const mapping = "incrementing.column.mapping";
+    const name = mappedColumns(options[mapping], mapping, this.relation.table)?.[0] ?? options[option];
     const keys = this.#columns.filter(({ isKey }) => isKey);
     if (name === "" && keys.length !== 1) {
       throw new ConfigError(`${this.name} has no single-column primary key; set ${option}`, option);
@@ -133,14 +130,13 @@ export class ReadPlan {
     throw new ConfigError(`the incrementing column ${column.name} of ${this.name} is not an integer`, option);
   }
 
-  #findTimeColumns(options: SourceOptions): SourceColumn[] {
+  #findTimeColumns(database: SourceDatabase, options: SourceOptions): SourceColumn[] {
     const option = "timestamp.column.name";
-    const names =
-      mappedColumns(options["timestamp.columns.mapping"], "timestamp.columns.mapping", this.relation.table) ??
-      options["timestamp.column.name"];
+    const mapping = "timestamp.columns.mapping";
+    const names = mappedColumns(options[mapping], mapping, this.relation.table) ?? options[option];
     if (names.length === 0) throw new ConfigError(`mode ${options.mode} requires ${option}`, option);
     const columns = names.map((name) => this.#column(name, option));
-    const wrong = columns.find((column) => this.#sql.timeExpression(column) === null);
+    const wrong = columns.find((column) => database.timeExpression(column) === null);
     if (wrong !== undefined) {
       throw new ConfigError(`the column ${wrong.name} of ${this.name} is not a timestamp`, option);
     }
@@ -169,11 +165,7 @@ export class ReadPlan {
 
   /** Selects all rows, in no particular order. */
   all(): string {
-    return `SELECT ${this.#expressions().join(", ")} FROM ${this.relation.from} ${this.#suffix}`;
-  }
-
-  #expressions(): string[] {
-    return this.#columns.map(({ expression }) => expression);
+    return `SELECT ${this.#expressions.join(", ")} FROM ${this.relation.from} ${this.#suffix}`;
   }
 
   /** Selects a row that has no position, or is null if there cannot be one. */
@@ -206,7 +198,10 @@ export class ReadPlan {
   }
 
   #compareTime(operator: "=" | ">" | ">=" | "<" | "<=", time: bigint): string {
-    if (time > beforeAllTimes) return `${this.#time} ${operator} ${this.#sql.timeLiteral(time)}`;
+    if (time > beforeAllTimes) {
+      const literal = this.#dialect === "sqlite" ? time : `'${formatTimestamp(time * 1_000n, "sql")}'`;
+      return `${this.#time} ${operator} ${literal}`;
+    }
     if (this.#dialect === "postgresql") return `${this.#time} ${operator} '-infinity'`;
     // In strict mode, MySQL refuses a zero date even in a comparison.
     const first = "'0001-01-01 00:00:00'";
@@ -266,7 +261,7 @@ export class ReadPlan {
   }
 
   #withPosition(): string[] {
-    return [...this.#expressions(), this.#time ?? "NULL", this.#id ?? "NULL"];
+    return [...this.#expressions, this.#time ?? "NULL", this.#id ?? "NULL"];
   }
 
   /** For a row of `top`, `page` or `rowsAt`, which all end with the time and the id. */

@@ -6,7 +6,7 @@ import type { RawRow } from "../database.ts";
 import { type ColumnReader, columnReader, looseSchema, type Mapping } from "./column-readers.ts";
 import type { SourceColumn } from "./source-database.ts";
 
-export interface RecordShape {
+interface RecordShape {
   readonly topic: string;
   /** The name of the value's schema. A query has none. */
   readonly name: string | null;

@@ -1,7 +1,7 @@
 // port: what jdbc-source needs from a database, beyond running statements.
 import type { Database, RawRow, TableName } from "../database.ts";
 
-export type PlainKind = "boolean" | "int8" | "int16" | "int32" | "int64" | "float32" | "float64" | "bytes";
+type PlainKind = "boolean" | "int8" | "int16" | "int32" | "int64" | "float32" | "float64" | "bytes";
 
 /** A column's type, without the differences between databases. */
 export type ColumnType =
@@ -53,7 +53,7 @@ export interface DatabaseTime {
   readonly isSetBack: boolean;
 }
 
-export interface TableOrigin {
+interface TableOrigin {
   /** Changes when the table is replaced, and may change for harmless reasons too. It has no spaces. */
   readonly storage: string;
   /** The id that the database would give a new row, if that is known. */
@@ -83,10 +83,10 @@ export interface SourceDatabase {
   columns(relation: Relation): Promise<readonly SourceColumn[]>;
   /** Null for a view. `column` is the incrementing one. */
   origin(table: TableName, column: string): Promise<TableOrigin | null>;
-  time(): Promise<DatabaseTime>;
+  /** Selects `now` in microseconds, the zone offset in `seconds`, and `back`. See DatabaseTime. */
+  readonly timeQuery: string;
   /** The SQL for comparing and sorting a column as a time, or null if its type does not allow that. */
   timeExpression(column: SourceColumn): string | null;
-  timeLiteral(micros: bigint): string;
   /** Returns a function that lists the other sessions' transactions that may still commit rows in `scope`. */
   watch(scope: Scope, warn: (message: string) => void): () => Promise<Listing>;
   /** Runs a query that also sees uncommitted rows. Present if a listing can be "hidden". */

@@ -1,19 +1,8 @@
 // shell: SQLite's catalog, and its single writer.
 import { DataError } from "../../../errors.ts";
-import type { TableName } from "../database.ts";
 import { quoteName } from "../sql.ts";
 import type { SqliteDatabase } from "../sqlite-database.ts";
-import type {
-  ColumnType,
-  DatabaseTime,
-  Listing,
-  Relation,
-  Scope,
-  SourceColumn,
-  SourceDatabase,
-  Table,
-  TableOrigin,
-} from "./source-database.ts";
+import type { ColumnType, SourceDatabase } from "./source-database.ts";
 
 /** Follows SQLite's rules for a column's affinity, and then the usual content of the remaining types. */
 function typeOf(declared: string): ColumnType {
@@ -51,15 +40,11 @@ const readOnlyWarning =
   "The SQLite file is read-only, so the connector cannot tell whether a transaction is writing to it. A " +
   "row that commits late with the newest timestamp can be missed. Set timestamp.delay.interval.ms.";
 
-export class SqliteSource implements SourceDatabase {
-  readonly connection: SqliteDatabase;
+export const sqliteSource = (connection: SqliteDatabase): SourceDatabase => ({
+  connection,
 
-  constructor(connection: SqliteDatabase) {
-    this.connection = connection;
-  }
-
-  async tables(): Promise<readonly Table[]> {
-    const rows = await this.connection.query(
+  async tables() {
+    const rows = await connection.query(
       `SELECT name, type FROM sqlite_schema
        WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY name`,
     );
@@ -70,15 +55,14 @@ export class SqliteSource implements SourceDatabase {
       type: type === "view" ? "VIEW" : "TABLE",
       isReadable: true,
     }));
-  }
+  },
 
-  async columns({ table, from }: Relation): Promise<readonly SourceColumn[]> {
-    const database = this.connection;
-    const [file] = await database.query("PRAGMA encoding");
+  async columns({ table, from }) {
+    const [file] = await connection.query("PRAGMA encoding");
     const decode = unswapper(String(file!.encoding));
-    const declared = await database.query("SELECT * FROM pragma_table_xinfo($1)", [table?.table ?? ""]);
+    const declared = await connection.query("SELECT * FROM pragma_table_xinfo($1)", [table?.table ?? ""]);
     const keys = declared.filter(({ pk }) => pk !== 0);
-    return database.describe(`SELECT * FROM ${from}`).map(({ name, type }) => {
+    return connection.describe(`SELECT * FROM ${from}`).map(({ name, type }) => {
       const row = declared.find((item) => item.name === name);
       const isKey = keys.includes(row!);
       return {
@@ -90,11 +74,11 @@ export class SqliteSource implements SourceDatabase {
         decode,
       };
     });
-  }
+  },
 
   /** Without AUTOINCREMENT, an INTEGER PRIMARY KEY continues after the highest id that is left. */
-  async origin({ table }: TableName, column: string): Promise<TableOrigin | null> {
-    const [row] = await this.connection.query(
+  async origin({ table }, column) {
+    const [row] = await connection.query(
       `SELECT schema_version AS version, CASE WHEN sql NOT LIKE '%AUTOINCREMENT%'
            AND sql NOT LIKE '%WITHOUT ROWID%' AND $2 || ' INTEGER' =
            (SELECT group_concat(name || ' ' || upper(type)) FROM pragma_table_info($1) WHERE pk > 0)
@@ -107,31 +91,24 @@ export class SqliteSource implements SourceDatabase {
       storage: String(row.version),
       nextId: row.highest === null ? null : BigInt(String(row.highest)) + 1n,
     };
-  }
+  },
 
-  async time(): Promise<DatabaseTime> {
-    const [row] = await this.connection.query(`SELECT ${microsOf("'now'")} AS now`);
-    return { now: BigInt(String(row!.now)), zoneOffset: 0n, isSetBack: false };
-  }
+  timeQuery: `SELECT ${microsOf("'now'")} AS now, 0 AS seconds, 0 AS back`,
 
   /** An integer counts milliseconds. Anything else is read as SQLite's date functions read it. */
-  timeExpression({ name }: SourceColumn): string {
+  timeExpression({ name }) {
     const column = `q.${quoteName("sqlite", name)}`;
     return `(CASE typeof(${column}) WHEN 'integer' THEN ${column} * 1000 ELSE ${microsOf(column)} END)`;
-  }
-
-  timeLiteral(micros: bigint): string {
-    return String(micros);
-  }
+  },
 
   /** With one writer at a time, ids commit in order. But the writer may repeat the newest timestamp. */
-  watch(scope: Scope, warn: (message: string) => void): () => Promise<Listing> {
+  watch(scope, warn) {
     return async () => {
-      const state = scope.by === "id" ? "free" : this.connection.writeLockState();
+      const state = scope.by === "id" ? "free" : connection.writeLockState();
       if (state === "read-only") warn(readOnlyWarning);
       return state === "held"
         ? [{ id: "writer", description: "the writing transaction", isPrepared: false }]
         : [];
     };
-  }
-}
+  },
+});

@@ -34,6 +34,12 @@ const marginMs = 100;
 /** How long a statement may take to write its row if open transactions cannot be seen. */
 const graceMs = 1_000;
 
+async function timeOf({ connection, timeQuery }: SourceDatabase): Promise<DatabaseTime> {
+  const [row] = await connection.query(timeQuery);
+  const zoneOffset = BigInt(String(row!.seconds ?? 0)) * second;
+  return { now: BigInt(String(row!.now)), zoneOffset, isSetBack: Number(row!.back) === 1 };
+}
+
 export class TableReader {
   readonly #database: SourceDatabase;
   readonly #plan: ReadPlan;
@@ -54,14 +60,8 @@ export class TableReader {
     this.#zone = this.#holdsInstants || zone === null || zone.isUtc ? null : zone;
   }
 
-  async *allRows(): AsyncGenerator<Records> {
-    for await (const rows of this.#stream(this.#plan.all())) {
-      yield rows.flatMap((row) => this.#recordOf(row) ?? []);
-    }
-  }
-
-  /** The statement stays open while its rows are sent. */
-  async *#stream(sql: string): AsyncGenerator<readonly RawRow[]> {
+  /** The statement stays open while its rows are sent. The records have no offsets. */
+  async *allRows(sql = this.#plan.all()): AsyncGenerator<Records> {
     const { connection } = this.#database;
     const [journal] = connection.dialect === "sqlite" ? await connection.query("PRAGMA journal_mode") : [];
     let batches = 0;
@@ -72,14 +72,14 @@ export class TableReader {
             "Run PRAGMA journal_mode=WAL on the file to prevent this.",
         );
       }
-      yield rows;
+      yield rows.flatMap((row) => this.#recordOf(row) ?? []);
     }
   }
 
   async *newRows(): AsyncGenerator<Records> {
     const plan = this.#plan;
     const { connection } = this.#database;
-    const time = plan.timeColumns.length === 0 ? null : await this.#database.time();
+    const time = plan.timeColumns.length === 0 ? null : await timeOf(this.#database);
     const { offset, warn } = this.#context;
     if (time?.isSetBack && this.#isZoneUnknown(time)) {
       return warn(`${plan.name} is not read while the server's clocks are set back. Set db.timezone.`);
@@ -224,17 +224,11 @@ export class TableReader {
       else if (complete.length > 0) size = plan.pageSize + 1;
       else if (size <= groupMax) size = Math.min(size * 4, groupMax + 1);
       else {
-        yield* this.#hugeGroup(end);
+        yield* this.allRows(plan.rowsAt(end));
+        yield [{ offset: this.#offsetAt(end) }];
         position = end;
       }
     }
-  }
-
-  async *#hugeGroup(position: Position): AsyncGenerator<Records> {
-    for await (const rows of this.#stream(this.#plan.rowsAt(position))) {
-      yield rows.flatMap((row) => this.#recordOf(row) ?? []);
-    }
-    yield [{ offset: this.#offsetAt(position) }];
   }
 
   /** Of the rows with the same position, only the last has an offset. */
