@@ -174,9 +174,8 @@ export function findFormat(
       option,
     );
   }
-  if (gzipLevel === null) return format;
-  // As in Confluent's connector. No Avro reader would open a gzipped file.
-  if (simpleName(className) === "AvroFormat") return format;
+  // As in Confluent's connector, Avro is exempt. No Avro reader would open a gzipped file.
+  if (gzipLevel === null || simpleName(className) === "AvroFormat") return format;
   return {
     extension: `${format.extension}.gz`,
     contentType: "application/gzip",

@@ -91,6 +91,10 @@ const headersSchema: Schema = {
   },
 };
 
+const keyData = ({ key, keySchema }: SinkRecord): Data => ({ schema: keySchema, value: key });
+const valueData = ({ value, valueSchema }: SinkRecord): Data | null =>
+  value === null ? null : { schema: valueSchema, value };
+
 function headersOf({ headers }: SinkRecord): Data {
   const value = headers.map((header) => {
     const form = jsonForm(header.value, header.schema);
@@ -103,37 +107,27 @@ function headersOf({ headers }: SinkRecord): Data {
 }
 
 function partsOf(options: StorageOptions, gzipLevel: number | null): RecordPart[] {
-  const parts: RecordPart[] = [
-    {
-      infix: "",
-      format: findFormat(options["format.class"], "format.class", options, gzipLevel),
-      dataOf: ({ value, valueSchema }) => (value === null ? null : { schema: valueSchema, value }),
-    },
-  ];
-  // csv.columns describes the values.
-  const others = { ...options, "csv.columns": [] };
+  const formatOf = (option: `${"" | "keys." | "headers."}format.class`): FileFormat => {
+    // csv.columns describes the values.
+    const own = option === "format.class" ? options : { ...options, "csv.columns": [] };
+    return findFormat(options[option], option, own, gzipLevel);
+  };
+  const parts: RecordPart[] = [{ infix: "", format: formatOf("format.class"), dataOf: valueData }];
   if (options["store.kafka.keys"]) {
-    const format = findFormat(options["keys.format.class"], "keys.format.class", others, gzipLevel);
-    parts.push({
-      infix: ".keys",
-      format,
-      dataOf: ({ key, keySchema }) => ({ schema: keySchema, value: key }),
-    });
+    parts.push({ infix: ".keys", format: formatOf("keys.format.class"), dataOf: keyData });
   } else if (options["behavior.on.null.values"] === "write") {
     const message = "behavior.on.null.values=write stores the keys of tombstones. Set store.kafka.keys=true.";
     throw new ConfigError(message, "behavior.on.null.values");
   }
   if (options["store.kafka.headers"]) {
-    const format = findFormat(options["headers.format.class"], "headers.format.class", others, gzipLevel);
-    parts.push({ infix: ".headers", format, dataOf: headersOf });
+    parts.push({ infix: ".headers", format: formatOf("headers.format.class"), dataOf: headersOf });
   }
   return parts;
 }
 
 export class FileLayout {
   readonly rules: RoundRules;
-  /** True if gzip is set, but does not apply to some files because they are Avro. */
-  readonly hasUngzippedAvro: boolean;
+  readonly warnings: string[] = [];
   readonly #options: StorageOptions;
   readonly #paths: FilePaths;
   readonly #parts: readonly RecordPart[];
@@ -143,8 +137,15 @@ export class FileLayout {
     this.#options = options;
     this.#paths = new FilePaths(options, naming);
     this.#parts = partsOf(options, gzipLevel);
-    this.hasUngzippedAvro =
-      gzipLevel !== null && this.#parts.some(({ format }) => format.extension === ".avro");
+    const extensions = this.#parts.map(({ format }) => format.extension);
+    if (extensions.includes(".parquet.gz")) {
+      this.warnings.push(
+        "Query engines cannot read .parquet.gz files. Use parquet.codec to compress Parquet.",
+      );
+    }
+    if (gzipLevel !== null && extensions.includes(".avro")) {
+      this.warnings.push("Avro files are not gzipped. Use avro.codec to compress them.");
+    }
     const { zone, clockFolder } = this.#paths;
     const scheduleMs = options["rotate.schedule.interval.ms"];
     this.rules = {
@@ -156,11 +157,6 @@ export class FileLayout {
         (nowMs - startedMs >= scheduleMs ||
           zone.periodStart(startedMs, scheduleMs) !== zone.periodStart(nowMs, scheduleMs)),
     };
-  }
-
-  /** True if whole Parquet files are compressed, which query engines cannot read. */
-  get hasGzippedParquet(): boolean {
-    return this.#parts.some(({ format }) => format.extension === ".parquet.gz");
   }
 
   /** Await it before the first `entryOf`. */

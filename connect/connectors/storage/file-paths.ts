@@ -197,9 +197,8 @@ export class FilePaths {
     if (this.#usesFields) return this.#fieldFolder(record);
     if (this.#timeFolder === null) return `partition=${record.origin.partition}`;
     const timeMs = this.timeOf(record);
-    if (timeMs !== null && timeMs >= 0 && timeMs <= latestMs) return this.#timeFolder(timeMs);
-    if (timeMs !== null && this.#options["timestamp.extractor"] === "RecordField")
-      return this.#timeFolder(timeMs);
+    const isField = this.#options["timestamp.extractor"] === "RecordField";
+    if (timeMs !== null && (isField || (timeMs >= 0 && timeMs <= latestMs))) return this.#timeFolder(timeMs);
     throw new DataError(`The record's timestamp, which names its folder, is ${timeMs ?? "missing"}.`);
   }
 

@@ -3,6 +3,7 @@
 import { dayNanos } from "../../data/calendar.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { debezium, decimalOf, temporalNanos, temporalType } from "../../data/logical-types.ts";
+import { isNumeric } from "../../data/numbers.ts";
 import {
   checkDepth,
   Decimal,
@@ -16,9 +17,9 @@ import {
 import { DataError } from "../../errors.ts";
 
 /** An element of Parquet's schema, which lists its tree depth first. */
-export type Element = Readonly<Record<string, unknown>> & { readonly name: string };
+type Element = Readonly<Record<string, unknown>> & { readonly name: string };
 
-export interface Column {
+interface Column {
   readonly elements: readonly Element[];
   /** Converts a value to what the writer expects. Throws DataError. */
   readonly convert: (value: unknown) => unknown;
@@ -182,21 +183,26 @@ function mapType(schema: Schema, path: string, depth: number): ColumnType {
   };
 }
 
-const booleanType: ColumnType = { element: { type: "BOOLEAN" }, convert: only("boolean") };
-const floatType: ColumnType = {
-  element: { type: "FLOAT" },
-  convert(value) {
-    if (typeof value !== "number") return undefined;
-    if (!Number.isFinite(value) || Number.isFinite(Math.fround(value))) return value;
-    throw new DataError(`${value} does not fit 32 bits`);
+function float32(value: unknown): number | undefined {
+  if (typeof value !== "number") return undefined;
+  if (!Number.isFinite(value) || Number.isFinite(Math.fround(value))) return value;
+  throw new DataError(`${value} does not fit 32 bits`);
+}
+
+const plainTypes = {
+  boolean: { element: { type: "BOOLEAN" }, convert: only("boolean") },
+  int8: integerType(8),
+  int16: integerType(16),
+  int32: integerType(32),
+  int64: integerType(64),
+  float32: { element: { type: "FLOAT" }, convert: float32 },
+  float64: { element: { type: "DOUBLE" }, convert: only("number") },
+  string: { element: utf8, convert: only("string") },
+  bytes: {
+    element: { type: "BYTE_ARRAY" },
+    convert: (value) => (value instanceof Uint8Array ? value : undefined),
   },
-};
-const doubleType: ColumnType = { element: { type: "DOUBLE" }, convert: only("number") };
-const stringType: ColumnType = { element: utf8, convert: only("string") };
-const bytesType: ColumnType = {
-  element: { type: "BYTE_ARRAY" },
-  convert: (value) => (value instanceof Uint8Array ? value : undefined),
-};
+} satisfies Record<string, ColumnType>;
 
 function typeOf(schema: Schema, path: string, depth: number): ColumnType {
   if (schema.name === decimalName) return declaredDecimal(schema);
@@ -205,26 +211,10 @@ function typeOf(schema: Schema, path: string, depth: number): ColumnType {
   }
   const temporal = temporalColumnType(schema);
   if (temporal !== null) return temporal;
-  switch (schema.type) {
-    case "boolean":
-      return booleanType;
-    case "float32":
-      return floatType;
-    case "float64":
-      return doubleType;
-    case "string":
-      return stringType;
-    case "bytes":
-      return bytesType;
-    case "struct":
-      return structType(schema, path, depth);
-    case "array":
-      return listType(schema, path, depth);
-    case "map":
-      return mapType(schema, path, depth);
-    default:
-      return integerType(Number(schema.type.slice("int".length)));
-  }
+  if (schema.type === "struct") return structType(schema, path, depth);
+  if (schema.type === "array") return listType(schema, path, depth);
+  if (schema.type === "map") return mapType(schema, path, depth);
+  return plainTypes[schema.type];
 }
 
 /** Marks an error that already names its field. */
@@ -278,8 +268,8 @@ export function tableOf(schema: Schema): Table {
 function numberType(values: readonly unknown[]): ColumnType {
   const isInt64 = (value: unknown): boolean =>
     typeof value === "bigint" ? BigInt.asIntN(64, value) === value : Number.isSafeInteger(value);
-  if (values.every(isInt64)) return integerType(64);
-  if (values.every((value) => typeof value === "number")) return doubleType;
+  if (values.every(isInt64)) return plainTypes.int64;
+  if (values.every((value) => typeof value === "number")) return plainTypes.float64;
   let scale = 0;
   let wholeDigits = 0;
   for (const value of values) {
@@ -294,18 +284,16 @@ function numberType(values: readonly unknown[]): ColumnType {
 
 function inferredType(values: readonly unknown[]): ColumnType {
   const all = (test: (value: unknown) => boolean): boolean => values.every(test);
-  if (all((value) => typeof value === "string")) return stringType;
-  if (all((value) => typeof value === "boolean")) return booleanType;
-  if (all((value) => value instanceof Uint8Array)) return bytesType;
+  if (all((value) => typeof value === "string")) return plainTypes.string;
+  if (all((value) => typeof value === "boolean")) return plainTypes.boolean;
+  if (all((value) => value instanceof Uint8Array)) return plainTypes.bytes;
   if (all((value) => value instanceof Date)) {
     return {
       element: timestampElement("MILLIS", true),
       convert: (value) => BigInt((value as Date).getTime()),
     };
   }
-  if (all((value) => typeof value === "number" || typeof value === "bigint" || value instanceof Decimal)) {
-    return numberType(values);
-  }
+  if (all(isNumeric)) return numberType(values);
   // As JSON, the string "1" stays distinct from the number 1.
   return asText((value) => jsonFormText(value));
 }

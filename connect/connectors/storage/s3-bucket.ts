@@ -1,9 +1,8 @@
 // adapter: the requests of s3-source: it lists objects and unfinished uploads, and opens objects.
 import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
-import type { S3Client } from "@aws-sdk/client-s3";
 import type { ListedObject } from "./read-objects.ts";
-import { customerKeyOf, openS3, type S3Options, type S3Sdk, s3Error, statusOf } from "./s3-client.ts";
+import { type S3Connection, s3Error, statusOf } from "./s3-client.ts";
 
 /** 66 bits: a collision among the few thousand entries of an offset is negligible. */
 const hashOf = (text: string): string => createHash("sha256").update(text).digest("base64url").slice(0, 11);
@@ -16,27 +15,15 @@ export interface Upload {
   readonly startedMs: number;
 }
 
-export class S3Bucket implements Disposable {
-  /** Goes before a key in messages. */
+export class S3Bucket {
   readonly root: string;
-  readonly #options: S3Options;
-  readonly #sdk: S3Sdk;
-  readonly #client: S3Client;
-  readonly #request: { readonly abortSignal: AbortSignal };
+  readonly #s3: S3Connection;
   #serverTimeMs: number | null = null;
 
-  static async open(options: S3Options, signal: AbortSignal): Promise<S3Bucket> {
-    const { sdk, client } = await openS3(options);
-    return new S3Bucket(options, sdk, client, signal);
-  }
-
-  private constructor(options: S3Options, sdk: S3Sdk, client: S3Client, abortSignal: AbortSignal) {
-    this.root = `s3://${options["s3.bucket.name"]}/`;
-    this.#options = options;
-    this.#sdk = sdk;
-    this.#client = client;
-    this.#request = { abortSignal };
-    client.middlewareStack.add(
+  constructor(s3: S3Connection) {
+    this.root = s3.root;
+    this.#s3 = s3;
+    s3.client.middlewareStack.add(
       (next) => async (request) => {
         const result = await next(request);
         const { headers } = result.response as { headers: Record<string, string> };
@@ -45,10 +32,6 @@ export class S3Bucket implements Disposable {
       },
       { step: "deserialize", priority: "low" },
     );
-  }
-
-  get #name(): string {
-    return this.#options["s3.bucket.name"];
   }
 
   /**
@@ -60,13 +43,14 @@ export class S3Bucket implements Disposable {
 
   /** The unfinished multipart uploads, or null if the server does not allow or implement listing them. */
   async uploads(Prefix: string): Promise<{ readonly uploads: Upload[] | null; readonly timeMs: number }> {
+    const { sdk, client, request, Bucket } = this.#s3;
     const uploads: Upload[] = [];
     let timeMs: number | null = null;
     let markers = {};
     try {
       for (;;) {
-        const command = new this.#sdk.ListMultipartUploadsCommand({ Bucket: this.#name, Prefix, ...markers });
-        const page = await this.#client.send(command, this.#request);
+        const command = new sdk.ListMultipartUploadsCommand({ Bucket, Prefix, ...markers });
+        const page = await client.send(command, request);
         timeMs ??= this.nowMs;
         for (const { Key = "", Initiated } of page.Uploads ?? []) {
           uploads.push({ keyId: hashOf(Key), startedMs: Initiated?.getTime() ?? 0 });
@@ -82,10 +66,11 @@ export class S3Bucket implements Disposable {
 
   /** The objects in the order of their keys, without empty ones and the markers of folders. */
   async *objects(Prefix: string, after: string | undefined): AsyncGenerator<ListedObject> {
+    const { sdk, client, request, Bucket } = this.#s3;
     let position: object = after === undefined ? {} : { StartAfter: after };
     for (;;) {
-      const command = new this.#sdk.ListObjectsV2Command({ Bucket: this.#name, Prefix, ...position });
-      const page = await this.#client.send(command, this.#request).catch((error) => {
+      const command = new sdk.ListObjectsV2Command({ Bucket, Prefix, ...position });
+      const page = await client.send(command, request).catch((error) => {
         throw s3Error(`list ${this.root}${Prefix}`, error);
       });
       for (const { Key: key = "", ETag, LastModified, Size } of page.Contents ?? []) {
@@ -107,17 +92,14 @@ export class S3Bucket implements Disposable {
 
   /** Null if the object was deleted or replaced. The caller destroys the stream. */
   async open(Key: string, etag: string): Promise<Readable | null> {
+    const { sdk, client, request, objectOf } = this.#s3;
     const condition = etag === "" ? {} : { IfMatch: etag };
-    const input = { Bucket: this.#name, Key, ...condition, ...customerKeyOf(this.#options) };
+    const input = { ...objectOf(Key), ...condition };
     try {
-      return (await this.#client.send(new this.#sdk.GetObjectCommand(input), this.#request)).Body as Readable;
+      return (await client.send(new sdk.GetObjectCommand(input), request)).Body as Readable;
     } catch (error) {
       if ((error as Error).name === "NoSuchKey" || statusOf(error) === 412) return null;
       throw s3Error(`read ${this.root}${Key}`, error);
     }
-  }
-
-  [Symbol.dispose](): void {
-    this.#client.destroy();
   }
 }

@@ -78,12 +78,19 @@ export function customerKeyOf(options: S3Options): {
   throw new ConfigError("s3.sse.customer.key should be 32 bytes in base64.", "s3.sse.customer.key");
 }
 
-export type S3Sdk = typeof import("@aws-sdk/client-s3");
+export interface S3Connection extends Disposable {
+  readonly sdk: typeof import("@aws-sdk/client-s3");
+  readonly client: S3Client;
+  /** Goes before a key in messages. */
+  readonly root: string;
+  readonly Bucket: string;
+  /** The parameters of every request for an object. */
+  readonly objectOf: (key: string) => { Bucket: string; Key: string };
+  readonly request: { readonly abortSignal: AbortSignal };
+}
 
-/** Throws ConfigError. The caller destroys the client. */
-export async function openS3(
-  options: S3Options,
-): Promise<{ readonly sdk: S3Sdk; readonly client: S3Client }> {
+/** Throws ConfigError. */
+export async function openS3(options: S3Options, abortSignal: AbortSignal): Promise<S3Connection> {
   checkS3Options(options);
   const sdk = await optionalPackage("@aws-sdk/client-s3", () => import("@aws-sdk/client-s3"));
   const { "store.url": endpoint, "aws.access.key.id": accessKeyId } = options;
@@ -99,7 +106,18 @@ export async function openS3(
     ...(endpoint ? { endpoint } : {}),
     ...(accessKeyId && secretAccessKey ? { credentials: { accessKeyId, secretAccessKey } } : {}),
   });
-  return { sdk, client };
+  const Bucket = options["s3.bucket.name"];
+  const objectOf = (Key: string) => ({ Bucket, Key, ...customerKeyOf(options) });
+  const dispose = (): void => client.destroy();
+  return {
+    sdk,
+    client,
+    root: `s3://${Bucket}/`,
+    Bucket,
+    objectOf,
+    request: { abortSignal },
+    [Symbol.dispose]: dispose,
+  };
 }
 
 /** The HTTP status of a failed request, or 0 if there was no response. */

@@ -1,7 +1,7 @@
 // adapter: s3-sink, which writes the records of topics to files in S3.
 import { createHash } from "node:crypto";
 import { unescape as unescaped } from "node:querystring";
-import type { PutObjectCommandInput, S3Client } from "@aws-sdk/client-s3";
+import type { PutObjectCommandInput } from "@aws-sdk/client-s3";
 import { type Sink, type SinkContext, sink } from "../../connector.ts";
 import { quoted } from "../../data/quoted.ts";
 import { ConfigError } from "../../errors.ts";
@@ -13,7 +13,7 @@ import {
   checkS3Options,
   customerKeyOf,
   openS3,
-  type S3Sdk,
+  type S3Connection,
   s3Error,
   s3Options,
   statusOf,
@@ -135,27 +135,20 @@ function extraTagsOf(given: Options): [string, string][] {
 class S3Store implements FileStore {
   readonly root: string;
   readonly #context: SinkContext<Options>;
-  readonly #sdk: S3Sdk;
-  readonly #client: S3Client;
+  readonly #s3: S3Connection;
   #hasConditions = true;
   #mayLookUp = true;
 
-  constructor(context: SinkContext<Options>, sdk: S3Sdk, client: S3Client) {
-    this.root = `s3://${context.options["s3.bucket.name"]}/`;
+  constructor(context: SinkContext<Options>, s3: S3Connection) {
+    this.root = s3.root;
     this.#context = context;
-    this.#sdk = sdk;
-    this.#client = client;
-  }
-
-  #object(Key: string): { Bucket: string; Key: string } {
-    const { options: given } = this.#context;
-    return { Bucket: given["s3.bucket.name"], Key, ...customerKeyOf(given) };
+    this.#s3 = s3;
   }
 
   async stat(name: string): Promise<StoredFile | null> {
     try {
-      const command = new this.#sdk.HeadObjectCommand(this.#object(name));
-      const found = await this.#client.send(command, { abortSignal: this.#context.signal });
+      const command = new this.#s3.sdk.HeadObjectCommand(this.#s3.objectOf(name));
+      const found = await this.#s3.client.send(command, this.#s3.request);
       return {
         size: found.ContentLength ?? 0,
         writer: found.Metadata?.connector && unescaped(found.Metadata.connector),
@@ -170,8 +163,8 @@ class S3Store implements FileStore {
 
   async read(name: string): Promise<Uint8Array> {
     try {
-      const command = new this.#sdk.GetObjectCommand(this.#object(name));
-      const { Body } = await this.#client.send(command, { abortSignal: this.#context.signal });
+      const command = new this.#s3.sdk.GetObjectCommand(this.#s3.objectOf(name));
+      const { Body } = await this.#s3.client.send(command, this.#s3.request);
       return await Body!.transformToByteArray();
     } catch (error) {
       throw s3Error(`read ${this.root}${name}`, error);
@@ -179,7 +172,7 @@ class S3Store implements FileStore {
   }
 
   async write(file: OutputFile, content: Uint8Array, mayReplace: boolean): Promise<boolean> {
-    const { options: given, signal, connector } = this.#context;
+    const { options: given, connector } = this.#context;
     const { name, firstOffset: startOffset, lastOffset: endOffset, recordCount } = file;
     const tags = [...Object.entries({ startOffset, endOffset, recordCount }), ...extraTagsOf(given)];
     const Tagging = tags.map((pair) => pair.map(encodeURIComponent).join("=")).join("&");
@@ -190,10 +183,10 @@ class S3Store implements FileStore {
           "s3:ListBucket, or set behavior.on.existing.files=overwrite.",
       );
     }
-    const command = new this.#sdk.PutObjectCommand({
+    const command = new this.#s3.sdk.PutObjectCommand({
       ...protectionOf(given),
       ...(given["s3.object.tagging"] ? { Tagging } : {}),
-      ...this.#object(name),
+      ...this.#s3.objectOf(name),
       ...(isConditional ? { IfNoneMatch: "*" } : {}),
       Metadata: { connector: encodeURIComponent(connector) },
       Body: content,
@@ -201,7 +194,7 @@ class S3Store implements FileStore {
       ContentMD5: createHash("md5").update(content).digest("base64"),
     });
     try {
-      await this.#client.send(command, { abortSignal: signal });
+      await this.#s3.client.send(command, this.#s3.request);
       return true;
     } catch (error) {
       if (statusOf(error) === 412) return false;
@@ -213,7 +206,7 @@ class S3Store implements FileStore {
   }
 
   [Symbol.dispose](): void {
-    this.#client.destroy();
+    this.#s3[Symbol.dispose]();
   }
 }
 
@@ -233,8 +226,8 @@ export const s3Sink: Sink = sink({
   check: (context) => problemsOf(() => checkedLayout(context.options)),
   async open(context) {
     const layout = checkedLayout(context.options);
-    const { sdk, client } = await openS3(context.options);
-    return new StorageWriter(context, layout, new S3Store(context, sdk, client));
+    const s3 = await openS3(context.options, context.signal);
+    return new StorageWriter(context, layout, new S3Store(context, s3));
   },
   explain: (records, context) =>
     layoutOf(context.options).explain(records, `s3://${context.options["s3.bucket.name"]}/`),

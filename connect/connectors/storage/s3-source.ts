@@ -23,7 +23,7 @@ import {
   visit,
 } from "./read-objects.ts";
 import { S3Bucket } from "./s3-bucket.ts";
-import { checkS3Options, s3Error, s3Options } from "./s3-client.ts";
+import { checkS3Options, openS3, s3Error, s3Options } from "./s3-client.ts";
 
 const anyFolders = ignored("All objects are read, whatever their folders are called.");
 const ownBatches = ignored("One task streams the objects one after the other.");
@@ -75,11 +75,6 @@ type Options = OptionsOf<typeof options>;
 type Context = SourceContext<Options, ObjectOffset>;
 type Records = SourceRecord<ObjectOffset>[];
 
-/** The files of keys and headers that s3-sink writes beside those of values. */
-function keysOrHeadersPattern(delimiter: string): RegExp {
-  return new RegExp(`(?:${RegExp.escape(delimiter)}\\d+){2}\\.(?:keys|headers)\\.\\w+(?:\\.gz)?$`);
-}
-
 /** Which objects are read, where they go, and how. */
 interface Selection {
   readonly prefix: string;
@@ -111,7 +106,9 @@ function selectionOf(given: Options): Selection {
     );
   }
   const routed = routesOf(given);
-  const keysOrHeaders = keysOrHeadersPattern(given["file.delim"]);
+  // The files of keys and headers that s3-sink writes beside those of values.
+  const delimiter = RegExp.escape(given["file.delim"]);
+  const keysOrHeaders = new RegExp(`(?:${delimiter}\\d+){2}\\.(?:keys|headers)\\.\\w+(?:\\.gz)?$`);
   const folder = given["topics.dir"];
   // For topics that are named after folders, "topics" must not match "topics-old/".
   const prefix = routed !== null || folder === "" || folder.endsWith("/") ? folder : `${folder}/`;
@@ -209,12 +206,8 @@ async function withSweep(
   if (uploads === null) context.warn(`${risk} Grant s3:ListBucketMultipartUploads.`);
   if (slow.length > uploadsMax)
     context.warn(`${risk} Abort the abandoned uploads: there are over ${uploadsMax}.`);
-  const newest = slow.sort((a, b) => b.startedMs - a.startedMs).slice(0, uploadsMax);
-  return startSweep(
-    offset,
-    horizonMs,
-    newest.map(({ keyId }) => keyId),
-  );
+  const keyIds = slow.sort((a, b) => b.startedMs - a.startedMs).map(({ keyId }) => keyId);
+  return startSweep(offset, horizonMs, keyIds.slice(0, uploadsMax));
 }
 
 async function startingOffset(
@@ -280,14 +273,11 @@ export const s3Source: Source = source({
   ],
   async *read(context) {
     const selection = selectionOf(context.options);
-    using bucket = await S3Bucket.open(context.options, context.signal);
+    using s3 = await openS3(context.options, context.signal);
+    const bucket = new S3Bucket(s3);
     let offset = yield* readObject(context, bucket, selection, await startingOffset(context, bucket));
     if (offset.sweep !== undefined) offset = yield* finishSweep(context, bucket, selection, offset);
-    yield* finishSweep(
-      context,
-      bucket,
-      selection,
-      await withSweep(context, bucket, selection.prefix, offset),
-    );
+    offset = await withSweep(context, bucket, selection.prefix, offset);
+    yield* finishSweep(context, bucket, selection, offset);
   },
 });

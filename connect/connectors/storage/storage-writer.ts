@@ -48,10 +48,7 @@ export class StorageWriter implements SinkWriter {
     this.#context = context;
     this.#layout = layout;
     this.#store = store;
-    if (layout.hasGzippedParquet) {
-      context.warn("Query engines cannot read .parquet.gz files. Use parquet.codec to compress Parquet.");
-    }
-    if (layout.hasUngzippedAvro) context.warn("Avro files are not gzipped. Use avro.codec to compress them.");
+    for (const warning of layout.warnings) context.warn(warning);
   }
 
   #partitionOf(topic: string, partition: number, note?: string): Partition {
