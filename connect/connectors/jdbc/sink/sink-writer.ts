@@ -58,16 +58,11 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   async open(): Promise<this> {
-    try {
-      await this.#connected(async ({ database }) => await this.#offsets?.prepare(database));
-      return this;
-    } catch (error) {
-      await this[Symbol.asyncDispose]();
-      throw error;
-    }
+    await this.#connected(async ({ database }) => await this.#offsets?.prepare(database));
+    return this;
   }
 
-  /** Reconnects if the last call ended with a transient error. */
+  /** Closes a connection whose first use fails, or that meets a transient error. The next call reconnects. */
   async #connected<T>(work: (writer: RowWriter) => Promise<T>): Promise<T> {
     const isNew = this.#writer === null;
     const writer = this.#writer ?? new RowWriter(await this.#connect(), this.#settings, this.#context.warn);

@@ -59,10 +59,8 @@ export class CommitWaiter implements Disposable {
     if (open === "hidden") return false;
     // A transaction that is prepared meanwhile reappears under another id.
     const latest = await this.#untilGone(open, list);
-    await this.#untilGone(
-      latest.filter(({ isPrepared }) => isPrepared),
-      list,
-    );
+    const prepared = latest.filter(({ isPrepared }) => isPrepared);
+    await this.#untilGone(prepared, list);
     this.resumed();
     return true;
   }

@@ -133,9 +133,8 @@ async function partitions(caller: Caller): Promise<SourcePartition[]> {
   const found = tables.map((table) => ({ protocol: "1", table: tableText(table) }));
   const absent = `the table ${missing.join(", ")} does not exist, or is hidden from the user`;
   if (missing.length > 0) return [...found, { waiting: absent }];
-  return found.length > 0
-    ? found
-    : [{ waiting: "no table that the user can read matches the configuration" }];
+  if (found.length > 0) return found;
+  return [{ waiting: "no table that the user can read matches the configuration" }];
 }
 
 /** The Java connectors leave out PostgreSQL's database, and their oldest versions the schema too. */
