@@ -7,11 +7,11 @@ import { integerBits, isFloatType, isNumeric, type Numeric, roundToFloat32 } fro
 import { quoted } from "../data/quoted.ts";
 import { Decimal, exactNumber, kindOf, type Schema } from "../data/schema.ts";
 import { isStructured, valueText } from "../data/value-text.ts";
-import { ConfigError, DataError } from "../errors.ts";
+import { DataError } from "../errors.ts";
 import { text } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
-import { entriesOf, fieldsOf, replacesNull, SchemaCache, withFields, withMissing } from "./field-entries.ts";
-import { forParts } from "./transform-type.ts";
+import { changeFields, fieldEditor, replacesNull, SchemaCache } from "./field-entries.ts";
+import { forParts, invalidValue } from "./transform-type.ts";
 
 const targets = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"] as const;
 type Target = (typeof targets)[number];
@@ -84,7 +84,7 @@ function castSchema(schema: Schema, to: Target): Schema {
 /** The type of the whole key or value, or the types of fields. */
 function parseSpec(spec: string): Target | ReadonlyMap<string, Target> {
   const refuse = (reason: string): never => {
-    throw new ConfigError(`Invalid value ${spec} for configuration spec: ${reason}`, "spec");
+    throw invalidValue(spec, "spec", reason);
   };
   const parseType = (name: string): Target =>
     targets.find((target) => target === name.trim().toLowerCase()) ??
@@ -107,23 +107,20 @@ export const castTypes = forParts(
   },
   (options, part) => {
     const spec = parseSpec(options.spec);
+    if (typeof spec !== "string") {
+      return fieldEditor(options, part, "cast types", (entries, struct) =>
+        changeFields(struct, entries, [...spec.keys()], ({ name, schema, value }) => ({
+          value: castValue(schema, value, spec.get(name)!),
+          schema: schema && castSchema(schema, spec.get(name)!),
+        })),
+      );
+    }
     const cache = new SchemaCache();
     return (record) => {
-      const schema = schemaOf(record, part);
       if (record[part] === null) return record;
-      if (typeof spec === "string") {
-        const cast = schema && cache.of(schema, () => castSchema(schema, spec));
-        return withPart(record, part, cast, castValue(schema, record[part], spec));
-      }
-      const fields = fieldsOf(record, part, "cast types");
-      const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
-      const cast = withMissing(schema, entries, spec.keys()).map((entry) => {
-        const to = spec.get(entry.name);
-        if (to === undefined) return entry;
-        const value = castValue(entry.schema, entry.value, to);
-        return { name: entry.name, schema: entry.schema && castSchema(entry.schema, to), value };
-      });
-      return withFields(record, part, cache, cast);
+      const schema = schemaOf(record, part);
+      const cast = schema && cache.of(schema, () => castSchema(schema, spec));
+      return withPart(record, part, cast, castValue(schema, record[part], spec));
     };
   },
 );

@@ -180,7 +180,9 @@ describe("EventRouter", () => {
     const config = { "table.field.event.timestamp": "n" };
     const seconds = event("c", { n: 1_700_000_000 });
     expect(() => route(config, seconds)).toThrow(/set table\.field\.event\.timestamp\.unit/);
-    expect(route({ ...config, "table.field.event.timestamp.unit": "s" }, seconds)!.timestamp).toBe(1.7e12);
+    expect(route({ ...config, "table.field.event.timestamp.unit": "seconds" }, seconds)!.timestamp).toBe(
+      1.7e12,
+    );
     expect(route(config, event("c", { n: 1.7e12 }))!.timestamp).toBe(1.7e12);
   });
 

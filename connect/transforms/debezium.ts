@@ -1,13 +1,14 @@
 // core: Debezium's ExtractNewRecordState and outbox EventRouter transforms.
-import { floorDivide, tryParseTimestamp } from "../data/calendar.ts";
+import { canOnlyBeMillis, floorDivide, tryParseTimestamp } from "../data/calendar.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { temporalNanos } from "../data/logical-types.ts";
 import { quoted } from "../data/quoted.ts";
 import { asOptional, getField, isObject, kindOf, type Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
+import { unitNanos, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { flag, ignored, list, type Option, type OptionsOf, oneOf, text } from "../options.ts";
-import { type ConnectRecord, type Header, type PartName, schemaOf, withPart } from "../record.ts";
+import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
 import {
   entriesOf,
   type FieldEntry,
@@ -38,6 +39,11 @@ function entryOf(schema: Schema | null, fields: unknown, name: string): FieldEnt
   return own === null && value === undefined ? undefined : { name, schema: own, value: value ?? null };
 }
 
+function withHeaders<R extends ConnectRecord>(record: R, entries: readonly FieldEntry[]): R {
+  const added = entries.map(({ name, schema, value }) => ({ key: name, schema, value }));
+  return { ...record, headers: [...record.headers, ...added] };
+}
+
 /** An option whose absence differs in meaning from all of its values. */
 const unset = <T>(option: Option<T>): Option<T | null> => ({
   ...option,
@@ -52,7 +58,11 @@ interface FieldReference {
 }
 
 /** Parses `op`, `lsn`, `source.ts_ms` or `table:origin`. */
-function referenceOf(item: string, prefix: string, option: string): FieldReference {
+function referenceOf(
+  item: string,
+  options: UnwrapOptions,
+  option: `add.${"fields" | "headers"}`,
+): FieldReference {
   const [, struct, field, alias] = /^(?:([^.:]+)\.)?([^.:]+)(?::([^:]+))?$/.exec(item) ?? [];
   if (field === undefined) {
     throw new ConfigError(`${option} has ${quoted(item)}; expected [struct.]field[:name]`, option);
@@ -62,7 +72,7 @@ function referenceOf(item: string, prefix: string, option: string): FieldReferen
   return {
     struct: struct ?? implied,
     field,
-    name: prefix + (alias ?? (struct ? `${struct}_${field}` : field)),
+    name: options[`${option}.prefix`] + (alias ?? (struct ? `${struct}_${field}` : field)),
   };
 }
 
@@ -103,7 +113,7 @@ const unwrapOptions = {
   "delete.handling.mode": unset(
     oneOf("Deprecated. What a delete event becomes; none is a tombstone.", ["none", ...deleteModes], "drop"),
   ),
-  "drop.tombstones": unset(flag("Deprecated. Drop the tombstones that follow delete events.", true)),
+  "drop.tombstones": flag("Deprecated. Drop the tombstones that follow delete events.", null),
   "drop.truncates": flag("Drop truncate events, which no row can express, instead of stopping.", false),
   "add.fields": list("Fields of the event to add to the row, such as op,table,source.ts_ms:time.", []),
   "add.headers": list("Fields of the event to add as headers.", []),
@@ -117,14 +127,10 @@ const unwrapOptions = {
 };
 
 type UnwrapOptions = OptionsOf<typeof unwrapOptions>;
-
-interface DeleteHandling {
-  readonly deletes: "drop" | "rewrite" | "tombstone";
-  readonly keepsTombstones: boolean;
-}
+type Deletes = "drop" | "rewrite" | "tombstone";
 
 /** The two deprecated options apply only if the current one is not set. */
-function deleteHandling(options: UnwrapOptions): DeleteHandling {
+function deleteHandling(options: UnwrapOptions): { deletes: Deletes; keepsTombstones: boolean } {
   const current = options["delete.tombstone.handling.mode"];
   const dropsTombstones = current === null ? options["drop.tombstones"] : null;
   const mode =
@@ -136,12 +142,10 @@ function deleteHandling(options: UnwrapOptions): DeleteHandling {
 }
 
 function withoutListedFields<R extends ConnectRecord>(record: R, options: UnwrapOptions): R {
-  const listed = record.headers.find(({ key }) => key === options["drop.fields.header.name"])?.value ?? [];
-  if (!Array.isArray(listed)) {
-    throw new DataError(
-      `the header ${options["drop.fields.header.name"]} must be a list, but is ${kindOf(listed)}`,
-    );
-  }
+  const header = options["drop.fields.header.name"];
+  const listed = record.headers.find(({ key }) => key === header)?.value ?? [];
+  if (!Array.isArray(listed))
+    throw new DataError(`the header ${header} must be a list, but is ${kindOf(listed)}`);
   const without = (from: R, part: PartName): R => {
     const schema = schemaOf(from, part);
     const fields = from[part];
@@ -164,29 +168,15 @@ function topicIn(row: Fields, field: string): string {
 
 const extractNewRecordState = transform(unwrapOptions, (options) => {
   const { deletes, keepsTombstones } = deleteHandling(options);
-  const fields = options["add.fields"].map((item) =>
-    referenceOf(item, options["add.fields.prefix"], "add.fields"),
-  );
-  const headers = options["add.headers"].map((item) =>
-    referenceOf(item, options["add.headers.prefix"], "add.headers"),
-  );
+  const fields = options["add.fields"].map((item) => referenceOf(item, options, "add.fields"));
+  const headers = options["add.headers"].map((item) => referenceOf(item, options, "add.headers"));
+  const tombstoneHeaders = headers
+    .filter(({ field }) => field === "op")
+    .map(({ name }): FieldEntry => ({ name, schema: { type: "string" }, value: "d" }));
   const routeField = options["route.by.field"];
   const schemas = new SchemaCache();
-  const withHeaders = <R extends ConnectRecord>(record: R, added: readonly FieldEntry[]): R => ({
-    ...record,
-    headers: [...record.headers, ...added.map(({ name, schema, value }) => ({ key: name, schema, value }))],
-  });
   return (record) => {
-    if (record.value === null) {
-      const added = headers.filter(({ field }) => field === "op");
-      const schema: Schema = { type: "string" };
-      return keepsTombstones
-        ? withHeaders(
-            record,
-            added.map(({ name }) => ({ name, schema, value: "d" })),
-          )
-        : null;
-    }
+    if (record.value === null) return keepsTombstones ? withHeaders(record, tombstoneHeaders) : null;
     const envelope = envelopeOf(record);
     if (envelope === null) return record;
     const { valueSchema } = record;
@@ -223,9 +213,7 @@ const routerOptions = {
   "table.field.event.key": text("The column that becomes the key.", "aggregateid"),
   "table.field.event.payload": text("The column that becomes the value.", "payload"),
   "table.field.event.timestamp": text("The column that becomes the record's timestamp.", null),
-  "table.field.event.timestamp.unit": unset(
-    oneOf("The unit of that column if it is a plain number.", ["s", "ms", "us", "ns"], "ms"),
-  ),
+  "table.field.event.timestamp.unit": unixUnit("The unit of that column if it is a plain number."),
   "table.field.event.schema.version": text("The column with the version of the envelope's schema.", null),
   "table.fields.additional.placement": list(
     "Further columns, as column:header[:name], column:envelope[:name] or column:partition.",
@@ -306,26 +294,26 @@ function expanded(payload: FieldEntry, options: RouterOptions): FieldEntry {
   }
 }
 
-const nanosPer = { s: 1_000_000_000n, ms: 1_000_000n, us: 1_000n, ns: 1n };
-
 /** A number without a logical type counts milliseconds, as in Debezium, unless its unit is given. */
-function timestampIn({ name, schema, value }: FieldEntry, options: RouterOptions): number | null {
-  if (value === null) return null;
+function timestampIn(column: FieldEntry | null, options: RouterOptions): number | null {
+  if (column?.value == null) return null;
+  const { name, schema, value } = column;
   const nanos = temporalNanos(value, schema) ?? (typeof value === "string" ? tryParseTimestamp(value) : null);
-  if (nanos !== null) return Number(floorDivide(nanos, nanosPer.ms));
+  if (nanos !== null) return Number(floorDivide(nanos, 1_000_000n));
   if (typeof value !== "bigint" && !Number.isInteger(value)) {
     throw new DataError(`the column ${quoted(name)} holds neither a timestamp nor an integer`);
   }
   const option = "table.field.event.timestamp.unit";
-  const ms = Number(floorDivide(BigInt(value as number) * nanosPer[options[option] ?? "ms"], nanosPer.ms));
-  if (options[option] !== null || (ms >= 1e11 && ms < 1e14)) return ms;
+  const unit = options[option] ?? (canOnlyBeMillis(Number(value)) ? "milliseconds" : null);
+  if (unit) return Number(floorDivide(BigInt(value as number) * unitNanos(0, unit, option), 1_000_000n));
   const problem = `as milliseconds, the column ${quoted(name)} is not between the years 1973 and 5138`;
   throw new ConfigError(`${problem}; set ${option} on EventRouter`, option);
 }
 
-function integerIn({ name, value }: FieldEntry): number | null {
-  if (value === null || Number.isInteger(value)) return value as number | null;
-  throw new DataError(`the column ${quoted(name)} must be an integer, but is ${kindOf(value)}`);
+function integerIn(column: FieldEntry | null): number | null {
+  if (column?.value == null) return null;
+  if (Number.isInteger(column.value)) return column.value as number;
+  throw new DataError(`the column ${quoted(column.name)} must be an integer, but is ${kindOf(column.value)}`);
 }
 
 /** Only REPLICA IDENTITY FULL shows that an update has left the event alone, as when it marks the row. */
@@ -357,18 +345,18 @@ const eventRouter = transform(routerOptions, (options, warn) => {
     const row = envelope === null ? record.value : envelope.after;
     const schema = envelope === null ? record.valueSchema : fieldSchema(record.valueSchema, "after");
     if (envelope === null && entryOf(schema, row, options["route.by.field"]) === undefined) return record;
-    const column = (name: string, option: string): FieldEntry => {
+    const column = (option: keyof RouterOptions, name = String(options[option])): FieldEntry => {
       const entry = entryOf(schema, row, name);
       if (entry !== undefined) return entry;
       // An outbox need not have an id or a key, unless the configuration names one.
       if (name === "id" || name === "aggregateid") return { name, schema: null, value: null };
       throw new DataError(`the outbox row has no column ${quoted(name)}; check ${option}`);
     };
-    const routedBy = column(options["route.by.field"], "route.by.field");
+    const routedBy = column("route.by.field");
     if (routedBy.value === null)
       throw new DataError(`the column ${quoted(routedBy.name)} is null, so there is no topic`);
     const routeValue = String(routedBy.value);
-    const given = column(options["table.field.event.payload"], "table.field.event.payload");
+    const given = column("table.field.event.payload");
     const payload = options["table.expand.json.payload"] ? expanded(given, options) : given;
     const placed = (wanted: string): FieldEntry[] =>
       placements
@@ -377,27 +365,24 @@ const eventRouter = transform(routerOptions, (options, warn) => {
           (each) =>
             options["table.field.additional.missing"] === "error" || entryOf(schema, row, each.column),
         )
-        .map((each) => ({ ...column(each.column, "table.fields.additional.placement"), name: each.name }));
-    const id = { ...column(options["table.field.event.id"], "table.field.event.id"), name: "id" };
-    const key = column(options["table.field.event.key"], "table.field.event.key");
-    const timeColumn = options["table.field.event.timestamp"];
-    const time = timeColumn ? timestampIn(column(timeColumn, "table.field.event.timestamp"), options) : null;
+        .map((each) => ({ ...column("table.fields.additional.placement", each.column), name: each.name }));
+    const id = { ...column("table.field.event.id"), name: "id" };
+    const key = column("table.field.event.key");
+    const optional = (option: keyof RouterOptions): FieldEntry | null =>
+      options[option] ? column(option) : null;
+    const time = timestampIn(optional("table.field.event.timestamp"), options);
     let value: Omit<FieldEntry, "name"> = payload;
     if (options["route.tombstone.on.empty.payload"] && String(given.value ?? "").trim() === "") {
       value = { schema: null, value: null };
     } else if (placements.some(({ place }) => place === "envelope")) {
       const entries = [{ ...payload, name: "payload" }, ...placed("envelope")];
-      const versionColumn = options["table.field.event.schema.version"];
-      const version = versionColumn
-        ? integerIn(column(versionColumn, "table.field.event.schema.version"))
-        : null;
+      const version = integerIn(optional("table.field.event.schema.version"));
       const name = schema?.name?.replace(/[^.]*$/, (last) => `${routeValue}.${last}`) ?? routeValue;
       const base = { name, ...(version === null ? {} : { version }) };
       value = { schema: payload.schema && structOf(base, entries), value: objectOf(entries) };
     }
-    const headers = [id, ...placed("header")].map(({ name, ...data }): Header => ({ key: name, ...data }));
     return {
-      ...record,
+      ...withHeaders(record, [id, ...placed("header")]),
       topic: pattern.test(routeValue) ? route(routeValue) : routeValue,
       partition: placed("partition").map(integerIn).at(-1) ?? null,
       timestamp: time ?? (typeof envelope?.ts_ms === "number" ? envelope.ts_ms : record.timestamp),
@@ -405,7 +390,6 @@ const eventRouter = transform(routerOptions, (options, warn) => {
       keySchema: key.value === null ? null : key.schema,
       value: value.value,
       valueSchema: value.value === null ? null : value.schema,
-      headers: [...record.headers, ...headers],
     };
   };
 });

@@ -2,8 +2,8 @@
 import { quoted } from "../data/quoted.ts";
 import { getField, isObject, kindOf, type Schema, setField } from "../data/schema.ts";
 import { DataError } from "../errors.ts";
-import { flag } from "../options.ts";
-import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
+import { flag, type OptionsOf } from "../options.ts";
+import { type ConnectRecord, type PartName, schemaOf, type Transform, withPart } from "../record.ts";
 
 export const replacesNull = {
   "replace.null.with.default": flag("With true, null is replaced with the default value of its field.", null),
@@ -58,15 +58,16 @@ export function entriesOf(schema: Schema | null, fields: Fields, usesDefaults: b
   }));
 }
 
-/** Without a schema, Kafka's transforms add the fields that they were asked to change, as null. */
-export function withMissing(
+/** Applies `change` to the named fields. Without a schema, Kafka's transforms add missing ones as null. */
+export function changeFields(
   schema: Schema | null,
-  entries: FieldEntry[],
-  names: Iterable<string>,
+  entries: readonly FieldEntry[],
+  names: readonly string[],
+  change: (entry: FieldEntry) => Partial<FieldEntry>,
 ): FieldEntry[] {
-  if (schema !== null) return entries;
-  const missing = [...names].filter((name) => !entries.some((entry) => entry.name === name));
-  return [...entries, ...missing.map((name) => ({ name, schema: null, value: null }))];
+  const missing = schema === null ? names.filter((name) => !entries.some((each) => each.name === name)) : [];
+  const all = [...entries, ...missing.map((name) => ({ name, schema: null, value: null }))];
+  return all.map((entry) => (names.includes(entry.name) ? { ...entry, ...change(entry) } : entry));
 }
 
 export function objectOf(entries: readonly FieldEntry[]): Fields {
@@ -80,12 +81,8 @@ export class SchemaCache {
   readonly #derived = new WeakMap<Schema, Schema>();
 
   of(source: Schema, derive: () => Schema): Schema {
-    let schema = this.#derived.get(source);
-    if (schema === undefined) {
-      schema = derive();
-      this.#derived.set(source, schema);
-    }
-    return schema;
+    if (!this.#derived.has(source)) this.#derived.set(source, derive());
+    return this.#derived.get(source)!;
   }
 }
 
@@ -111,4 +108,20 @@ export function withFields<R extends ConnectRecord>(
   const before = schemaOf(record, part);
   const schema = before?.type === "struct" ? cache.of(before, () => structOf(before, entries)) : null;
   return withPart(record, part, schema, objectOf(entries));
+}
+
+/** A transform that replaces the fields of a key or value with the result of `edit`, and lets null pass. */
+export function fieldEditor(
+  options: OptionsOf<typeof replacesNull>,
+  part: PartName,
+  purpose: string,
+  edit: (entries: FieldEntry[], schema: Schema | null, record: ConnectRecord) => readonly FieldEntry[],
+): Transform {
+  const cache = new SchemaCache();
+  return (record) => {
+    if (record[part] === null) return record;
+    const schema = schemaOf(record, part);
+    const entries = entriesOf(schema, fieldsOf(record, part, purpose), options["replace.null.with.default"]);
+    return withFields(record, part, cache, edit(entries, schema, record));
+  };
 }

@@ -2,19 +2,18 @@
 import { debezium } from "../data/logical-types.ts";
 import { checkDepth, getField, isObject, kindOf, type Schema, timestampSchema } from "../data/schema.ts";
 import { ConfigError, DataError } from "../errors.ts";
-import { list, oneOf, text } from "../options.ts";
+import { list, type OptionsOf, oneOf, text } from "../options.ts";
 import { type ConnectRecord, schemaOf, withPart } from "../record.ts";
 import {
   entriesOf,
   type FieldEntry,
-  type Fields,
+  fieldEditor,
   fieldsOf,
   fieldValue,
   objectOf,
   replacesNull,
   SchemaCache,
   structOf,
-  withFields,
 } from "./field-entries.ts";
 import { forParts, transform } from "./transform-type.ts";
 
@@ -73,12 +72,8 @@ const hoistFieldTypes = forParts(
     return (record) => {
       const schema = schemaOf(record, part);
       const entries = [{ name: field, schema, value: record[part] }];
-      return withPart(
-        record,
-        part,
-        schema && cache.of(schema, () => structOf({}, entries)),
-        objectOf(entries),
-      );
+      const struct = schema && cache.of(schema, () => structOf({}, entries));
+      return withPart(record, part, struct, objectOf(entries));
     };
   },
 );
@@ -132,21 +127,19 @@ const insertFieldTypes = forParts(
     if (options["static.field"] === null && options["static.value"] !== null) {
       warn("static.value", "has no effect without static.field.");
     }
-    const cache = new SchemaCache();
-    return (record) => {
-      if (record[part] === null) return record;
-      const schema = schemaOf(record, part);
-      const fields = fieldsOf(record, part, "field insertion");
+    return fieldEditor(options, part, "field insertion", (entries, schema, record) => {
       const added = insertions
         .map(({ name, schema: own, valueOf: read }) => ({ name, schema: own, value: read(record) }))
         .filter(({ value }) => schema !== null || value !== null);
-      const kept = entriesOf(schema, fields, options["replace.null.with.default"]).filter(
-        ({ name }) => !added.some((entry) => entry.name === name),
-      );
-      return withFields(record, part, cache, [...kept, ...added]);
-    };
+      return [...entries.filter(({ name }) => !added.some((entry) => entry.name === name)), ...added];
+    });
   },
 );
+
+const flattenOptions = {
+  delimiter: text("The separator between the names of nested fields.", "."),
+  ...replacesNull,
+};
 
 /** What the fields of a nested struct inherit from the structs around it. */
 interface Parent {
@@ -156,66 +149,43 @@ interface Parent {
   readonly depth: number;
 }
 
-class Flattener {
-  readonly entries: FieldEntry[] = [];
-  readonly #delimiter: string;
-  readonly #usesDefaults: boolean | null;
-
-  constructor(delimiter: string, usesDefaults: boolean | null) {
-    this.#delimiter = delimiter;
-    this.#usesDefaults = usesDefaults;
-  }
-
-  /** `fields` is null for a struct that is null. */
-  add(struct: Schema | null, fields: Fields | null, parent: Parent): void {
-    checkDepth(parent.depth);
-    for (const { name, schema, value } of entriesOf(
-      struct,
-      fields ?? {},
-      fields !== null && this.#usesDefaults,
-    )) {
-      const path = parent.prefix + name;
-      if (schema?.type === "map") {
-        throw new DataError(
-          `Flatten transformation does not support MAP for record with schemas (for field ${path}).`,
-        );
-      }
-      const isOptional = parent.isOptional || schema?.optional === true;
-      const defaults =
-        schema?.default ?? (isObject(parent.defaults) ? getField(parent.defaults, name) : null);
-      const isNested = schema === null ? isObject(value) : schema.type === "struct";
-      if (isNested && schema?.name !== debezium.variableScaleDecimal.name) {
-        const inner = { prefix: path + this.#delimiter, isOptional, defaults, depth: parent.depth + 1 };
-        this.add(schema, isObject(value) ? value : null, inner);
-        continue;
-      }
-      const inherited = {
-        ...(isOptional ? { optional: true } : {}),
-        ...(defaults === null || defaults === undefined ? {} : { default: defaults }),
-      };
-      this.entries.push({ name: path, schema: schema && { ...schema, ...inherited }, value });
+function flattened(
+  entries: readonly FieldEntry[],
+  parent: Parent,
+  options: OptionsOf<typeof flattenOptions>,
+): FieldEntry[] {
+  checkDepth(parent.depth);
+  return entries.flatMap(({ name, schema, value }) => {
+    const path = parent.prefix + name;
+    if (schema?.type === "map") {
+      throw new DataError(
+        `Flatten transformation does not support MAP for record with schemas (for field ${path}).`,
+      );
     }
-  }
+    const isOptional = parent.isOptional || schema?.optional === true;
+    const defaults = schema?.default ?? (isObject(parent.defaults) ? getField(parent.defaults, name) : null);
+    const isNested = schema === null ? isObject(value) : schema.type === "struct";
+    if (isNested && schema?.name !== debezium.variableScaleDecimal.name) {
+      // The fields of a struct that is null do not get their defaults.
+      const inner = isObject(value)
+        ? entriesOf(schema, value, options["replace.null.with.default"])
+        : entriesOf(schema, {}, false);
+      const prefix = path + options.delimiter;
+      return flattened(inner, { prefix, isOptional, defaults, depth: parent.depth + 1 }, options);
+    }
+    const inherited = {
+      ...(isOptional && { optional: true }),
+      ...(defaults != null && { default: defaults }),
+    };
+    return { name: path, schema: schema && { ...schema, ...inherited }, value };
+  });
 }
 
-const flattenTypes = forParts(
-  "Flatten",
-  { delimiter: text("The separator between the names of nested fields.", "."), ...replacesNull },
-  (options, part) => {
-    const cache = new SchemaCache();
-    return (record) => {
-      if (record[part] === null) return record;
-      const schema = schemaOf(record, part);
-      const flattener = new Flattener(options.delimiter, options["replace.null.with.default"]);
-      flattener.add(schema, fieldsOf(record, part, "flattening"), {
-        prefix: "",
-        isOptional: schema?.optional === true,
-        defaults: schema?.default,
-        depth: 0,
-      });
-      return withFields(record, part, cache, flattener.entries);
-    };
-  },
+const flattenTypes = forParts("Flatten", flattenOptions, (options, part) =>
+  fieldEditor(options, part, "flattening", (entries, schema) => {
+    const root = { prefix: "", isOptional: schema?.optional === true, defaults: schema?.default, depth: 0 };
+    return flattened(entries, root, options);
+  }),
 );
 
 const valueToKey = transform(
@@ -230,18 +200,11 @@ const valueToKey = transform(
       const entries = names.map((name): FieldEntry => {
         const schema = struct && fieldSchema(struct, name);
         if (schema === undefined) throw new DataError(`Field does not exist: ${name}`);
-        return {
-          name,
-          schema,
-          value: fieldValue(fields, name, schema, options["replace.null.with.default"]),
-        };
+        const value = fieldValue(fields, name, schema, options["replace.null.with.default"]);
+        return { name, schema, value };
       });
-      return withPart(
-        record,
-        "key",
-        struct && cache.of(struct, () => structOf({}, entries)),
-        objectOf(entries),
-      );
+      const keySchema = struct && cache.of(struct, () => structOf({}, entries));
+      return withPart(record, "key", keySchema, objectOf(entries));
     };
   },
 );

@@ -1,20 +1,27 @@
 // core: Java's regular expressions, for the patterns in users' configurations. JavaScript's own differ in
 // syntax and can backtrack for hours, and re2js lacks the lookarounds that topic patterns often use.
 import { quoted } from "../data/quoted.ts";
-import { ConfigError } from "../errors.ts";
-import { capturedBy, type Match, PatternMatcher } from "./pattern-matcher.ts";
+import type { ConfigError } from "../errors.ts";
+import { type Match, PatternMatcher } from "./pattern-matcher.ts";
 import { type PatternTree, parsePattern } from "./pattern-syntax.ts";
+import { invalidValue } from "./transform-type.ts";
 
 const lengthMax = 20_000;
 
 const codePoints = (text: string): number[] => Array.from(text, (char) => char.codePointAt(0)!);
 const textOf = (codes: readonly number[]): string => codes.map((code) => String.fromCodePoint(code)).join("");
 
+/** Undefined if the group did not take part. Group 0 is the whole match. */
+function captured({ end, captures }: Match, group: number, text: readonly number[]): string | undefined {
+  const [from, to] = group === 0 ? [0, end] : captures.slice(3 * group);
+  return from! < 0 ? undefined : textOf(text.slice(from, to));
+}
+
 /**
  * A pattern that matches only whole strings, like Java's `Matcher.matches`. It is a RegExp so that a consumer
  * can subscribe to it, but `source` is in Java's syntax: do not compile that again.
  */
-export class JavaPattern extends RegExp {
+class JavaPattern extends RegExp {
   readonly #pattern: string;
   readonly #option: string;
   readonly #tree: PatternTree;
@@ -59,10 +66,7 @@ export class JavaPattern extends RegExp {
     const text = codePoints(input);
     const match = this.#match(text, true);
     if (match === null) return null;
-    const captures = Array.from({ length: this.#tree.groupCount + 1 }, (_, index) => {
-      const codes = capturedBy(match, index, text);
-      return codes === null ? undefined : textOf(codes);
-    });
+    const captures = Array.from({ length: this.#tree.groupCount + 1 }, (_, at) => captured(match, at, text));
     const groups = Object.fromEntries(
       [...this.#tree.groupNames].map(([name, index]) => [name, captures[index]]),
     );
@@ -79,9 +83,7 @@ export class JavaPattern extends RegExp {
       const text = codePoints(input);
       const match = this.#match(text, false);
       if (match === null) return input;
-      const filled = parts.map((part) =>
-        typeof part === "string" ? part : textOf(capturedBy(match, part, text) ?? []),
-      );
+      const filled = parts.map((part) => (typeof part === "string" ? part : captured(match, part, text)));
       return filled.join("") + textOf(text.slice(match.end));
     };
   }
@@ -111,8 +113,7 @@ export class JavaPattern extends RegExp {
 }
 
 function invalid(value: string, option: string, reason: string): ConfigError {
-  const shown = value.length > 200 ? `${value.slice(0, 200)}…` : value;
-  return new ConfigError(`Invalid value ${shown} for configuration ${option}: ${reason}`, option);
+  return invalidValue(value.length > 200 ? `${value.slice(0, 200)}…` : value, option, reason);
 }
 
 /** Compiles the value of the setting `option`. Throws ConfigError. */

@@ -1,12 +1,11 @@
 // core: the built-in transforms and predicates, by the names of their Java classes.
-import { ConfigError } from "../errors.ts";
 import { castTypes } from "./cast.ts";
 import { debeziumTypes } from "./debezium.ts";
 import { fieldTypes } from "./fields.ts";
 import { otherTypes, predicateTypes } from "./headers-and-topics.ts";
 import { maskingTypes } from "./masking.ts";
 import { timestampTypes } from "./timestamps.ts";
-import type { PredicateType, TransformType } from "./transform-type.ts";
+import { invalidValue, type PredicateType, type TransformType } from "./transform-type.ts";
 
 const kafkaPackage = "org.apache.kafka.connect.transforms.";
 
@@ -33,7 +32,7 @@ export function findClass<T>(types: ReadonlyMap<string, T>, name: string, option
     variants.length > 0
       ? `choose ${variants.map(short).join(" or ")}`
       : `it should be one of ${[...types.keys()].map(short).join(", ")}`;
-  throw new ConfigError(`Invalid value ${name} for configuration ${option}: ${advice}`, option);
+  throw invalidValue(name, option, advice);
 }
 
 /** Like `findClass`, without the full name. */

@@ -8,18 +8,9 @@ import { Decimal, getField, isObject, kindOf, type Schema } from "../data/schema
 import { ConfigError, DataError } from "../errors.ts";
 import { list, text, unsupported } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
-import {
-  entriesOf,
-  type Fields,
-  fieldsOf,
-  objectOf,
-  replacesNull,
-  SchemaCache,
-  withFields,
-  withMissing,
-} from "./field-entries.ts";
+import { changeFields, entriesOf, fieldEditor, fieldsOf, objectOf, replacesNull } from "./field-entries.ts";
 import type { Mask } from "./missed-fields.ts";
-import { forParts, type TransformType } from "./transform-type.ts";
+import { forParts, invalidValue, type TransformType } from "./transform-type.ts";
 
 const nestedAdvice = "Only top-level fields are supported. Apply Flatten first.";
 const noNestedFields = { "field.syntax.version": unsupported(nestedAdvice, "V1") };
@@ -33,13 +24,11 @@ function hasPath(value: unknown, path: readonly string[]): boolean {
 }
 
 /** Kafka ignores a name such as `after.card`, and so writes the nested field that it was meant to hide. */
-function nestedFieldGuard(transform: string, names: Iterable<string>): (fields: Fields) => void {
+function nestedFieldGuard(transform: string, names: Iterable<string>): (fields: unknown) => void {
   const paths = [...names].filter((name) => name.includes(".")).map((name) => name.split("."));
   return (fields) => {
-    for (const path of paths) {
-      if (!hasPath(fields, path)) continue;
-      throw new ConfigError(`${transform} cannot hide the nested field ${path.join(".")}. ${nestedAdvice}`);
-    }
+    const nested = paths.find((path) => hasPath(fields, path))?.join(".");
+    if (nested) throw new ConfigError(`${transform} cannot hide the nested field ${nested}. ${nestedAdvice}`);
   };
 }
 
@@ -86,8 +75,8 @@ const maskFieldTypes = forParts(
     ...noNestedFields,
   },
   (options, part) => {
-    const masked = new Set(options.fields);
-    if (masked.size === 0) throw new ConfigError("fields is empty, so nothing would be masked", "fields");
+    const masked = [...new Set(options.fields)];
+    if (masked.length === 0) throw new ConfigError("fields is empty, so nothing would be masked", "fields");
     const { replacement } = options;
     const checkNested = nestedFieldGuard("MaskField", masked);
     return (record) => {
@@ -95,12 +84,11 @@ const maskFieldTypes = forParts(
       checkNested(fields);
       const schema = schemaOf(record, part);
       const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
-      const result = withMissing(schema, entries, masked).map((entry) => {
-        if (!masked.has(entry.name)) return entry;
-        const own = entry.schema ?? schema?.values ?? null;
-        const value =
-          replacement === null ? emptyValue(own, entry.value) : replacedValue(own, entry.value, replacement);
-        return { ...entry, value };
+      const result = changeFields(schema, entries, masked, ({ schema: given, value }) => {
+        const own = given ?? schema?.values ?? null;
+        return {
+          value: replacement === null ? emptyValue(own, value) : replacedValue(own, value, replacement),
+        };
       });
       return withPart(record, part, schema, objectOf(result));
     };
@@ -113,8 +101,7 @@ function parseRenames(renames: readonly string[]): ReadonlyMap<string, string> {
     renames.map((pair): [string, string] => {
       const names = pair.split(":");
       if (names.length === 2 && names.every((name) => name !== "")) return [names[0]!, names[1]!];
-      const message = `Invalid value ${renames} for configuration renames: ${pair} should be old:new`;
-      throw new ConfigError(message, "renames");
+      throw invalidValue(renames.join(), "renames", `${pair} should be old:new`);
     }),
   );
 }
@@ -140,16 +127,12 @@ const replaceFieldTypes = forParts(
       "ReplaceField",
       excluded.values().filter((name) => isKept(name.split(".")[0]!)),
     );
-    const cache = new SchemaCache();
-    return (record) => {
-      if (record[part] === null) return record;
-      const fields = fieldsOf(record, part, "field replacement");
-      checkNested(fields);
-      const kept = entriesOf(schemaOf(record, part), fields, options["replace.null.with.default"])
+    return fieldEditor(options, part, "field replacement", (entries, _schema, record) => {
+      checkNested(record[part]);
+      return entries
         .filter(({ name }) => isKept(name))
         .map((entry) => ({ ...entry, name: renames.get(entry.name) ?? entry.name }));
-      return withFields(record, part, cache, kept);
-    };
+    });
   },
   ({ exclude, include, blacklist, whitelist }) => [exclude, include, blacklist, whitelist].flat().length > 0,
 );

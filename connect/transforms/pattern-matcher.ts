@@ -225,13 +225,3 @@ export class PatternMatcher {
     return { end: end + length, captures };
   }
 }
-
-/** The code points that a group captured, or null if it did not take part. Group 0 is the whole match. */
-export function capturedBy(
-  { end, captures }: Match,
-  index: number,
-  text: readonly number[],
-): number[] | null {
-  if (index === 0) return text.slice(0, end);
-  return captures[3 * index]! < 0 ? null : text.slice(captures[3 * index], captures[3 * index + 1]);
-}

@@ -9,8 +9,8 @@ import { type UnixUnit, unitNanos, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { integer, oneOf, text } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
-import { entriesOf, fieldsOf, replacesNull, SchemaCache, withFields, withMissing } from "./field-entries.ts";
-import { forParts, transform } from "./transform-type.ts";
+import { changeFields, fieldEditor, replacesNull } from "./field-entries.ts";
+import { forParts, invalidValue, transform } from "./transform-type.ts";
 
 const milliNanos = 1_000_000n;
 
@@ -37,10 +37,7 @@ function dateFormat(pattern: string, option: string): JavaDateFormat {
   try {
     return new JavaDateFormat(pattern, "UTC", "SimpleDateFormat");
   } catch (error) {
-    throw new ConfigError(
-      `Invalid value ${pattern} for configuration ${option}: ${(error as Error).message}`,
-      option,
-    );
+    throw invalidValue(pattern, option, (error as Error).message);
   }
 }
 
@@ -48,11 +45,11 @@ function dateFormat(pattern: string, option: string): JavaDateFormat {
 function readTime(schema: Schema | null, value: unknown, { format, choices, unit }: Conversion): bigint {
   const nanos = temporalNanos(value, schema);
   if (nanos !== null) return nanos;
-  if (typeof value === "string" && format === null) throw new DataError(formatRequired);
   if (typeof value === "string") {
-    const ms = format!.parse(value, choices);
+    if (format === null) throw new DataError(formatRequired);
+    const ms = format.parse(value, choices);
     if (ms !== null) return BigInt(ms) * milliNanos;
-    const problem = `value (${quoted(value).slice(1, -1)}) does not match pattern (${format!.pattern})`;
+    const problem = `value (${quoted(value).slice(1, -1)}) does not match pattern (${format.pattern})`;
     throw new DataError(`Could not parse timestamp: ${problem}`);
   }
   const infinity = temporalText(value, schema);
@@ -94,28 +91,20 @@ const timestampConverterTypes = forParts(
       allowsRest: true,
     };
     const conversion: Conversion = { target, format, choices, unit: options["unix.precision"] };
-    const convert = (schema: Schema | null, value: unknown): unknown =>
-      value === null || value === undefined
-        ? null
-        : writeTime(readTime(schema, value, conversion), conversion);
     const required: Schema = targetSchemas[target];
     const optional: Schema = { ...required, optional: true };
-    const schemaFor = (schema: Schema | null): Schema | null =>
-      schema && (schema.optional ? optional : required);
-    const cache = new SchemaCache();
-    return (record) => {
-      const schema = schemaOf(record, part);
-      if (options.field === "")
-        return withPart(record, part, schemaFor(schema), convert(schema, record[part]));
-      if (record[part] === null) return record;
-      const fields = fieldsOf(record, part, "converting timestamp formats");
-      const entries = entriesOf(schema, fields, options["replace.null.with.default"]);
-      const converted = withMissing(schema, entries, [options.field]).map((entry) =>
-        entry.name === options.field
-          ? { name: entry.name, schema: schemaFor(entry.schema), value: convert(entry.schema, entry.value) }
-          : entry,
+    const convert = (schema: Schema | null, value: unknown): { schema: Schema | null; value: unknown } => ({
+      schema: schema && (schema.optional ? optional : required),
+      value: value == null ? null : writeTime(readTime(schema, value, conversion), conversion),
+    });
+    if (options.field !== "") {
+      return fieldEditor(options, part, "converting timestamp formats", (entries, struct) =>
+        changeFields(struct, entries, [options.field], ({ schema, value }) => convert(schema, value)),
       );
-      return withFields(record, part, cache, converted);
+    }
+    return (record) => {
+      const { schema, value } = convert(schemaOf(record, part), record[part]);
+      return withPart(record, part, schema, value);
     };
   },
 );

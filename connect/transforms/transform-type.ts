@@ -12,6 +12,11 @@ const schemasMax = 100;
 /** Reports an option that is valid but probably a mistake. The message follows the option's key. */
 export type Warn = (option: string, message: string) => void;
 
+/** Kafka's message for an option that has a wrong value. */
+export function invalidValue(value: string, option: string, reason: string): ConfigError {
+  return new ConfigError(`Invalid value ${value} for configuration ${option}: ${reason}`, option);
+}
+
 export interface TransformType {
   readonly options: OptionTable;
   // biome-ignore lint/suspicious/noExplicitAny: each type has its own options.
@@ -100,12 +105,12 @@ export function withSchemaUpdates(apply: Transform, alias: string): Transform {
   };
   return (record) => {
     let result = apply(record);
-    if (result !== null) checkResult(result, alias);
+    if (result === null) return null;
+    checkResult(result, alias);
     for (const part of ["key", "value"] as const) {
-      if (result === null) break;
       const schema: Schema | null = schemaOf(result, part) ?? null;
-      const value = result[part] ?? null;
-      const isStale = schema !== null && schema === schemaOf(record, part) && value !== null;
+      const value: unknown = result[part] ?? null;
+      const isStale: boolean = schema !== null && schema === schemaOf(record, part) && value !== null;
       result = withPart(result, part, isStale ? adapted(schema, value) : schema, value);
     }
     return result;

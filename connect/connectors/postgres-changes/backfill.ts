@@ -12,16 +12,7 @@ import { readDefinitions } from "./catalog.ts";
 import { readOffset } from "./offsets.ts";
 import { parseLsn, type Tuple } from "./pgoutput.ts";
 import { sqlStateOf } from "./session.ts";
-import {
-  beginSnapshot,
-  keyText,
-  lockTables,
-  originAt,
-  queryOf,
-  rowsAfter,
-  sortingOf,
-  type TableQuery,
-} from "./snapshot.ts";
+import { beginSnapshot, lockTables, originAt, queryOf, rowsAfter, type TableQuery } from "./snapshot.ts";
 import { fullName, sqlName } from "./table-selection.ts";
 
 interface Chunk {
@@ -122,7 +113,7 @@ export class Backfill {
     const { session } = this.#capture;
     const query = await this.#currentQuery();
     if (query === null) return false;
-    await beginSnapshot(session, null);
+    await beginSnapshot(session);
     // Waiting for a lock would hold up the changes of all tables.
     await session.query("SET LOCAL lock_timeout = 200");
     this.#chunk = await this.#read(query).catch((error: Error) => {
@@ -182,11 +173,10 @@ export class Backfill {
       throw retriable(`${fullName(table)} was altered during its backfill`);
     }
     await lockTables(this.#capture, [query]);
-    const sorting = await sortingOf(session, query);
-    const [text, values] = rowsAfter(this.#capture, query, sorting, this.#key);
+    const { statement, values, keyOf } = await rowsAfter(this.#capture, query, this.#key);
     const size = options["snapshot.fetch.size"];
-    const rows = await session.tuples(`${text} LIMIT ${size}`, values);
-    const key = rows.length < size ? null : keyText(query, sorting, rows.at(-1)!);
+    const rows = await session.tuples(`${statement} LIMIT ${size}`, values);
+    const key = rows.length < size ? null : keyOf(rows.at(-1)!);
     return { query, rows, key, walEnd: parseLsn(now!.walEnd), sees };
   }
 

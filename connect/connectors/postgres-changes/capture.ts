@@ -1,7 +1,6 @@
 // adapter: applies the configuration to the database's current tables. The snapshot, the stream and the
 // preview all get their table formats here.
 import { createHash, getHashes } from "node:crypto";
-import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import {
   readDefinitions,
@@ -20,11 +19,12 @@ import { ColumnRules, type Digests } from "./column-rules.ts";
 import { KnownTables } from "./known-tables.ts";
 import { type Ownership, readOwnership } from "./ownership.ts";
 import type { Relation } from "./pgoutput.ts";
-import { type KnownTable, ProtectedColumns } from "./protected-columns.ts";
+import { type Columns, type KnownTable, ProtectedColumns } from "./protected-columns.ts";
 import type { Session, SessionContext } from "./session.ts";
 import { type FormatContext, TableFormat, type TableSource } from "./table-format.ts";
 import {
   type CapturedTable,
+  columnNames,
   fullName,
   lineageOf,
   type Survey,
@@ -49,8 +49,6 @@ export interface Target {
   readonly format: TableFormat;
 }
 
-type CaptureContext = SessionContext & { readonly offset?: SourceOffset };
-
 export class Capture {
   readonly session: Session;
   readonly options: ChangeOptions;
@@ -68,7 +66,7 @@ export class Capture {
   readonly #byTopic = new Map<string, TableFormat>();
   #captured: readonly CapturedTable[] = [];
 
-  private constructor(session: Session, context: CaptureContext, server: Server, ownership: Ownership) {
+  private constructor(session: Session, context: SessionContext, server: Server, ownership: Ownership) {
     const { options, warn, offset = {} } = context;
     this.session = session;
     this.options = options;
@@ -84,7 +82,7 @@ export class Capture {
   }
 
   /** Throws ConfigError. */
-  static async open(session: Session, context: CaptureContext): Promise<Capture> {
+  static async open(session: Session, context: SessionContext): Promise<Capture> {
     return new Capture(session, context, await readServer(session), await readOwnership(session, context));
   }
 
@@ -115,23 +113,22 @@ export class Capture {
     return { options, warn, types, moneyScale: server.moneyScale, rules: this.#rules, digests };
   }
 
-  async #define(oids: readonly number[]): Promise<void> {
-    for (const [oid, definition] of await readDefinitions(this.session, oids)) {
-      this.#definitions.set(oid, definition);
-    }
+  async #define(tables: readonly TableName[]): Promise<void> {
+    const oids = tables.map(({ oid }) => oid);
+    for (const [oid, each] of await readDefinitions(this.session, oids)) this.#definitions.set(oid, each);
   }
 
   /** In order of their OIDs. Throws ConfigError if a mask cannot be applied. */
   async targets({ tables, publication, captured }: Survey): Promise<Target[]> {
     const groups = [...Map.groupBy(captured, ({ target }) => target)].sort(([a], [b]) => a.oid - b.oid);
-    await this.#define(groups.map(([{ oid }]) => oid));
+    await this.#define(groups.map(([table]) => table));
     if (this.protectedColumns.isUsed) {
       // A partition may be detached or dropped before the stream first mentions it.
       const members = new Set(captured.flatMap(({ table }) => lineageOf(table, tables)));
-      await this.#define([...members, ...this.#partitioned()].map(({ oid }) => oid));
+      await this.#define([...members, ...this.#partitioned()]);
       for (const table of members) {
         const columns = this.#definitions.get(table.oid)?.columns ?? [];
-        this.#protectedAs({ ...table, columns }, lineageOf(table, tables), false);
+        this.#protectedAs({ ...table, columns }, lineageOf(table, tables));
       }
       for (const { table, target } of captured) {
         if (table !== target) this.protectedColumns.extend(this.#known(table), this.#known(target));
@@ -149,7 +146,7 @@ export class Capture {
       );
       const relation = { ...table, identity: definition.identity, columns };
       const lineage = lineageOf(table, tables);
-      const protectedAs = this.#protectedAs(relation, lineage, false);
+      const protectedAs = this.#protectedAs(relation, lineage);
       const source = { relation, target: table, lineage, details: definition, protectedAs };
       return [{ table, members, definition, relation, format: this.#format(context, source) }];
     });
@@ -161,7 +158,7 @@ export class Capture {
     const { included, excluded, masks, keys } = this.#rules;
     const allNames = targets.flatMap(({ table, definition, relation }) =>
       definition.columns.flatMap((column) => {
-        const names = lineageOf(table, tables).map((each) => `${fullName(each)}.${column.name}`);
+        const names = columnNames(lineageOf(table, tables), column.name);
         if (column.isGenerated && !relation.columns.includes(column) && this.#rules.isCaptured(names)) {
           this.warn(`${names[0]} is not captured, because PostgreSQL does not publish generated columns.`);
         }
@@ -196,15 +193,13 @@ export class Capture {
 
   /** Throws ConfigError if a mask is meant for one of the targets but matches no column. */
   requireProtection(targets: readonly Target[]): void {
-    const tables = targets.flatMap(({ table }) => lineageOf(table, this.#tables));
-    const lists = this.#rules.masks.map(({ columns }) => columns);
-    this.protectedColumns.requireMatches(
-      lists,
-      tables.map((table) => this.#known(table)),
+    const tables = targets.flatMap(({ table }) =>
+      lineageOf(table, this.#tables).map((it) => this.#known(it)),
     );
+    for (const { columns } of this.#rules.masks) this.protectedColumns.requireMatches(columns, tables);
   }
 
-  #known({ oid, schema, name }: TableName & { readonly oid: number }): KnownTable {
+  #known({ oid, schema, name }: TableName): KnownTable {
     return { oid, schema, name, columns: this.#definitions.get(oid)?.columns };
   }
 
@@ -212,11 +207,7 @@ export class Capture {
     return [...this.#tables.values()].filter(({ isPartitioned }) => isPartitioned);
   }
 
-  #protectedAs(
-    relation: Pick<Relation, "oid" | "schema" | "name" | "columns">,
-    lineage: readonly (TableName & { readonly oid: number })[],
-    isUnknown: boolean,
-  ): Map<string, string[]> {
+  #protectedAs(relation: Columns, lineage: readonly TableName[], isUnknown = false): Map<string, string[]> {
     const { protectedColumns } = this;
     if (!protectedColumns.isUsed) return new Map();
     const known = lineage.map((table) => this.#known(table));
@@ -225,7 +216,7 @@ export class Capture {
       .filter((parent) => protectedColumns.mayHaveLeft(relation, isUnknown, parent));
     const all = protectedColumns.namesOf(relation, known, parents);
     for (const [column, names] of all) {
-      if (lineage.some((table) => names.includes(`${fullName(table)}.${column}`))) continue;
+      if (columnNames(lineage, column).some((name) => names.includes(name))) continue;
       this.warn(
         `${fullName(relation)}.${column} is masked or excluded like ${names[0]}, because it was renamed ` +
           "or may have belonged to a partition. Add its name to the option, or resetting the offsets " +
@@ -243,11 +234,10 @@ export class Capture {
     const lineage = [relation, ...(table === undefined ? [] : lineageOf(table, this.#tables).slice(1))];
     const target = this.selection.targetOf(lineage);
     if (target === null) {
-      this.known.noteDiscarded(relation.oid);
+      this.known.noteMissed([relation.oid]);
       return null;
     }
-    const related = this.protectedColumns.isUsed ? [...lineage, ...this.#partitioned()] : [target];
-    await this.#define(related.map(({ oid }) => oid));
+    await this.#define(this.protectedColumns.isUsed ? [...lineage, ...this.#partitioned()] : [target]);
     const details = this.#definitions.get(target.oid) ?? null;
     const protectedAs = this.#protectedAs(relation, lineage, table === undefined);
     const source = { relation, target, lineage, details, protectedAs };

@@ -8,6 +8,10 @@ import { insertsOnlyName, type Publication, type Published, type Table } from ".
 /** Marks a pair of publications as created, and to be maintained, by the connector. */
 export const insertsOnlyComment = "Maintained by Ottla, for captured tables without a replica identity";
 
+type ByOid<Row> = Map<number, Row>;
+const byOid = <Row extends { oid: number }>(rows: Row[]): ByOid<Row> =>
+  new Map(rows.map((it) => [it.oid, it]));
+
 const lineage = (oid: string): string =>
   `(ARRAY(SELECT relid::oid FROM pg_partition_ancestors(${oid})) || ${oid})`;
 
@@ -15,7 +19,7 @@ const isIdentityIndex = `i.indrelid = c.oid AND i.indimmediate
   AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END`;
 
 /** The tables that can be published, in order of their OIDs. With `oid`, only it and its ancestors. */
-export async function readTables(session: Session, oid: number | null = null): Promise<Map<number, Table>> {
+export async function readTables(session: Session, oid: number | null = null): Promise<ByOid<Table>> {
   // Attaching a table rewrites the catalog rows of all its columns, but not those of the system columns.
   const tables = await session.query<Table>(
     `SELECT c.oid, n.nspname AS schema, c.relname AS name, i.inhparent AS parent,
@@ -34,7 +38,7 @@ export async function readTables(session: Session, oid: number | null = null): P
      ORDER BY c.oid`,
     [oid],
   );
-  return new Map(tables.map((table) => [table.oid, table]));
+  return byOid(tables);
 }
 
 export async function readPublication(session: Session, name: string): Promise<Publication | null> {
@@ -66,7 +70,7 @@ export async function readPublication(session: Session, name: string): Promise<P
   return {
     operations,
     hasInsertsOnly,
-    tables: new Map(tables.map((table) => [table.oid, table])),
+    tables: byOid(tables),
     listed: new Map(listed.map((table) => [table.oid, table.name])),
   };
 }
@@ -100,10 +104,7 @@ const identifiesRows = `i.indisunique AND i.indisvalid AND i.indpred IS NULL AND
                   AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]))`;
 
 /** Tables that no longer exist are missing from the result. */
-export async function readDefinitions(
-  session: Session,
-  oids: readonly number[],
-): Promise<Map<number, TableDefinition>> {
+export async function readDefinitions(session: Session, oids: number[]): Promise<ByOid<TableDefinition>> {
   const live = "FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped";
   const definitions = await session.query<TableDefinition>(
     `SELECT c.oid, c.relreplident AS identity, ${indexColumns("i.indisprimary")} AS "primaryKey",
@@ -120,14 +121,11 @@ export async function readDefinitions(
      FROM pg_class c WHERE c.oid = ANY ($1::oid[])`,
     [oids],
   );
-  return new Map(definitions.map((definition) => [definition.oid, definition]));
+  return byOid(definitions);
 }
 
 /** Includes the base types of domains and the element types of arrays. */
-export async function readTypes(
-  session: Session,
-  oids: readonly number[],
-): Promise<Map<number, PostgresType>> {
+export async function readTypes(session: Session, oids: number[]): Promise<ByOid<PostgresType>> {
   const types = await session.query<PostgresType>(
     `WITH RECURSIVE used (oid) AS (
        SELECT unnest($1::oid[])
@@ -139,7 +137,7 @@ export async function readTypes(
      FROM pg_type t JOIN used USING (oid)`,
     [oids],
   );
-  return new Map(types.map((type) => [type.oid, type]));
+  return byOid(types);
 }
 
 export interface Server {

@@ -3,6 +3,7 @@ import type { SourceRecord } from "../../connector.ts";
 import { enumSchema } from "../../data/logical-types.ts";
 import { exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
+import { SchemaCache } from "../../transforms/field-entries.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import type { RowMessage, Tuple } from "./pgoutput.ts";
 import type { Row, TableFormat } from "./table-format.ts";
@@ -87,7 +88,7 @@ function envelopeSchema(topic: string, row: Schema): Schema {
 }
 
 /** Throws ConfigError. */
-export function skippedOperations(options: ChangeOptions): ReadonlySet<string> {
+function skippedOperations(options: ChangeOptions): ReadonlySet<string> {
   const skipped = options["skipped.operations"].map((item) => item.toLowerCase());
   const unknown = skipped.find((item) => !["c", "u", "d", "t", "r", "none"].includes(item));
   if (unknown === undefined) return new Set(skipped);
@@ -107,7 +108,7 @@ export class ChangeEvents {
   readonly #options: ChangeOptions;
   readonly #version: string;
   readonly #skipped: ReadonlySet<string>;
-  readonly #envelopes = new WeakMap<TableFormat, Schema>();
+  readonly #envelopes = new SchemaCache();
 
   constructor(options: ChangeOptions, version: string) {
     this.#options = options;
@@ -155,12 +156,6 @@ export class ChangeEvents {
     return hasTombstone ? [record, { ...record, value: null, valueSchema: null }] : [record];
   }
 
-  #envelope(format: TableFormat): Schema {
-    if (!this.#envelopes.has(format))
-      this.#envelopes.set(format, envelopeSchema(format.topic, format.rowSchema));
-    return this.#envelopes.get(format)!;
-  }
-
   #record(format: TableFormat, change: Change, origin: Origin): SourceRecord {
     const { operation, key, before, after, headers } = change;
     const { snapshot, lsn, previousLsn, xid, commitMicros, nowMs } = origin;
@@ -196,7 +191,7 @@ export class ChangeEvents {
         ts_us: nowMs * 1_000,
         ts_ns: BigInt(nowMs) * 1_000_000n,
       },
-      valueSchema: this.#envelope(format),
+      valueSchema: this.#envelopes.of(format.rowSchema, () => envelopeSchema(format.topic, format.rowSchema)),
       ...(headers && { headers }),
     };
   }

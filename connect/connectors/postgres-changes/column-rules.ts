@@ -3,7 +3,6 @@ import { dateOrCount, debezium, isHeldInDate, variableScaleValue } from "../../d
 import { Decimal, decimalName, type Schema } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
 import type { ChangeOptions } from "./change-options.ts";
-import type { ColumnType } from "./column-types.ts";
 import { NameList } from "./table-selection.ts";
 
 export interface Digests {
@@ -14,10 +13,9 @@ export interface Digests {
 
 export interface Mask {
   readonly kind: "mask" | "hash" | "truncate";
-  /** The option's name, without a salt. */
-  readonly option: string;
+  /** The name of its option has no salt. */
   readonly columns: NameList;
-  readonly apply: (value: string | Uint8Array, type: ColumnType) => string | Uint8Array;
+  readonly apply: (value: string | Uint8Array, maxLength?: number) => string | Uint8Array;
   readonly parameters: Readonly<Record<string, string>>;
 }
 
@@ -30,7 +28,7 @@ function lengthIn(option: string): number {
 function constantMask(option: string, patterns: readonly string[]): Mask {
   const asterisks = "*".repeat(lengthIn(option));
   const columns = new NameList(option, patterns);
-  return { kind: "mask", option, columns, apply: () => asterisks, parameters: { masked: "true" } };
+  return { kind: "mask", columns, apply: () => asterisks, parameters: { masked: "true" } };
 }
 
 function truncation(option: string, patterns: readonly string[]): Mask {
@@ -40,7 +38,7 @@ function truncation(option: string, patterns: readonly string[]): Mask {
       ? [...value.slice(0, length * 2)].slice(0, length).join("")
       : value.subarray(0, length);
   const parameters = { truncateLength: String(length) };
-  return { kind: "truncate", option, columns: new NameList(option, patterns), apply, parameters };
+  return { kind: "truncate", columns: new NameList(option, patterns), apply, parameters };
 }
 
 /** What Java's ObjectOutputStream writes for a string. The first version of Debezium's hash digests this. */
@@ -66,18 +64,13 @@ function hashMask(key: string, patterns: readonly string[], digests: Digests): M
     const example = "column.mask.hash.v2.SHA-256.with.salt.SALT";
     throw new ConfigError(`${option} must name a known algorithm and a salt, as in ${example}`, option);
   }
-  const apply: Mask["apply"] = (value, { maxLength }) =>
+  const apply: Mask["apply"] = (value, maxLength) =>
     digests
       .of(algorithm, salt, v2 === undefined && typeof value === "string" ? javaSerialized(value) : value)
       .toString("hex")
       .slice(0, maxLength);
-  return {
-    kind: "hash",
-    option,
-    columns: new NameList(option, patterns),
-    apply,
-    parameters: { masked: "true" },
-  };
+  const columns = new NameList(option, patterns);
+  return { kind: "hash", columns, apply, parameters: { masked: "true" } };
 }
 
 function keyRules(given: string | null): NameList[] {
@@ -85,11 +78,9 @@ function keyRules(given: string | null): NameList[] {
   const entries = (given ?? "").split(";").filter((entry) => entry.trim() !== "");
   return entries.flatMap((entry) => {
     const [, table, columns] = /^([^:]+):([^:]+)$/.exec(entry.trim()) ?? [];
-    if (table === undefined || columns === undefined) {
-      throw new ConfigError(
-        `${option} has ${JSON.stringify(entry)}; expected schema.table:column,column`,
-        option,
-      );
+    if (columns === undefined) {
+      const message = `${option} has ${JSON.stringify(entry)}; expected schema.table:column,column`;
+      throw new ConfigError(message, option);
     }
     return columns.split(",").map((column) => new NameList(option, [`(?:${table})\\.(?:${column.trim()})`]));
   });
@@ -118,7 +109,7 @@ export class ColumnRules {
   }
 
   isCaptured(names: readonly string[]): boolean {
-    return (this.included.isEmpty || this.included.matches(...names)) && !this.excluded.matches(...names);
+    return this.included.allows(...names) && !this.excluded.matches(...names);
   }
 
   maskOf(names: readonly string[]): Mask | undefined {

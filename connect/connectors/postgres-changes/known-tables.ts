@@ -101,11 +101,6 @@ export class KnownTables {
     this.#set({ pending: [], ...(lsn === null ? {} : { snapshotLsn: String(lsn) }) });
   }
 
-  /** Call it for a change that is not captured under the name that its table had then. */
-  noteDiscarded(oid: number): void {
-    this.#readAgain([oid]);
-  }
-
   /** Throws ConfigError, unless the table has no records or accept.stale.rows has it or this `event`. */
   requireAccepted(name: string, event: string | number, problem: string, remedy: string): void {
     const option = "accept.stale.rows";
@@ -125,7 +120,8 @@ export class KnownTables {
     this.#set({ pending: [...new Set([...this.#state.pending, oid, ...members])] });
   }
 
-  #readAgain(oids: readonly number[]): void {
+  /** Notes tables of which changes have not been emitted, so that the next review can ask for a snapshot. */
+  noteMissed(oids: readonly number[]): void {
     this.#set({ missed: [...new Set([...this.#state.missed, ...oids])] });
   }
 
@@ -136,7 +132,7 @@ export class KnownTables {
     const problem = `${name} has been replaced by another table`;
     this.requireAccepted(name, oid, problem, "delete its rows downstream");
     const isRenamed = Object.values(tables).some((entry) => entry.oid === oid);
-    if (old?.shape || isRenamed) this.#readAgain([oid]);
+    if (old?.shape || isRenamed) this.noteMissed([oid]);
     // The topic's schemas are still those of the old table.
     tables[name] = { oid, members: [], ...(old?.shape && { shape: old.shape }) };
     this.#set();
@@ -160,7 +156,7 @@ export class KnownTables {
       const problem = `the key of ${name} has changed from ${before} to ${keyText(shape)}`;
       const remedy = "keep the old key with message.key.columns, or delete the table's rows downstream";
       this.requireAccepted(name, keyText(shape), problem, remedy);
-      this.#readAgain(entry.members);
+      this.noteMissed(entry.members);
     }
     if (JSON.stringify(entry.shape) !== JSON.stringify(shape)) this.#set();
     entry.shape = shape;
@@ -185,7 +181,7 @@ export class KnownTables {
     const [changes, inserts = Number.POSITIVE_INFINITY] = counts;
     if (table.changes <= changes && table.inserts <= inserts) return false;
     // It gets a snapshot even if it is only published again.
-    this.#readAgain([table.oid]);
+    this.noteMissed([table.oid]);
     const [problem, remedy] =
       hasLeft || counts.length > 1
         ? ["has changes that were not captured", "publish or exclude it,"]
@@ -209,7 +205,7 @@ export class KnownTables {
       const entry = this.#entryOf(name, members[0]!.target.oid);
       const next = this.#membership(survey, members);
       for (const oid of entry.members.filter((each) => !next.members.includes(each))) this.#left(name, oid);
-      const wantsRows = readsRows && (listed.isEmpty || listed.matches(name));
+      const wantsRows = readsRows && listed.allows(name);
       const incomplete = members.filter((member) => {
         const { table, target, publishedAs } = member;
         if (this.#hasUnsent(entry, member) || publishedAs === null) return publishedAs !== null && wantsRows;

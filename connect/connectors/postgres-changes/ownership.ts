@@ -3,7 +3,6 @@
 // Reading a slot discards its changes, so no two connectors may share one. The default names are derived from
 // the connector's name. A slot cannot carry a note, so its reader is named in the publication's comment.
 import { createHash } from "node:crypto";
-import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import { readOffset } from "./offsets.ts";
 import { applicationName, type Session, type SessionContext, sqlStateOf } from "./session.ts";
@@ -25,7 +24,7 @@ export interface Ownership {
 
 export async function readOwnership(
   session: Session,
-  { options, connector = "", offset = {} }: SessionContext & { readonly offset?: SourceOffset },
+  { options, connector = "", offset = {} }: SessionContext,
 ): Promise<Ownership> {
   const slots = await session.query<{ name: string; reader: string | null }>(
     `SELECT slot_name AS name, application_name AS reader FROM pg_replication_slots

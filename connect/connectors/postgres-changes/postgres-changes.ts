@@ -19,7 +19,7 @@ import { readOffset, type StoredState, streamOffset } from "./offsets.ts";
 import { preparePublication } from "./publication.ts";
 import { Session, type SessionContext } from "./session.ts";
 import { createSlot, resumeSlot } from "./slot.ts";
-import { awaitWriters, beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
+import { beginLateSnapshot, beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
 import { streamChanges } from "./streaming.ts";
 
 type Context = SourceContext<ChangeOptions>;
@@ -57,7 +57,7 @@ async function* snapshotOnly(context: Context, { snapshot, position }: StoredSta
   if (snapshot === "complete") return;
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
-  await beginSnapshot(session, null);
+  await beginSnapshot(session);
   capture.requireProtection(await capture.targets(await capture.survey()));
   yield* withState(capture, readSnapshot(capture, position, snapshot, context.log), null);
 }
@@ -77,7 +77,7 @@ async function* readWithSlot(
   stored: StoredState,
 ): Batches {
   const { options, signal, log, warn } = context;
-  const { session, ownership, known } = capture;
+  const { ownership, known } = capture;
   const mode = options["snapshot.mode"];
   const resumed = await resumeSlot(capture, stored);
   // What a snapshot without a slot has read cannot be joined to a stream.
@@ -103,19 +103,10 @@ async function* readWithSlot(
   const published = await preparePublication(capture, survey);
   if (stored.position === null) known.adopt(published, []);
   else known.adopt(survey, targets);
-  const position =
-    resumed.position ??
-    (await createSlot(
-      context,
-      ownership.slot,
-      needsSnapshot ? (name) => beginSnapshot(session, name) : null,
-    ));
+  const position = resumed.position ?? (await createSlot(context, capture, needsSnapshot));
   if (needsSnapshot) {
     // An existing slot is kept: it has the deletes of rows that were emitted before.
-    if (resumed.position !== null) {
-      await awaitWriters(capture, context.stalled);
-      await beginSnapshot(session, null);
-    }
+    if (resumed.position !== null) await beginLateSnapshot(capture, context);
     for await (const records of readSnapshot(capture, position, resumes ? previous : null, log)) {
       if (readOffset(records.at(-1)!.offset!).snapshot === "complete") snapshotTaken.add(signal);
       yield records;

@@ -6,13 +6,12 @@ import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import { fullName, type NameList, type TableName } from "./table-selection.ts";
 
-interface Columns {
+export interface Columns extends TableName {
   readonly columns: readonly { readonly name: string }[];
 }
 
 /** A table with the columns that the catalog has now, or had when the table was last seen. */
 export interface KnownTable extends TableName {
-  readonly oid: number;
   readonly columns: readonly { readonly name: string; readonly number: number }[] | undefined;
 }
 
@@ -93,19 +92,17 @@ export class ProtectedColumns {
   }
 
   /** Throws ConfigError for a pattern that is meant for a captured table, but has never matched a column. */
-  requireMatches(lists: readonly NameList[], tables: readonly KnownTable[]): void {
+  requireMatches(list: NameList, tables: readonly KnownTable[]): void {
     const present = tables.flatMap((table) =>
       (table.columns ?? []).map(({ name }) => `${fullName(table)}.${name}`),
     );
-    for (const list of lists) {
-      const pattern = list.unmatched([...present, ...this.names]).find((each) => isMeantFor(each, tables));
-      if (pattern === undefined) continue;
-      throw new ConfigError(
-        `${pattern} in ${list.option} matches no column (schema.table.column), so nothing would be hidden; ` +
-          `correct it, or write (${pattern})? if the column was dropped or is yet to be added`,
-        list.option,
-      );
-    }
+    const pattern = list.unmatched([...present, ...this.names]).find((each) => isMeantFor(each, tables));
+    if (pattern === undefined) return;
+    throw new ConfigError(
+      `${pattern} in ${list.option} matches no column (schema.table.column), so nothing would be hidden; ` +
+        `correct it, or write (${pattern})? if the column was dropped or is yet to be added`,
+      list.option,
+    );
   }
 
   /**
@@ -207,7 +204,7 @@ export class ProtectedColumns {
    * Whether a table without a parent may have been a partition of `parent` when its changes were made.
    * Nothing records that if it was created and then detached or dropped before the connector saw it.
    */
-  mayHaveLeft(relation: Columns & { readonly oid: number }, isDropped: boolean, parent: KnownTable): boolean {
+  mayHaveLeft(relation: Columns, isDropped: boolean, parent: KnownTable): boolean {
     if (!isDropped && relation.oid <= (this.#lastOid ?? Number.POSITIVE_INFINITY)) return false;
     const { columns = [] } = parent;
     const shared = relation.columns.filter(({ name }) => columns.some((column) => column.name === name));

@@ -11,6 +11,7 @@ import {
   fullName,
   insertsOnlyName,
   lineageOf,
+  NameList,
   type Survey,
   sqlIdentifier,
   sqlName,
@@ -164,10 +165,8 @@ function warnAboutGaps(capture: Capture, survey: Survey): void {
   }
 }
 
-async function warnAboutIdentities(
-  { session, warn }: Capture,
-  { captured, publication }: Survey,
-): Promise<void> {
+async function warnAboutIdentities({ session, warn }: Capture, survey: Survey): Promise<void> {
+  const { captured, publication } = survey;
   if (!publication?.operations.update && !publication?.operations.delete) return;
   const oids = captured.flatMap(({ table, publishedAs }) =>
     publishedAs ? [table.oid, publishedAs.oid] : [],
@@ -204,13 +203,11 @@ export async function preparePublication(capture: Capture, before: Survey): Prom
   const namesOf = (table: Table): string[] => lineageOf(table, survey.tables).map(fullName);
   const { included } = capture.selection;
   const published = survey.captured.filter(({ publishedAs }) => publishedAs !== null);
-  const silent = included.unmatched(published.flatMap(({ table }) => namesOf(table)));
+  const streamed = published.flatMap(({ table }) => namesOf(table));
+  const silent = new NameList(included.option, included.unmatched(streamed));
   const missing = survey.captured
     .map(({ table }) => table)
-    .filter(
-      (table) =>
-        silent.length > 0 && silent.some((pattern) => !included.unmatched(namesOf(table)).includes(pattern)),
-    );
+    .filter((table) => silent.matches(...namesOf(table)));
   // With no_tables, the user has said that tables are added by hand.
   if (missing.length > 0 && capture.options["publication.autocreate.mode"] !== "no_tables") {
     throw new Error(unpublishedMessage(capture, survey, missing));

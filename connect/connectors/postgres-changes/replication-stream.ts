@@ -1,6 +1,7 @@
 // adapter: reads a replication slot in batches, with back-pressure, and confirms stored offsets.
 import type { EventEmitter } from "node:events";
 import type { Duplex } from "node:stream";
+import type { SourceContext } from "../../connector.ts";
 import { fullMessage, retriable } from "../../errors.ts";
 import { type ChangeOptions, heartbeatMs } from "./change-options.ts";
 import { decodeMessage, encodeStatus, lsnText, type Message } from "./pgoutput.ts";
@@ -18,15 +19,13 @@ interface Connection extends EventEmitter {
   sendCopyFromChunk(chunk: Buffer): void;
 }
 
-export interface StreamContext {
-  readonly options: ChangeOptions;
-  readonly stalled: (reason: string | null) => void;
-}
+type StreamContext = Pick<SourceContext<ChangeOptions>, "options" | "stalled">;
 
 export class ReplicationStream implements Disposable {
   readonly #session: Session;
   readonly #connection: Connection;
   readonly #context: StreamContext;
+  readonly #intervalMs: number;
   #queue: Message[] = [];
   #queuedBytes = 0;
   #arrival = Promise.withResolvers<void>();
@@ -42,11 +41,11 @@ export class ReplicationStream implements Disposable {
     this.#session = session;
     this.#connection = session.client.connection as unknown as Connection;
     this.#context = context;
+    this.#intervalMs = Math.min(heartbeatMs(context.options), context.options["status.update.interval.ms"]);
   }
 
   /** Resolves once the slot belongs to this connection. */
   async start(slot: string, publications: readonly string[], lsn: bigint): Promise<void> {
-    const { options } = this.#context;
     const names = publications.map(sqlIdentifier).join(",").replaceAll("'", "''");
     const started = Promise.withResolvers<void>();
     this.#connection.once("replicationStart", () => started.resolve());
@@ -62,8 +61,7 @@ export class ReplicationStream implements Disposable {
       );
     await Promise.race([started.promise, ended]);
     if (this.#failure !== null) throw this.#failure;
-    const intervalMs = Math.min(heartbeatMs(options), options["status.update.interval.ms"]);
-    this.#timer = setInterval(() => this.#tick(), intervalMs);
+    this.#timer = setInterval(() => this.#tick(), this.#intervalMs);
     this.#sendStatus(true);
   }
 
@@ -111,9 +109,8 @@ export class ReplicationStream implements Disposable {
     const timeoutMs = options["database.query.timeout.ms"] || Number.POSITIVE_INFINITY;
     const reason = `the server has sent nothing for ${Math.round(silentMs / 1_000)} s`;
     // The server answers each status, so only the time since the previous one counts as silence.
-    const expectedMs = Math.min(heartbeatMs(options), options["status.update.interval.ms"]);
-    if (silentMs - expectedMs > timeoutMs) this.#fail(retriable(reason));
-    else if (silentMs - expectedMs > silenceMs) {
+    if (silentMs - this.#intervalMs > timeoutMs) this.#fail(retriable(reason));
+    else if (silentMs - this.#intervalMs > silenceMs) {
       this.#isSilent = true;
       stalled(reason);
     }

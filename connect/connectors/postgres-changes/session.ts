@@ -1,6 +1,7 @@
 // adapter: a connection to PostgreSQL, either for SQL or for replication.
-import type { Client } from "pg";
-import { fullMessage, isTransient, RetriableError } from "../../errors.ts";
+import type { Client, QueryArrayConfig, QueryConfig } from "pg";
+import type { SourceContext, SourceOffset } from "../../connector.ts";
+import { fullMessage, isTransient, retriable } from "../../errors.ts";
 import { connectFailure } from "../jdbc/open-database.ts";
 import { connectPostgres, isTransientInPostgres } from "../jdbc/postgres-database.ts";
 import { postgresTls } from "../jdbc/tls-settings.ts";
@@ -23,12 +24,10 @@ const settings = {
   idle_in_transaction_session_timeout: "0",
 };
 
+const wanted = Object.entries(settings).map(([name, value]) => `('${name}', '${value}')`);
 /** Older servers lack some of the settings. */
-const applySettings = `SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES ${Object.entries(
-  settings,
-)
-  .map(([name, value]) => `('${name}', '${value}')`)
-  .join(", ")}) AS wanted (name, value) USING (name)`;
+const applySettings = `SELECT set_config(name, value, false)
+  FROM pg_settings JOIN (VALUES ${wanted.join(", ")}) AS wanted (name, value) USING (name)`;
 
 const unparsed = { getTypeParser: () => (text: string) => text };
 
@@ -39,7 +38,10 @@ export interface SessionContext {
   readonly signal: AbortSignal;
   readonly warn: (message: string) => void;
   readonly connector?: string | undefined;
+  readonly offset?: SourceOffset;
 }
+
+export type Stalls = Pick<SourceContext, "stalled">;
 
 /** How the connector appears in pg_stat_activity, which keeps 63 ASCII characters. */
 export function applicationName(context: Pick<SessionContext, "options" | "connector">): string {
@@ -100,30 +102,26 @@ export class Session implements AsyncDisposable {
   }
 
   /** Wraps a transient error in a RetriableError. 55006 means that another process is using the slot. */
-  classify(error: unknown): unknown {
-    const message = fullMessage(error);
-    const isRetriable =
-      isTransient(error) || isTransientInPostgres(error) || message === "Query read timeout";
-    if (!isRetriable && sqlStateOf(error) !== "55006") return error;
-    return new RetriableError(`${this.#place} is unavailable: ${message}`, { cause: error });
+  async #rows<Row>(query: QueryConfig | QueryArrayConfig): Promise<Row[]> {
+    try {
+      return (await this.client.query(query)).rows;
+    } catch (error) {
+      const message = fullMessage(error);
+      const isRetriable =
+        isTransient(error) || isTransientInPostgres(error) || message === "Query read timeout";
+      if (!isRetriable && sqlStateOf(error) !== "55006") throw error;
+      throw retriable(`${this.#place} is unavailable: ${message}`, error);
+    }
   }
 
   /** A replication connection does not accept `values`. */
-  async query<Row>(text: string, values: readonly unknown[] = []): Promise<Row[]> {
-    try {
-      return (await this.client.query(text, [...values])).rows;
-    } catch (error) {
-      throw this.classify(error);
-    }
+  query<Row>(text: string, values: readonly unknown[] = []): Promise<Row[]> {
+    return this.#rows({ text, values: [...values] });
   }
 
   /** Returns the rows in the form that the replication stream has. */
-  async tuples(text: string, values: string[] = []): Promise<Tuple[]> {
-    try {
-      return (await this.client.query({ text, values, rowMode: "array", types: unparsed as never })).rows;
-    } catch (error) {
-      throw this.classify(error);
-    }
+  tuples(text: string, values: string[] = []): Promise<Tuple[]> {
+    return this.#rows({ text, values, rowMode: "array", types: unparsed as never });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

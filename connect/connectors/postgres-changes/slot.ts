@@ -4,9 +4,10 @@ import type { Capture } from "./capture.ts";
 import { walEnd } from "./catalog.ts";
 import type { Position, StoredState } from "./offsets.ts";
 import { lsnText, parseLsn } from "./pgoutput.ts";
-import { Session, type SessionContext } from "./session.ts";
+import { Session, type SessionContext, type Stalls } from "./session.ts";
+import { beginSnapshot } from "./snapshot.ts";
 
-export interface Slot {
+interface Slot {
   /** The server no longer sends transactions that committed before this. */
   readonly confirmed: bigint;
   /** Whether the server has removed WAL that the slot needs. */
@@ -47,19 +48,20 @@ export async function readSlot({ session, options, ownership }: Capture): Promis
 
 /** Starts the transaction of a snapshot, if there is one, while the slot's own snapshot is still valid. */
 export async function createSlot(
-  context: SessionContext & { readonly stalled: (reason: string | null) => void },
-  name: string,
-  importSnapshot: ((name: string) => Promise<void>) | null,
+  context: SessionContext & Stalls,
+  capture: Capture,
+  needsSnapshot: boolean,
 ): Promise<Position> {
+  const name = capture.ownership.slot;
   await using creator = await Session.open(context, "replication");
   const reason = `waiting for the server's open transactions to end before creating the slot ${name}`;
-  const snapshot = importSnapshot === null ? "NOEXPORT_SNAPSHOT" : "EXPORT_SNAPSHOT";
+  const snapshot = needsSnapshot ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
   const timer = setTimeout(() => context.stalled(reason), 1_000);
   try {
     const [row] = await creator.query<{ consistent_point: string; snapshot_name: string }>(
       `CREATE_REPLICATION_SLOT "${name}" LOGICAL ${context.options["plugin.name"]} ${snapshot}`,
     );
-    await importSnapshot?.(row!.snapshot_name);
+    if (needsSnapshot) await beginSnapshot(capture.session, row!.snapshot_name);
     return { lsn: parseLsn(row!.consistent_point), partial: null };
   } finally {
     clearTimeout(timer);
@@ -72,8 +74,8 @@ export function isAhead(slot: Slot, lsn: bigint): boolean {
   return slot.confirmed > lsn + 1n;
 }
 
-/** Describes why the changes after `position` are not all available, or returns null if they are. */
-function gapAfter({ lsn }: Position, slot: Slot | null): string | null {
+/** Describes why the changes after `lsn` are not all available, or returns null if they are. */
+function gapAfter(lsn: bigint, slot: Slot | null): string | null {
   if (slot === null) return "no longer exists";
   if (slot.isLost) return "has been invalidated, probably by max_slot_wal_keep_size";
   const stored = `the stored offset ${lsnText(lsn)}`;
@@ -85,7 +87,7 @@ function gapAfter({ lsn }: Position, slot: Slot | null): string | null {
   return `is at ${lsnText(slot.confirmed)}, past ${stored} (it was recreated or advanced)`;
 }
 
-export interface Resumption {
+interface Resumption {
   /** Null if the slot has to be created. */
   readonly position: Position | null;
   /** Whether changes were missed, so that a snapshot has to start from scratch. */
@@ -105,8 +107,7 @@ export async function resumeSlot(capture: Capture, stored: StoredState): Promise
   }
   const atSlot = slot === null || slot.isLost ? null : { lsn: slot.confirmed, partial: null };
   const { position } = stored;
-  const gap =
-    position === null && !slot?.isLost ? null : gapAfter(position ?? { lsn: 0n, partial: null }, slot);
+  const gap = position === null && !slot?.isLost ? null : gapAfter(position?.lsn ?? 0n, slot);
   const strategy = options["offset.mismatch.strategy"];
   const problem = `the replication slot ${name} ${gap}`;
   if (position !== null && atSlot !== null && (gap === null || atSlot.lsn > position.lsn)) {

@@ -6,7 +6,7 @@ import type { Capture, Target } from "./capture.ts";
 import type { Origin } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
-import { type Session, sqlStateOf } from "./session.ts";
+import { type Session, type Stalls, sqlStateOf } from "./session.ts";
 import { fullName, NameList, type Survey, sqlIdentifier, sqlName } from "./table-selection.ts";
 
 export interface TableQuery {
@@ -20,10 +20,8 @@ export interface TableQuery {
 
 function overrideOf({ options }: Capture, table: string): string | null {
   const option = "snapshot.select.statement.overrides";
-  const listed = options["snapshot.select.statement.overrides"].find(
-    (name) => name.replaceAll('"', "") === table,
-  );
-  const statements = options["snapshot.select.statement.overrides.*"];
+  const listed = options[option].find((name) => name.replaceAll('"', "") === table);
+  const statements = options[`${option}.*`];
   const statement = statements[`${option}.${table}`] ?? statements[`${option}.${listed}`];
   if ((listed === undefined) === (statement === undefined)) return statement?.replace(/;\s*$/, "") ?? null;
   throw new ConfigError(`a custom query needs both ${option}=${table} and ${option}.${table}`, option);
@@ -72,16 +70,14 @@ function queriesOf(capture: Capture, survey: Survey, targets: readonly Target[])
     });
   }
   const names = targets.map(({ table }) => fullName(table));
-  const listed = new NameList(
-    "snapshot.include.collection.list",
-    options["snapshot.include.collection.list"],
-  );
+  const option = "snapshot.include.collection.list";
+  const listed = new NameList(option, options[option]);
   const overridden = options["snapshot.select.statement.overrides"].map((name) => name.replaceAll('"', ""));
   for (const entry of [...listed.unmatched(names), ...overridden.filter((name) => !names.includes(name))]) {
     warn(`${entry} is named in the snapshot's options, but matches no captured table.`);
   }
   return targets
-    .filter(({ table }) => listed.isEmpty || listed.matches(fullName(table)))
+    .filter(({ table }) => listed.allows(fullName(table)))
     .map((target) => queryOf(capture, survey, target))
     .map((query) => (query.isResumable ? query : { ...query, order: [] }));
 }
@@ -102,19 +98,15 @@ async function select({ session, options }: Capture, query: TableQuery, limit: n
 }
 
 /** Runs before the slot is created, so that a connector that cannot start does not retain WAL. */
-export async function checkReadable(
-  capture: Capture,
-  survey: Survey,
-  targets: readonly Target[],
-): Promise<void> {
+export async function checkReadable(capture: Capture, survey: Survey, targets: Target[]): Promise<void> {
   for (const query of queriesOf(capture, survey, targets)) await select(capture, query, 0);
 }
 
-/** A transaction that wrote to a table before it was published must be visible to the table's snapshot. */
-export async function awaitWriters(
-  { session, known }: Capture,
-  stalled: (reason: string | null) => void,
-): Promise<void> {
+/**
+ * Begins a snapshot for a slot that exists already. It first waits for the tables' writers, because a
+ * transaction that wrote to a table before it was published must be visible to the table's snapshot.
+ */
+export async function beginLateSnapshot({ session, known }: Capture, { stalled }: Stalls): Promise<void> {
   for (let writers: string[] | null = null; writers?.length !== 0; ) {
     if (writers !== null) {
       stalled("waiting for open transactions to end before the snapshot");
@@ -128,12 +120,13 @@ export async function awaitWriters(
     writers = locks.map(({ id }) => id);
   }
   stalled(null);
+  await beginSnapshot(session);
 }
 
 /** `exported` names the snapshot of a new slot. */
-export async function beginSnapshot(session: Session, exported: string | null): Promise<void> {
+export async function beginSnapshot(session: Session, exported?: string): Promise<void> {
   await session.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
-  if (exported !== null) await session.query(`SET TRANSACTION SNAPSHOT '${exported}'`);
+  if (exported !== undefined) await session.query(`SET TRANSACTION SNAPSHOT '${exported}'`);
 }
 
 /** To a transaction that began before TRUNCATE or a rewriting ALTER TABLE, the table looks empty. */
@@ -147,56 +140,46 @@ export async function lockTables(capture: Capture, queries: readonly TableQuery[
   if (rewritten !== undefined) throw retriable(`${rewritten.name} was rewritten while the snapshot began`);
 }
 
-/** The type and collation of each key column, which decide the order of the rows. */
-export async function sortingOf(session: Session, { target, order }: TableQuery): Promise<string[]> {
+/** Reads a table in the order of its key. */
+interface OrderedRead {
+  readonly statement: string;
+  readonly values: string[];
+  /** The `after` that continues from this row, or null if the table has no key. */
+  readonly keyOf: (row: Tuple) => string | null;
+}
+
+/** The rows that follow the key `after`. A key includes the types and collations that decide its order. */
+export async function rowsAfter(
+  { session, warn }: Capture,
+  { target, select, order }: TableQuery,
+  after: string | null,
+): Promise<OrderedRead> {
   const columns = await session.query<{ name: string; sorting: string }>(
     `SELECT attname AS name, concat_ws('/', atttypid, atttypmod, attcollation) AS sorting
      FROM pg_attribute WHERE attrelid = $1::oid`,
     [target.table.oid],
   );
-  const byName = new Map(columns.map(({ name, sorting }) => [name, sorting]));
-  return order.map((index) => byName.get(target.relation.columns[index]!.name) ?? "");
-}
-
-export function keyText(
-  { target, order }: TableQuery,
-  sorting: readonly string[],
-  row: Tuple,
-): string | null {
-  if (order.length === 0) return null;
-  const { columns } = target.relation;
-  return JSON.stringify(order.map((index, at) => [columns[index]!.name, row[index], sorting[at]]));
-}
-
-/** The statement, with its values, for the rows that follow the key `after`. */
-export function rowsAfter(
-  { warn }: Capture,
-  query: TableQuery,
-  sorting: readonly string[],
-  after: string | null,
-): [text: string, values: string[]] {
-  const names = query.order.map((index) => query.target.relation.columns[index]!.name);
-  const key = names.map(sqlIdentifier).join(", ");
+  const names = order.map((index) => target.relation.columns[index]!.name);
+  const sorting = names.map((name) => columns.find((column) => column.name === name)?.sorting ?? "");
   const stored: [name: string, value: string, sorting?: string][] = JSON.parse(after ?? "[]");
   const resumes =
     names.length > 0 &&
     stored.length === names.length &&
     stored.every(([name, , was], at) => name === names[at] && (was ?? sorting[at]) === sorting[at]);
   if (!resumes && stored.length > 0)
-    warn(`The primary key of ${fullName(query.target.table)} has changed, so its snapshot starts again.`);
-  const condition = resumes
-    ? ` AND (${key}) > (${names.map((_name, index) => `$${index + 1}`).join(", ")})`
-    : "";
-  const values = resumes ? stored.map(([, value]) => value) : [];
-  return [`${query.select}${condition}${key && ` ORDER BY ${key}`}`, values];
+    warn(`The primary key of ${fullName(target.table)} has changed, so its snapshot starts again.`);
+  const key = names.map(sqlIdentifier).join(", ");
+  const condition = resumes ? ` AND (${key}) > (${names.map((_name, at) => `$${at + 1}`).join(", ")})` : "";
+  return {
+    statement: `${select}${condition}${key && ` ORDER BY ${key}`}`,
+    values: resumes ? stored.map(([, value]) => value) : [],
+    keyOf: (row) =>
+      key === "" ? null : JSON.stringify(order.map((index, at) => [names[at], row[index], sorting[at]])),
+  };
 }
 
-async function* pagesOf(
-  { session, options }: Capture,
-  text: string,
-  values: string[],
-): AsyncGenerator<Tuple[]> {
-  await session.query(`DECLARE snapshot_rows NO SCROLL CURSOR FOR ${text}`, values);
+async function* pagesOf({ session, options }: Capture, read: OrderedRead): AsyncGenerator<Tuple[]> {
+  await session.query(`DECLARE snapshot_rows NO SCROLL CURSOR FOR ${read.statement}`, read.values);
   for (;;) {
     const page = await session.tuples(`FETCH ${options["snapshot.fetch.size"]} FROM snapshot_rows`);
     if (page.length === 0) break;
@@ -211,10 +194,12 @@ export function originAt(position: Position | null): Origin {
   return { snapshot: "true", lsn: position?.lsn ?? null, previousLsn: null, xid: null, commitMicros, nowMs };
 }
 
+type Marker = Origin["snapshot"];
+
 interface HeldRow {
   readonly query: TableQuery;
   readonly row: Tuple;
-  readonly marker: Origin["snapshot"];
+  readonly marker: Marker;
 }
 
 /**
@@ -233,11 +218,7 @@ export async function* readSnapshot(
   );
   await lockTables(capture, queries);
   const origin = originAt(position);
-  const eventOf = (
-    { query, row }: HeldRow,
-    snapshot: Origin["snapshot"],
-    offset: SourceOffset,
-  ): SourceRecord => ({
+  const eventOf = ({ query, row }: HeldRow, snapshot: Marker, offset: SourceOffset): SourceRecord => ({
     ...capture.events.read(query.target.format, row, { ...origin, snapshot, nowMs: Date.now() }),
     offset,
   });
@@ -247,19 +228,18 @@ export async function* readSnapshot(
     const { table } = query.target;
     const after = table.oid === progress?.table ? progress.key : null;
     log(`${after === null ? "starting" : "resuming"} the snapshot of ${fullName(table)}`);
-    const sorting = await sortingOf(capture.session, query);
-    for await (const page of pagesOf(capture, ...rowsAfter(capture, query, sorting, after))) {
+    const read = await rowsAfter(capture, query, after);
+    for await (const page of pagesOf(capture, read)) {
       capture.known.admit(query.target.format, null);
       const records: SourceRecord[] = [];
       for (const row of page) {
         const continues: boolean = held?.query === query;
         if (held !== null) {
-          const key = continues ? keyText(query, sorting, held.row) : null;
+          const key = continues ? read.keyOf(held.row) : null;
           const marker = continues || held.marker === "first" ? held.marker : "last_in_data_collection";
           records.push(eventOf(held, marker, snapshotOffset(position, { table: table.oid, key })));
         }
-        const first: Origin["snapshot"] =
-          held === null && progress === null ? "first" : "first_in_data_collection";
+        const first: Marker = held === null && progress === null ? "first" : "first_in_data_collection";
         held = { query, row, marker: continues || after !== null ? "true" : first };
       }
       if (records.length > 0) yield records;
@@ -273,7 +253,7 @@ export async function* readSnapshot(
 
 /** The first rows of each table. Creates neither a slot nor a publication. */
 export async function* sampleRows(capture: Capture): AsyncGenerator<readonly SourceRecord[]> {
-  await beginSnapshot(capture.session, null);
+  await beginSnapshot(capture.session);
   const survey = await capture.survey();
   for (const query of queriesOf(capture, survey, await capture.targets(survey))) {
     const rows = await select(capture, query, 10);

@@ -12,7 +12,7 @@ import { reviewPublication } from "./publication.ts";
 import { ReplicationStream } from "./replication-stream.ts";
 import { Session } from "./session.ts";
 import { isAhead, readSlot } from "./slot.ts";
-import { awaitWriters, beginSnapshot, readSnapshot } from "./snapshot.ts";
+import { beginLateSnapshot, readSnapshot } from "./snapshot.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, insertsOnlyName, type Survey } from "./table-selection.ts";
 
@@ -143,7 +143,7 @@ class ChangeReader {
 
 /** Compares the catalog with what has been emitted, and reads the rows that the stream does not have. */
 async function* reviewTables(
-  { stalled, log }: SourceContext<ChangeOptions>,
+  context: SourceContext<ChangeOptions>,
   capture: Capture,
   survey: Survey,
   position: Position,
@@ -156,9 +156,8 @@ async function* reviewTables(
     throw error;
   }
   if (capture.known.pending.length === 0) return;
-  await awaitWriters(capture, stalled);
-  await beginSnapshot(capture.session, null);
-  yield* readSnapshot(capture, position, null, log);
+  await beginLateSnapshot(capture, context);
+  yield* readSnapshot(capture, position, null, context.log);
 }
 
 /** Runs until the connection ends. */

@@ -4,7 +4,7 @@ import { ConfigError, DataError } from "../../errors.ts";
 import { type ColumnRules, type Digests, placeholderFor } from "./column-rules.ts";
 import { type ColumnType, columnType, type TypeContext, textType } from "./column-types.ts";
 import type { Relation, RelationColumn, Tuple } from "./pgoutput.ts";
-import { fullName, type TableName } from "./table-selection.ts";
+import { columnNames, fullName, type TableName } from "./table-selection.ts";
 
 /** What only the catalog knows about a table. It may be newer than the changes that are being read. */
 export interface TableDetails {
@@ -34,7 +34,7 @@ export interface KeyShape {
 export interface TableSource {
   readonly relation: Relation;
   /** The table that events are attributed to. */
-  readonly target: TableName & { readonly oid: number };
+  readonly target: TableName;
   /** That of the topic's last record. */
   readonly shape: KeyShape | undefined;
   /** The relation and the partitioned tables above it. */
@@ -79,7 +79,7 @@ function rowOf(columns: readonly Column[], tuple: Tuple): Row {
 }
 
 export class TableFormat {
-  readonly target: TableSource["target"];
+  readonly target: TableName;
   readonly shape: KeyShape;
   /** Whether deletes report all key columns. */
   readonly hasOldKeys: boolean;
@@ -106,14 +106,14 @@ export class TableFormat {
       .join(options["topic.delimiter"])
       .replace(/[^\w.-]/g, "_")
       .slice(0, 249);
+    const namesOf = ({ name }: RelationColumn): string[] => columnNames(source.lineage, name);
     const natural = this.#present(naturalKey(source));
     const custom = rules.keys.flatMap((rule) =>
-      relation.columns.filter((column) => rule.matches(...this.#namesOf(column))),
+      relation.columns.filter((column) => rule.matches(...namesOf(column))),
     );
     const key = custom.length > 0 ? [...new Set(custom)] : natural;
     const captured = relation.columns.filter(
-      (column) =>
-        rules.isCaptured(this.#namesOf(column)) && !rules.excluded.matches(...this.#protectedAs(column)),
+      (column) => rules.isCaptured(namesOf(column)) && !rules.excluded.matches(...this.#protectedAs(column)),
     );
     this.#key = key.map((column) => this.#column(column, true));
     this.#values = captured.map((column) => this.#column(column, false));
@@ -143,10 +143,6 @@ export class TableFormat {
     }
   }
 
-  #namesOf(column: { readonly name: string }): string[] {
-    return this.#source.lineage.map((table) => `${fullName(table)}.${column.name}`);
-  }
-
   #protectedAs(column: { readonly name: string }): readonly string[] {
     return this.#source.protectedAs.get(column.name) ?? [];
   }
@@ -171,18 +167,17 @@ export class TableFormat {
     const isText = base === "string" || (base === "bytes" && name === undefined && mask.kind === "truncate");
     if (!isText || (mask.kind === "mask" && isKey)) {
       const reason = isText ? "all rows would have the same key; hash it instead" : "it is not a string";
-      const message = `${mask.option} cannot be applied to ${place}: ${reason}`;
-      if (mask.kind !== "truncate") throw new ConfigError(message, mask.option);
+      const message = `${mask.columns.option} cannot be applied to ${place}: ${reason}`;
+      if (mask.kind !== "truncate") throw new ConfigError(message, mask.columns.option);
       this.#context.warn(`${message}.`);
       return type;
     }
     const maxLength = type.maxLength && Math.max(type.maxLength, isKey ? minKeyHashLength : 0);
-    const sized = maxLength === undefined ? type : { ...type, maxLength };
     return {
       // The result is no longer a valid UUID, JSON document or enum label.
       schema: { type: base, parameters: mask.parameters },
-      parse: (text) => mask.apply(type.parse(text) as string | Uint8Array, sized),
-      ...(mask.kind === "mask" ? { constant: mask.apply("", type) } : {}),
+      parse: (text) => mask.apply(type.parse(text) as string | Uint8Array, maxLength),
+      ...(mask.kind === "mask" ? { constant: mask.apply("") } : {}),
     };
   }
 
@@ -219,10 +214,8 @@ export class TableFormat {
 
   /** Whether events have the column at this position, and without a mask. */
   reveals(index: number): boolean {
-    return (
-      this.uses(index) &&
-      !this.#context.rules.maskOf(this.#protectedAs(this.#source.relation.columns[index]!))
-    );
+    const column = this.#source.relation.columns[index]!;
+    return this.uses(index) && !this.#context.rules.maskOf(this.#protectedAs(column));
   }
 
   /** This format, or one whose values require no column if a tuple lacks one. */

@@ -5,15 +5,12 @@ import type { ChangeOptions } from "./change-options.ts";
 /** The patterns of one option. As in Debezium, they match whole names and ignore case. */
 export class NameList {
   readonly option: string;
-  readonly #patterns: readonly { readonly source: string; readonly test: (name: string) => boolean }[];
+  readonly #patterns: readonly { readonly source: string; readonly pattern: RegExp }[];
 
   /** Throws ConfigError. */
   constructor(option: string, sources: readonly string[]) {
     this.option = option;
-    this.#patterns = sources.map((source) => {
-      const pattern = javaPattern(`(?i)${source}`, option);
-      return { source, test: (name) => pattern.test(name) };
-    });
+    this.#patterns = sources.map((source) => ({ source, pattern: javaPattern(`(?i)${source}`, option) }));
   }
 
   get isEmpty(): boolean {
@@ -21,22 +18,29 @@ export class NameList {
   }
 
   matches(...names: readonly string[]): boolean {
-    return this.#patterns.some(({ test }) => names.some(test));
+    return this.#patterns.some(({ pattern }) => names.some((name) => pattern.test(name)));
+  }
+
+  /** An include list that is empty allows everything. */
+  allows(...names: readonly string[]): boolean {
+    return this.isEmpty || this.matches(...names);
   }
 
   /** The patterns that match none of the names. */
   unmatched(names: readonly string[]): string[] {
-    return this.#patterns.filter(({ test }) => !names.some(test)).map(({ source }) => source);
+    return this.#patterns.flatMap(({ source, pattern }) =>
+      names.some((it) => pattern.test(it)) ? [] : source,
+    );
   }
 }
 
 export interface TableName {
+  readonly oid: number;
   readonly schema: string;
   readonly name: string;
 }
 
 export interface Table extends TableName {
-  readonly oid: number;
   /** The partitioned table that this is a partition of. */
   readonly parent: number | null;
   readonly isPartitioned: boolean;
@@ -88,6 +92,8 @@ export interface CapturedTable {
 }
 
 export const fullName = ({ schema, name }: TableName): string => `${schema}.${name}`;
+export const columnNames = (tables: readonly TableName[], column: string): string[] =>
+  tables.map((table) => `${fullName(table)}.${column}`);
 export const sqlIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 export const sqlName = ({ schema, name }: TableName): string =>
   `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`;
@@ -120,9 +126,7 @@ export class TableSelection {
 
   isSelected(table: TableName): boolean {
     return (
-      (this.included.isEmpty || this.included.matches(fullName(table))) &&
-      (this.#schemas.isEmpty || this.#schemas.matches(table.schema)) &&
-      !this.isExcluded(table)
+      this.included.allows(fullName(table)) && this.#schemas.allows(table.schema) && !this.isExcluded(table)
     );
   }
 
