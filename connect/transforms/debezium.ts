@@ -5,7 +5,7 @@ import { temporalNanos } from "../data/logical-types.ts";
 import { quoted } from "../data/quoted.ts";
 import { asOptional, getField, isObject, kindOf, type Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
-import { unitNanos, unixUnit } from "../data/unix-unit.ts";
+import { nanosPer, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { flag, ignored, list, type Option, type OptionsOf, oneOf, text } from "../options.ts";
 import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
@@ -305,7 +305,7 @@ function timestampIn(column: FieldEntry | null, options: RouterOptions): number 
   }
   const option = "table.field.event.timestamp.unit";
   const unit = options[option] ?? (canOnlyBeMillis(Number(value)) ? "milliseconds" : null);
-  if (unit) return Number(floorDivide(BigInt(value as number) * unitNanos(0, unit, option), 1_000_000n));
+  if (unit) return Number(floorDivide(BigInt(value as number) * nanosPer(unit), 1_000_000n));
   const problem = `as milliseconds, the column ${quoted(name)} is not between the years 1973 and 5138`;
   throw new ConfigError(`${problem}; set ${option} on EventRouter`, option);
 }

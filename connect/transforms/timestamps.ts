@@ -5,7 +5,7 @@ import { dateOrCount, temporalNanos, temporalText } from "../data/logical-types.
 import { fitInteger, isNumeric, toDecimal } from "../data/numbers.ts";
 import { quoted } from "../data/quoted.ts";
 import { dateSchema, kindOf, type Schema, timeSchema, timestampSchema } from "../data/schema.ts";
-import { type UnixUnit, unitNanos, unixUnit } from "../data/unix-unit.ts";
+import { nanosPer, type UnixUnit, unitNanos, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { integer, oneOf, text } from "../options.ts";
 import { schemaOf, withPart } from "../record.ts";
@@ -63,7 +63,7 @@ function readTime(schema: Schema | null, value: unknown, { format, choices, unit
 
 function writeTime(nanos: bigint, { target, format, unit }: Conversion): unknown {
   // Kafka rounds Unix times towards zero.
-  if (target === "unix") return fitInteger(nanos / unitNanos(0, unit, "unix.precision"), "int64");
+  if (target === "unix") return fitInteger(nanos / nanosPer(unit ?? "milliseconds"), "int64");
   const ms = nanos / milliNanos;
   if (target === "string") return format!.format(Number(ms));
   if (target === "Timestamp") return dateOrCount(fitInteger(ms, "int64"), timestampSchema);
