@@ -110,7 +110,7 @@ export function withSchemaUpdates(apply: Transform, alias: string): Transform {
     for (const part of ["key", "value"] as const) {
       const schema: Schema | null = schemaOf(result, part) ?? null;
       const value: unknown = result[part] ?? null;
-      const isStale: boolean = schema !== null && schema === schemaOf(record, part) && value !== null;
+      const isStale = schema !== null && schema === schemaOf(record, part) && value !== null;
       result = withPart(result, part, isStale ? adapted(schema, value) : schema, value);
     }
     return result;
