@@ -105,11 +105,11 @@ export function withSchemaUpdates(apply: Transform, alias: string): Transform {
   };
   return (record) => {
     let result = apply(record);
-    if (result === null) return null;
-    checkResult(result, alias);
+    if (result !== null) checkResult(result, alias);
     for (const part of ["key", "value"] as const) {
+      if (result === null) break;
       const schema: Schema | null = schemaOf(result, part) ?? null;
-      const value: unknown = result[part] ?? null;
+      const value = result[part] ?? null;
       const isStale = schema !== null && schema === schemaOf(record, part) && value !== null;
       result = withPart(result, part, isStale ? adapted(schema, value) : schema, value);
     }
