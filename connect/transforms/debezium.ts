@@ -252,6 +252,10 @@ const routerOptions = {
 };
 
 type RouterOptions = OptionsOf<typeof routerOptions>;
+type ColumnOption =
+  | `table.field.event.${"id" | "key" | "payload" | "timestamp" | "schema.version"}`
+  | "table.fields.additional.placement"
+  | "route.by.field";
 
 function placementOf(item: string): { column: string; place: string; name: string } {
   const option = "table.fields.additional.placement";
@@ -345,7 +349,7 @@ const eventRouter = transform(routerOptions, (options, warn) => {
     const row = envelope === null ? record.value : envelope.after;
     const schema = envelope === null ? record.valueSchema : fieldSchema(record.valueSchema, "after");
     if (envelope === null && entryOf(schema, row, options["route.by.field"]) === undefined) return record;
-    const column = (option: keyof RouterOptions, name = String(options[option])): FieldEntry => {
+    const column = (option: ColumnOption, name = String(options[option])): FieldEntry => {
       const entry = entryOf(schema, row, name);
       if (entry !== undefined) return entry;
       // An outbox need not have an id or a key, unless the configuration names one.
@@ -368,8 +372,7 @@ const eventRouter = transform(routerOptions, (options, warn) => {
         .map((each) => ({ ...column("table.fields.additional.placement", each.column), name: each.name }));
     const id = { ...column("table.field.event.id"), name: "id" };
     const key = column("table.field.event.key");
-    const optional = (option: keyof RouterOptions): FieldEntry | null =>
-      options[option] ? column(option) : null;
+    const optional = (option: ColumnOption): FieldEntry | null => (options[option] ? column(option) : null);
     const time = timestampIn(optional("table.field.event.timestamp"), options);
     let value: Omit<FieldEntry, "name"> = payload;
     if (options["route.tombstone.on.empty.payload"] && String(given.value ?? "").trim() === "") {
