@@ -79,6 +79,9 @@ export interface Feed {
   readonly topic: string;
 }
 
+/** For the methods that run outside a task. */
+type CallContext<T extends OptionTable> = { readonly options: OptionsOf<T>; readonly signal: AbortSignal };
+
 export interface SourceDefinition<T extends OptionTable, Offset> {
   /** The name to use in `connector.class`. Defaults to the name of the module's export. */
   readonly name?: string;
@@ -90,18 +93,14 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   /** The polling interval if `poll.interval.ms` is not set, for a source that has its own interval option. */
   readonly pollIntervalMs?: (options: OptionsOf<T>) => number;
   /** Validates the options against the external system, such as a server, a table or a file. */
-  readonly check?: (context: {
-    readonly options: OptionsOf<T>;
-    readonly signal: AbortSignal;
-  }) => Problems | Promise<Problems>;
+  readonly check?: (context: CallContext<T>) => Problems | Promise<Problems>;
   /**
    * Lists the source partitions, which are read concurrently by up to `tasks.max` tasks. Called every minute.
    * @default a single partition
    */
-  readonly partitions?: (context: {
-    readonly options: OptionsOf<T>;
-    readonly signal: AbortSignal;
-  }) => readonly SourcePartition[] | Promise<readonly SourcePartition[]>;
+  readonly partitions?: (
+    context: CallContext<T>,
+  ) => readonly SourcePartition[] | Promise<readonly SourcePartition[]>;
   /**
    * Other names under which a source partition's offset may be stored, such as that of a Java connector. If
    * the partition has no offset, the task resumes from the first alias that has one, and keeps that name.
@@ -118,18 +117,13 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
    * For `ottla connect snapshot`, in a source with one partition: returns the offset from which `read` emits
    * the table again, as well as what follows `offset`. Offsets have a field `backfill` until it has done so.
    */
-  readonly backfill?: (context: {
-    readonly options: OptionsOf<T>;
-    readonly signal: AbortSignal;
-    readonly offset: Offset;
-    readonly table: string;
-  }) => Promise<Offset>;
+  readonly backfill?: (
+    context: CallContext<T> & { readonly offset: Offset; readonly table: string },
+  ) => Promise<Offset>;
   /** Lets a sink notice that it is about to write into the table that it is fed from. */
   readonly feed?: (options: OptionsOf<T>, partition: SourcePartition) => Feed | null;
   /** Replaces `read` in `ottla connect preview`. Define it if `read` has side effects. */
-  readonly sample?: (
-    context: SourceContext<OptionsOf<T>, Offset>,
-  ) => AsyncIterable<SourceRecord<Offset> | readonly SourceRecord<Offset>[]>;
+  readonly sample?: SourceDefinition<T, Offset>["read"];
 }
 
 /** All tasks of the connector have been given the records that its topics had `ageMs` ago. */
@@ -202,10 +196,7 @@ export interface SinkDefinition<T extends OptionTable> {
   readonly help?: string;
   readonly version?: string;
   readonly options?: T;
-  readonly check?: (context: {
-    readonly options: OptionsOf<T>;
-    readonly signal: AbortSignal;
-  }) => Problems | Promise<Problems>;
+  readonly check?: (context: CallContext<T>) => Problems | Promise<Problems>;
   /**
    * Whether the default converters restore the schemas and types that a source wrote: dates, decimals and
    * bytes. Otherwise the sink gets plain JSON values. @default false

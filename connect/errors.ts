@@ -58,21 +58,12 @@ const transientCodes = new Set([
 /** True if the connector or the client has marked the error as retriable, or the network has failed. */
 export function isTransient(error: unknown): boolean {
   if (typeof error !== "object" || error === null) return false;
+  const { name, code, retriable: isRetriable, cause } = error as Readonly<Record<string, unknown>>;
   // Compared by name, because the user's module may have another copy of these classes.
-  const { name } = error as { name?: unknown };
   if (name === "RetriableError") return true;
   if (name === "DataError" || name === "ConfigError") return false;
-  const {
-    code,
-    retriable: isRetriable,
-    cause,
-  } = error as {
-    code?: unknown;
-    retriable?: unknown;
-    cause?: unknown;
-  };
   if (isRetriable === true || (typeof code === "string" && transientCodes.has(code))) return true;
-  return cause !== undefined && isTransient(cause);
+  return isTransient(cause);
 }
 
 /** The message of an error with those of its causes, each once. */

@@ -60,13 +60,12 @@ export interface OptionDetails {
 interface Kind<T> {
   readonly type: ConfigType;
   readonly parse: (text: string) => T;
-  readonly write?: (value: T) => string;
   readonly choices?: readonly string[];
 }
 
 /** Without `fallback` the option is required. With null it is optional and has no default. */
 function option<T>(
-  { type, parse, write = String, choices = [] }: Kind<T>,
+  { type, parse, choices = [] }: Kind<T>,
   help: string,
   fallback: T | null | undefined,
   { importance }: OptionDetails = {},
@@ -77,18 +76,24 @@ function option<T>(
     help,
     isRequired,
     importance: importance ?? (isRequired ? "HIGH" : "MEDIUM"),
-    defaultText: fallback === undefined || fallback === null ? null : write(fallback),
+    defaultText: fallback === undefined || fallback === null ? null : String(fallback),
     defaultValue: fallback ?? null,
     choices,
     parse,
   };
 }
 
-const asIs = (given: string): string => given;
-
-function nonEmpty(given: string): string {
-  if (given.trim() === "") throw new Error("a non-empty string");
-  return given;
+function stringOption(
+  type: ConfigType,
+  help: string,
+  fallback?: string | null,
+  details?: OptionDetails,
+): Option<string> {
+  const parse = (given: string): string => {
+    if (fallback === undefined && given.trim() === "") throw new Error("a non-empty string");
+    return given;
+  };
+  return option({ type, parse }, help, fallback, details);
 }
 
 /**
@@ -104,7 +109,7 @@ export function text<D extends string | null>(
   details?: OptionDetails,
 ): Option<string | (D & null)>;
 export function text(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
-  return option({ type: "STRING", parse: fallback === undefined ? nonEmpty : asIs }, help, fallback, details);
+  return stringOption("STRING", help, fallback, details);
 }
 
 /**
@@ -117,12 +122,7 @@ export function secret<D extends string | null>(
   details?: OptionDetails,
 ): Option<string | (D & null)>;
 export function secret(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
-  return option(
-    { type: "PASSWORD", parse: fallback === undefined ? nonEmpty : asIs },
-    help,
-    fallback,
-    details,
-  );
+  return stringOption("PASSWORD", help, fallback, details);
 }
 
 interface Bounds extends OptionDetails {
@@ -130,7 +130,7 @@ interface Bounds extends OptionDetails {
   readonly max?: number;
 }
 
-function wholeNumber(min: number, max: number): (given: string) => number {
+function wholeNumber({ min = 0, max = Number.MAX_SAFE_INTEGER }: Bounds): (given: string) => number {
   return (given) => {
     const value = /^[+-]?\d+$/.test(given.trim()) ? Number(given) : Number.NaN;
     if (value >= min && value <= max) return value;
@@ -147,15 +147,13 @@ export function integer<D extends number | null>(
   bounds?: Bounds,
 ): Option<number | (D & null)>;
 export function integer(help: string, fallback?: number | null, bounds: Bounds = {}): Option<number> {
-  const { min = 0, max = Number.MAX_SAFE_INTEGER } = bounds;
-  const type = max > 2_147_483_647 ? "LONG" : "INT";
-  return option({ type, parse: wholeNumber(min, max) }, help, fallback, bounds);
+  const type = (bounds.max ?? Number.MAX_SAFE_INTEGER) > 2_147_483_647 ? "LONG" : "INT";
+  return option({ type, parse: wholeNumber(bounds) }, help, fallback, bounds);
 }
 
 /** Declares a duration option, in milliseconds. */
 export function duration(help: string, fallback?: number, bounds: Bounds = {}): Option<number> {
-  const { min = 0, max = Number.MAX_SAFE_INTEGER } = bounds;
-  return option({ type: "LONG", parse: wholeNumber(min, max) }, help, fallback, bounds);
+  return option({ type: "LONG", parse: wholeNumber(bounds) }, help, fallback, bounds);
 }
 
 /** Declares a boolean option. */
@@ -174,18 +172,19 @@ export function flag(
   return option({ type: "BOOLEAN", parse }, help, fallback, details);
 }
 
+export function splitList(given: string): string[] {
+  const items = given.split(",").map((item) => item.trim());
+  return items.filter((item) => item !== "");
+}
+
 /** Declares an option that takes a comma-separated list of strings. */
 export function list(
   help: string,
   fallback?: readonly string[],
   details?: OptionDetails,
 ): Option<readonly string[]> {
-  const parse = (given: string): readonly string[] =>
-    given
-      .split(",")
-      .map((item) => item.trim())
-      .filter((item) => item !== "");
-  return option({ type: "LIST", parse, write: (items) => items.join(",") }, help, fallback, details);
+  const kind: Kind<readonly string[]> = { type: "LIST", parse: splitList };
+  return option(kind, help, fallback, details);
 }
 
 /** Declares an option that takes one of several strings, ignoring case. */
@@ -211,14 +210,12 @@ export function filePath<D extends string | null>(
   details?: OptionDetails,
 ): Option<string | (D & null)>;
 export function filePath(help: string, fallback?: string | null, details?: OptionDetails): Option<string> {
-  const kind = { type: "STRING", parse: fallback === undefined ? nonEmpty : asIs } as const;
   const pathsOf = (value: string): string[] => (value === "" ? [] : [value]);
-  return { ...option(kind, help, fallback, details), pathsOf };
+  return { ...stringOption("STRING", help, fallback, details), pathsOf };
 }
 
 function unimplemented(reason: string, isRefused: boolean, harmless: readonly string[]): Option<unknown> {
-  const plain = option({ type: "STRING", parse: asIs }, reason, null, { importance: "LOW" });
-  return { ...plain, unimplemented: { reason, isRefused, harmless } };
+  return { ...text(reason, null, { importance: "LOW" }), unimplemented: { reason, isRefused, harmless } };
 }
 
 /**

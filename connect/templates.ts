@@ -57,13 +57,8 @@ function combinations(lists: readonly (readonly [string, readonly string[]])[]):
 
 /** One connector for each combination of the values in `for`. Throws ConfigError. */
 export function expandTemplate(json: unknown, templates: ReadonlyMap<string, Template>): NewConnector[] {
-  const {
-    use,
-    name,
-    for: lists = {},
-    initial_state: state,
-    ...given
-  } = json as Readonly<Record<string, unknown>>;
+  const fields = json as Readonly<Record<string, unknown>>;
+  const { use, name, for: lists = {}, initial_state: state, ...given } = fields;
   const template = templates.get(String(use));
   if (template === undefined) {
     const known = [...templates.keys()].join(", ") || "none";
@@ -81,13 +76,12 @@ export function expandTemplate(json: unknown, templates: ReadonlyMap<string, Tem
     return [key, values.map(String)];
   });
   return combinations(each).map((chosen) => {
-    const values = new Map(
-      [...template.parameters].flatMap(([key, fallback]) => {
-        const value = chosen.get(key) ?? fixed[key] ?? fallback;
-        if (value === null) throw new ConfigError(`template ${use} needs the parameter ${key}`);
-        return [[key, value] as const];
-      }),
-    );
+    const values = new Map<string, string>();
+    for (const [key, fallback] of template.parameters) {
+      const value = chosen.get(key) ?? fixed[key] ?? fallback;
+      if (value === null) throw new ConfigError(`template ${use} needs the parameter ${key}`);
+      values.set(key, value);
+    }
     const pattern = String(name ?? `${use}-${[...chosen.values()].join("-")}`);
     const ownName = fill(pattern, values, template.name).trim();
     const { initial_state: templateState, ...config } = Object.fromEntries(

@@ -3,7 +3,9 @@ import {
   type Connector,
   type ConnectorContext,
   isConnector,
+  type Sink,
   type SinkWriter,
+  type Source,
   type SourceOffset,
   type SourceRecord,
 } from "./connector.ts";
@@ -99,7 +101,7 @@ export async function tryOut(connector: Connector, given: TryOutOptions = {}): P
 }
 
 async function trySource(
-  definition: Extract<Connector, { kind: "source" }>["definition"],
+  definition: Source["definition"],
   common: CommonContext,
   { offset, partition, max = Number.POSITIVE_INFINITY }: TryOutOptions,
 ): Promise<Omit<TryOutResult, "warnings">> {
@@ -110,15 +112,16 @@ async function trySource(
   let last: SourceOffset | null = offset ?? null;
   const first = partition ?? (await definition.partitions?.({ options, signal } as never))?.[0] ?? {};
   const start = copyOffset(offset ?? definition.start ?? {});
+  const context = {
+    ...common,
+    offset: start,
+    partition: first,
+    signal,
+    onStored: () => {},
+    reject: common.warn,
+  };
   try {
-    for await (const item of definition.read({
-      ...common,
-      offset: start,
-      partition: first,
-      signal,
-      onStored: () => {},
-      reject: (reason: string) => common.warn(reason),
-    } as never)) {
+    for await (const item of definition.read(context as never)) {
       for (const record of (Array.isArray(item) ? item : [item]) as SourceRecord[]) {
         if (records.length >= max) break;
         if (record.offset !== undefined) last = record.offset;
@@ -133,7 +136,7 @@ async function trySource(
 }
 
 async function trySink(
-  definition: Extract<Connector, { kind: "sink" }>["definition"],
+  definition: Sink["definition"],
   common: CommonContext,
   { records = [] }: TryOutOptions,
 ): Promise<Omit<TryOutResult, "warnings">> {

@@ -97,20 +97,16 @@ interface RestApi {
 }
 
 export class ConnectWorker implements AsyncDisposable {
-  readonly #server: RestServer;
-  readonly #herder: Herder;
-  readonly #routes: Routes;
-  readonly #security: RestSecurity;
+  readonly #api: RestApi;
+  readonly herder: Herder;
   /** The advertised address of the REST API, as `http://host:port` or `https://host:port`. */
   readonly url: string;
   /** The address of the REST API for clients on this machine. */
   readonly localUrl: string;
 
-  private constructor({ server, routes, security }: RestApi, herder: Herder, url: string, localUrl: string) {
-    this.#server = server;
-    this.#routes = routes;
-    this.#security = security;
-    this.#herder = herder;
+  private constructor(api: RestApi, herder: Herder, url: string, localUrl: string) {
+    this.#api = api;
+    this.herder = herder;
     this.url = url;
     this.localUrl = localUrl;
   }
@@ -119,13 +115,12 @@ export class ConnectWorker implements AsyncDisposable {
   static async start(options: ConnectWorkerOptions = {}): Promise<ConnectWorker> {
     const config = resolveWorkerConfig(configTexts(options.settings ?? {}));
     const settings = withConnection(readWorkerSettings(config), options);
-    const { connection, stopMs } = settings;
+    const { connection, policy } = settings;
     const facts = withConnectors(await loadWorkerFacts(config, connection), options);
     // LogLines applies the level, so that it can change while the worker runs.
     const given = options.env ?? realClientEnv({ logLevel: "debug" });
     const lines = new LogLines(given.log, given.clock, (connector) => {
-      const own = herder.state.configs.get(connector)?.config ?? {};
-      const type = facts.types.find(own["connector.class"] ?? "", own);
+      const type = facts.types.of(herder.state.configs.get(connector)?.config ?? {});
       return type === null ? [] : [type.name, type.className, ...type.aliases];
     });
     const env = { ...given, log: lines.log };
@@ -153,13 +148,10 @@ export class ConnectWorker implements AsyncDisposable {
       host:
         options.tasks === "here"
           ? new HereHost(env, facts)
-          : new ThreadHost({ env, worker: config, connection, stopMs }),
+          : new ThreadHost({ env, worker: config, connection, stopMs: policy.stopTimeoutMs }),
     });
     observeWorker(env.metrics, herder);
-    const {
-      policy,
-      rest: { masksSecrets },
-    } = settings;
+    const { masksSecrets } = settings.rest;
     const send = (url: string, request: ApiRequest) => sendRequest(url, request, security.forwardTls);
     const api = { herder, facts, clock: env.clock, send, isAlone: settings.groupId === null, scheme };
     const routes = routesOf(
@@ -172,7 +164,7 @@ export class ConnectWorker implements AsyncDisposable {
       for (const warning of warnings) env.log.warn({}, warning);
       server.serve(routes);
       await herder.start();
-      await herder.untilReady(joinMs);
+      await herder.until(() => herder.isReady, joinMs);
     } catch (error) {
       await server.close();
       await herder.stop().catch(() => {});
@@ -185,13 +177,13 @@ export class ConnectWorker implements AsyncDisposable {
   /** Creates a connector, or replaces its configuration. Rejects if the configuration is invalid. */
   async put({ name, config, initialState }: NewConnector): Promise<void> {
     const path = `/connectors/${encodeURIComponent(name)}`;
-    const isKnown = this.#herder.state.configs.get(name) !== null;
+    const isKnown = this.herder.state.configs.get(name) !== null;
     const request = isKnown
       ? { method: "PUT", path: `${path}/config`, body: config }
       : { method: "POST", path: "/connectors", body: { name, config, initial_state: initialState } };
-    const route = this.#routes[isKnown ? "PUT /connectors/:name/config" : "POST /connectors"]!;
+    const route = this.#api.routes[isKnown ? "PUT /connectors/:name/config" : "POST /connectors"]!;
     // The login is needed only if the request is forwarded to the leader.
-    const authorization = this.#security.logins?.writerAuthorization() ?? null;
+    const authorization = this.#api.security.logins?.writerAuthorization() ?? null;
     const { status, body } = await route({
       ...request,
       params: { name },
@@ -207,14 +199,10 @@ export class ConnectWorker implements AsyncDisposable {
     if (status >= 300) throw new Error((body as { message?: string }).message ?? `status ${status}`);
   }
 
-  get herder(): Herder {
-    return this.#herder;
-  }
-
   /** Stops this worker's tasks. In a group, the other workers take them over. */
   async close(): Promise<void> {
-    await this.#herder.stop();
-    await this.#server.close();
+    await this.herder.stop();
+    await this.#api.server.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -77,7 +77,7 @@ const tables: Readonly<Record<ClientKind, Readonly<Record<string, Translated>>>>
   producer: {
     ...connection,
     acks: choice("acks", { all: "all", "-1": "all", "0": 0, "1": 1 }),
-    "enable.idempotence": { ...as("idempotent", flag("", true)), defaultValue: null },
+    "enable.idempotence": as("idempotent", flag("", null)),
     "linger.ms": number("lingerMs"),
     "batch.size": number("batchBytes"),
     "buffer.memory": number("bufferBytes"),
@@ -126,7 +126,7 @@ const tables: Readonly<Record<ClientKind, Readonly<Record<string, Translated>>>>
     "max.poll.interval.ms": number("rebalanceTimeoutMs"),
     "default.api.timeout.ms": number("apiTimeoutMs"),
     "client.rack": word("rack"),
-    "check.crcs": { ...as("checkCrcs", flag("", true)), defaultValue: null },
+    "check.crcs": as("checkCrcs", flag("", null)),
     "enable.auto.commit": ignored("Offsets are committed when the sink has stored the records.", "false"),
     "group.instance.id": ignored("Each task has the instance id GROUP-CONNECTOR-TASK."),
     "group.protocol": ignored("Tasks use the classic protocol.", "classic"),

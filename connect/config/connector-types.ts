@@ -35,19 +35,15 @@ export function withClassDefaults(type: ConnectorType, config: Config): Config {
 }
 
 export class ConnectorTypes {
-  readonly #types: readonly ConnectorType[];
+  readonly all: readonly ConnectorType[];
 
   constructor(types: readonly ConnectorType[]) {
-    this.#types = types;
-  }
-
-  get all(): readonly ConnectorType[] {
-    return this.#types;
+    this.all = types;
   }
 
   /** The added types take precedence. */
   with(types: readonly ConnectorType[]): ConnectorTypes {
-    return new ConnectorTypes([...types, ...this.#types]);
+    return new ConnectorTypes([...types, ...this.all]);
   }
 
   /**
@@ -56,13 +52,18 @@ export class ConnectorTypes {
    */
   find(name: string, config: Config = {}): ConnectorType | null {
     const given = name.trim();
-    const exact = this.#types.find((type) => classesOf(type).includes(given));
+    const exact = this.all.find((type) => classesOf(type).includes(given));
     if (exact !== undefined) return exact;
-    const byPath = this.#types.filter(({ paths }) => paths?.includes(given));
+    const byPath = this.all.filter(({ paths }) => paths?.includes(given));
     if (byPath.length > 0) return byPath.length === 1 ? byPath[0]! : null;
-    const similar = this.#types.filter((type) => classesOf(type).some((item) => abbreviates(given, item)));
+    const similar = this.all.filter((type) => classesOf(type).some((item) => abbreviates(given, item)));
     const typical = similar.find(({ typicalOption = "" }) => typicalOption in config);
     return typical ?? similar[0] ?? null;
+  }
+
+  /** The connector that a configuration names. */
+  of(config: Config): ConnectorType | null {
+    return this.find(config["connector.class"] ?? "", config);
   }
 
   /** Throws ConfigError, which starts with Kafka's message. */
@@ -71,7 +72,7 @@ export class ConnectorTypes {
     if (given === "") throw new ConfigError("Connector config contains no connector type", "connector.class");
     const found = this.find(given, config);
     if (found !== null) return found;
-    const names = this.#types.map(({ name }) => name);
+    const names = this.all.map(({ name }) => name);
     const start = `Failed to find any class that implements Connector and which name matches ${given}`;
     const known = `available connectors are: ${names.join(", ")}`;
     throw new ConfigError(`${start}, ${known}. ${this.#adviceFor(given, names)}`, "connector.class");
@@ -83,7 +84,7 @@ export class ConnectorTypes {
       const near = nearestName(shortName(given).slice(0, 100).toLowerCase(), names);
       return near === null ? load : `Did you mean ${near}? ${load}`;
     }
-    const paths = this.#types.flatMap(({ paths = [] }) => paths.slice(0, 1));
+    const paths = this.all.flatMap(({ paths = [] }) => paths.slice(0, 1));
     const loaded = paths.length === 0 ? "" : ` It has loaded ${paths.join(", ")}.`;
     return `A worker loads modules only when it starts.${loaded} ${load}`;
   }

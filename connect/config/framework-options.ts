@@ -114,10 +114,7 @@ export const sinkOptions = {
     integer(
       "Replication factor of a new dead-letter topic. Defaults to 3, or fewer with fewer brokers.",
       null,
-      {
-        min: -1,
-        max: 32_767,
-      },
+      { min: -1, max: 32_767 },
     ),
   ),
   "errors.deadletterqueue.context.headers.enable": errors(
@@ -199,15 +196,4 @@ export const taskWorkerOptions = {
 
 export function frameworkTable(kind: "source" | "sink"): Readonly<Record<string, Displayed<unknown>>> {
   return { ...commonOptions, ...(kind === "sink" ? sinkOptions : sourceOptions) };
-}
-
-export function frameworkOptions(
-  kind: "source" | "sink",
-): ReadonlyMap<string, { readonly option: Option; readonly layout: Layout }> {
-  const entries = Object.entries(frameworkTable(kind));
-  return new Map(entries.map(([name, option]) => [name, { option, layout: option.layout }]));
-}
-
-export function groupNames(kind: "source" | "sink"): string[] {
-  return [...new Set(Object.values(frameworkTable(kind)).map(({ layout }) => layout.group))];
 }

@@ -1,11 +1,13 @@
 // core: reads the part of a connector's configuration that the framework acts on: tasks, error handling,
 // topics, exactly-once and clients.
+
 import { ConfigError } from "../errors.ts";
 import { type Config, type Findings, integer, list, readOptions } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
 import { type ClientSettings, clientKinds, readClientSettings } from "./client-settings.ts";
 import { commonOptions, sinkOptions, sourceOptions } from "./framework-options.ts";
 import { subConfig } from "./record-steps.ts";
+import { Report } from "./report.ts";
 import { readTaskPolicy, type TaskPolicy } from "./task-policy.ts";
 
 /** Each task is a thread, and a record in the config topic. */
@@ -66,43 +68,18 @@ export function isTopicName(name: string): boolean {
   return /^(?!\.{1,2}$)[\w.-]{1,249}$/.test(name);
 }
 
-/** Collects the findings of several readers. */
-class Report implements Findings {
-  readonly problems = new Map<string, string>();
-  readonly warnings = new Map<string, string>();
-
-  add<T extends Findings>(findings: T): T {
-    for (const [key, message] of findings.problems) this.problems.set(key, message);
-    for (const [key, message] of findings.warnings) this.warnings.set(key, message);
-    return findings;
+function readPattern(text: string, key: string, report: Report): TopicPattern | null {
+  try {
+    return javaPattern(text, key);
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    report.problems.set(key, error.message);
+    return null;
   }
+}
 
-  invalid(key: string, value: unknown, expected: string): void {
-    this.problems.set(key, `Invalid value ${value} for configuration ${key}: ${expected}`);
-  }
-
-  refuse(key: string, reason: string): void {
-    this.problems.set(key, `${key} cannot be honoured. ${reason}`);
-  }
-
-  ignore(key: string, reason: string): void {
-    this.warnings.set(key, `${key} has no effect. ${reason}`);
-  }
-
-  pattern(text: string, key: string): TopicPattern | null {
-    try {
-      return javaPattern(text, key);
-    } catch (error) {
-      if (!(error instanceof ConfigError)) throw error;
-      this.problems.set(key, error.message);
-      return null;
-    }
-  }
-
-  checkTopic(key: string, topic: string): void {
-    if (isTopicName(topic)) return;
-    this.invalid(key, topic, topicNameRule);
-  }
+function checkTopic(key: string, topic: string, report: Report): void {
+  if (!isTopicName(topic)) report.invalid(key, topic, topicNameRule);
 }
 
 const defaultCreation: TopicCreation = { partitions: -1, replicas: -1, configs: {} };
@@ -121,7 +98,7 @@ function readCreationGroup(config: Config, name: string, inherited: TopicCreatio
     if (values[option] === 0) report.invalid(prefix + option, 0, "it should be positive, or -1");
   }
   const patterns = (option: "include" | "exclude"): TopicPattern[] =>
-    values[option].flatMap((text) => report.pattern(text, prefix + option) ?? []);
+    values[option].flatMap((text) => readPattern(text, prefix + option, report) ?? []);
   const included = patterns("include");
   const excluded = patterns("exclude");
   const configs = Object.entries(subConfig(config, prefix)).filter(([key]) => !(key in creationOptions));
@@ -189,7 +166,7 @@ function readSource(
     if (intervalMs !== null) report.ignore("transaction.boundary.interval.ms", reason);
   }
   const ownOffsetsTopic = values["offsets.storage.topic"]?.trim() || null;
-  if (ownOffsetsTopic !== null) report.checkTopic("offsets.storage.topic", ownOffsetsTopic);
+  if (ownOffsetsTopic !== null) checkTopic("offsets.storage.topic", ownOffsetsTopic, report);
   if (ownOffsetsTopic !== null && ownOffsetsTopic === config.topic) {
     report.refuse("offsets.storage.topic", "The connector's records go to the same topic.");
   }
@@ -214,13 +191,13 @@ function readSink(config: Config, toleratesErrors: boolean, report: Report): Sin
         : "topics and topics.regex are mutually exclusive options, but both are set.";
     report.problems.set("topics", message).set("topics.regex", message);
   }
-  for (const topic of values.topics) report.checkTopic("topics", topic);
-  const pattern = regex === "" ? null : report.pattern(regex, "topics.regex");
+  for (const topic of values.topics) checkTopic("topics", topic, report);
+  const pattern = regex === "" ? null : readPattern(regex, "topics.regex", report);
   const topics = pattern ?? values.topics;
   const key = "errors.deadletterqueue.topic.name";
   const topic = values["errors.deadletterqueue.topic.name"].trim();
   if (topic === "") return { topics, deadLetters: null };
-  report.checkTopic(key, topic);
+  checkTopic(key, topic, report);
   if (pattern?.test(topic) ?? values.topics.includes(topic)) {
     const message = `The DLQ topic '${topic}' may not be included in the list of topics of the connector`;
     report.problems.set(key, message);

@@ -8,11 +8,7 @@ import { hidden, type Redact, redactorFor } from "./secrets.ts";
 import { resolveVariables } from "./variables.ts";
 
 function typesOf(worker: ResolveContext, config: Config): OptionTypes {
-  const table = allOptions(
-    worker.types.find(config["connector.class"]?.trim() ?? "", config),
-    config,
-    worker,
-  );
+  const table = allOptions(worker.types.of(config), config, worker);
   return {
     get(key) {
       const option = table[declaredName(table, key) ?? ""];

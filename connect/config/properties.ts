@@ -35,7 +35,7 @@ export function parseProperties(text: string): Config {
   }
 }
 
-export const initialStates = ["RUNNING", "PAUSED", "STOPPED"] as const;
+const initialStates = ["RUNNING", "PAUSED", "STOPPED"] as const;
 export type InitialState = (typeof initialStates)[number];
 
 /** A connector to create. */

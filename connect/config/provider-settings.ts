@@ -1,6 +1,16 @@
 // core: reads the worker's `config.providers` settings: which providers exist, and what each may read.
-import { type Config, list, needOptions, type OptionTable, readOptions, text } from "../options.ts";
+
+import {
+  type Config,
+  type Findings,
+  list,
+  needOptions,
+  type OptionTable,
+  readOptions,
+  text,
+} from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
+import { Report } from "./report.ts";
 import { hasLogins } from "./rest-settings.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 
@@ -39,12 +49,6 @@ export interface Provider {
   readonly allowedNames: readonly Pattern[] | null;
 }
 
-export interface ProviderSettings {
-  readonly providers: ReadonlyMap<string, Provider>;
-  readonly problems: ReadonlyMap<string, string>;
-  readonly warnings: ReadonlyMap<string, string>;
-}
-
 /** What no connector may read, whatever the providers allow. */
 export function readDenied(worker: Config): { names: readonly string[]; files: readonly string[] } {
   const options = needOptions(deniedOptions, worker);
@@ -52,10 +56,12 @@ export function readDenied(worker: Config): { names: readonly string[]; files: r
 }
 
 /** Throws ConfigError for an invalid pattern. */
-export function readProviders(worker: Config): ProviderSettings {
+export function readProviders(
+  worker: Config,
+): Findings & { readonly providers: ReadonlyMap<string, Provider> } {
   const names = [...new Set([...kinds, ...needOptions(providersOption, worker)["config.providers"]])];
-  const problems = new Map<string, string>();
-  const warnings = new Map<string, string>();
+  const report = new Report();
+  const { problems, warnings } = report;
   const declared = names.flatMap((name) => {
     const prefix = `config.providers.${name}.`;
     const { values } = readOptions(providerOptions, worker, prefix);
@@ -77,7 +83,7 @@ export function readProviders(worker: Config): ProviderSettings {
     names.flatMap((name) => Object.entries(providerOptions).map(([key, item]) => [`${name}.${key}`, item])),
   );
   const isOfUnavailable = (key: string): boolean => unavailable.some((name) => key.startsWith(`${name}.`));
-  const undeclared = undeclaredOptions(table, worker, "config.providers.", isOfUnavailable);
+  report.add(undeclaredOptions(table, worker, "config.providers.", isOfUnavailable));
 
   // A provider without a restriction of its own inherits the others', or it would be a way around them.
   const firstSet = <T>(...lists: (readonly T[] | undefined)[]): readonly T[] | null =>
@@ -95,9 +101,5 @@ export function readProviders(worker: Config): ProviderSettings {
       allowedNames: firstSet(patterns, allPatterns) ?? (hasLogins(worker) ? [] : null),
     },
   ]);
-  return {
-    providers: new Map(providers),
-    problems: new Map([...problems, ...undeclared.problems]),
-    warnings: new Map([...warnings, ...undeclared.warnings]),
-  };
+  return { providers: new Map(providers), problems, warnings };
 }

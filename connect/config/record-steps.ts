@@ -9,7 +9,15 @@ import {
 } from "../data/converters.ts";
 import { defaultKeyConverter, defaultValueConverter } from "../data/default-converters.ts";
 import { ConfigError } from "../errors.ts";
-import { type Config, flag, type OptionTable, readOptions, text, throwFirstProblem } from "../options.ts";
+import {
+  type Config,
+  flag,
+  type OptionTable,
+  readOptions,
+  splitList,
+  text,
+  throwFirstProblem,
+} from "../options.ts";
 import type { Predicate, Transform } from "../record.ts";
 import { findClass, predicates, transforms } from "../transforms/known-transforms.ts";
 import { maskOf } from "../transforms/masking.ts";
@@ -123,10 +131,7 @@ function converterFor(part: ConverterPart, connector: Config, worker: Config, wa
 
 /** The aliases in the list `transforms` or `predicates`. Throws ConfigError. */
 export function namesIn(config: Config, option: "transforms" | "predicates"): string[] {
-  const names = (config[option] ?? "")
-    .split(",")
-    .map((name) => name.trim())
-    .filter((name) => name !== "");
+  const names = splitList(config[option] ?? "");
   const repeated = names.find((name, index) => names.indexOf(name) !== index);
   if (repeated === undefined) return names;
   const message = `Invalid value ${config[option]} for configuration ${option}: ${repeated} is listed twice`;

@@ -48,7 +48,7 @@ export function listedSteps(config: Config, { transforms }: WorkerContext): List
   return (["transforms", "predicates"] as const).flatMap((kind) => {
     const types: ReadonlyMap<string, { readonly options: OptionTable }> =
       kind === "transforms" ? transforms : predicates;
-    return orElse([], () => [...namesIn(config, kind)]).map((name) => {
+    return orElse([], () => namesIn(config, kind)).map((name) => {
       const className = config[`${kind}.${name}.type`]?.trim() ?? "";
       return { kind, name, options: orElse({}, () => findType(types, className, "type").options) };
     });
@@ -127,28 +127,17 @@ export function resolveConnector(worker: ResolveContext, raw: Config): ResolvedC
         return [key, redact(quoting)];
       }),
     );
-  return {
-    config,
-    settings,
-    redact,
-    // A missing value would only cause misleading messages about the same option.
-    problems:
-      resolved.problems.size > 0
-        ? resolved.problems
-        : shown([
-            ...pathProblems(table, config, worker),
-            ...streamProblems(type, config, worker),
-            ...problems,
-          ]),
-    warnings: shown(warnings),
-  };
+  // A missing value would only cause misleading messages about the same option.
+  if (resolved.problems.size > 0)
+    return { config, settings, redact, problems: resolved.problems, warnings: shown(warnings) };
+  const all = [...pathProblems(table, config, worker), ...streamProblems(type, config, worker), ...problems];
+  return { config, settings, redact, problems: shown(all), warnings: shown(warnings) };
 }
 
 /** The redactor of a configuration, even if it is invalid. */
 export function redactorOf(worker: ResolveContext, raw: Config): Redact {
   const { config, variables } = resolveVariables(raw, worker);
-  const type = worker.types.find(raw["connector.class"]?.trim() ?? "", raw);
-  return redactorFor(config, allOptions(type, config, worker), variables);
+  return redactorFor(config, allOptions(worker.types.of(raw), config, worker), variables);
 }
 
 /** In a source partition, `{ [optionKey]: "file" }` stands for the resolved value of the option `file`. */

@@ -10,11 +10,10 @@ export const restSecurityOptions = {
   "rest.token.file": text("File with a line name=token for each bearer token of the REST API.", null),
   "rest.writers": list("The users and tokens that may make changes. By default, all may.", []),
   "rest.allow.anonymous": flag("Let a secured worker listen beyond loopback without logins.", false),
-  "rest.mask.secrets": {
-    ...flag("Mask literal secrets in configurations. The default is true if the REST API has logins.", false),
-    defaultText: null,
-    defaultValue: null,
-  },
+  "rest.mask.secrets": flag(
+    "Mask literal secrets in configurations. The default is true if the REST API has logins.",
+    null,
+  ),
   "rest.extension.classes": list("Only Kafka's BasicAuthSecurityRestExtension is recognized.", []),
   "rest.advertised.listener": text("The scheme of listeners: http or https.", null),
   "listeners.https.ssl.client.auth": oneOf(

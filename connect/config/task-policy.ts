@@ -1,7 +1,9 @@
 // core: the settings of a worker that apply to the tasks of all its connectors.
+
 import { type Config, type Findings, readOptions } from "../options.ts";
 import { readClientSettings } from "./client-settings.ts";
 import { taskWorkerOptions } from "./framework-options.ts";
+import { Report } from "./report.ts";
 
 export interface TaskPolicy {
   /** Null means that each connector decides. */
@@ -25,15 +27,13 @@ const principalSettings = ["security.protocol", "sasl.jaas.config", "sasl.mechan
 
 /** The findings include those of the worker's `producer.*`, `consumer.*` and `admin.*`. */
 export function readTaskPolicy(worker: Config): Findings & { readonly policy: TaskPolicy } {
-  const { values, ...own } = readOptions(taskWorkerOptions, worker);
-  const clients = readClientSettings(worker, null);
-  const problems = new Map([...own.problems, ...clients.problems]);
-  const warnings = new Map([...own.warnings, ...clients.warnings]);
+  const report = new Report();
+  const { values } = report.add(readOptions(taskWorkerOptions, worker));
+  report.add(readClientSettings(worker, null));
+  const { problems, warnings } = report;
   const choose = <const T extends string>(key: string, given: string, choices: readonly T[]): T => {
     const found = choices.find((choice) => choice.toLowerCase() === given.trim().toLowerCase());
-    const expected = `it should be one of ${choices.join(", ")}`;
-    if (found === undefined)
-      problems.set(key, `Invalid value ${given} for configuration ${key}: ${expected}`);
+    if (found === undefined) report.invalid(key, given, `it should be one of ${choices.join(", ")}`);
     return found ?? choices[0]!;
   };
   const support = values["exactly.once.source.support"];
@@ -44,26 +44,22 @@ export function readTaskPolicy(worker: Config): Findings & { readonly policy: Ta
   );
   const allowlist = values["connector.client.config.override.allowlist"];
   if (allowlist.length > 0 && overridePolicy !== "Allowlist") {
-    const key = "connector.client.config.override.allowlist";
-    problems.set(
-      key,
-      `${key} cannot be honoured. It needs connector.client.config.override.policy=Allowlist.`,
-    );
+    const reason = "It needs connector.client.config.override.policy=Allowlist.";
+    report.refuse("connector.client.config.override.allowlist", reason);
   }
   if (values["offset.flush.interval.ms"] > commitIntervalMaxMs) {
     const key = "offset.flush.interval.ms";
     const reason = "Otherwise offsets are committed every second, to limit duplicates after a crash.";
     warnings.set(key, `${key} applies only to transaction.boundary=interval. ${reason}`);
   }
+  const allowed = { All: null, None: [], Principal: principalSettings, Allowlist: allowlist };
   const policy: TaskPolicy = {
     exactlyOnce:
       support === null
         ? null
         : choose("exactly.once.source.support", support, ["disabled", "preparing", "enabled"]),
     overridePolicy,
-    allowedOverrides: { All: null, None: [], Principal: principalSettings, Allowlist: allowlist }[
-      overridePolicy
-    ],
+    allowedOverrides: allowed[overridePolicy],
     flushIntervalMs: values["offset.flush.interval.ms"],
     commitIntervalMs: Math.max(10, Math.min(values["offset.flush.interval.ms"], commitIntervalMaxMs)),
     stopTimeoutMs: values["task.shutdown.graceful.timeout.ms"],

@@ -2,7 +2,7 @@
 // REST API.
 import { type Config, declaredName, type Findings, type Option, type OptionTable, text } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
-import { frameworkOptions, groupNames, type Layout } from "./framework-options.ts";
+import { frameworkTable, type Layout } from "./framework-options.ts";
 import type { WorkerContext } from "./record-steps.ts";
 import { allOptions, listedSteps } from "./resolve-connector.ts";
 import { redactorFor, shownValue } from "./secrets.ts";
@@ -41,9 +41,14 @@ export interface ValidationAnswer {
   readonly configs: readonly ConfigValue[];
 }
 
-function definitionOf(name: string, option: Option, layout: Layout | null, order: number): OptionDefinition {
+interface Entry {
+  readonly definition: OptionDefinition;
+  readonly choices: readonly string[];
+}
+
+function entryOf(name: string, option: Option, layout: Layout | null = null, order = -1): Entry {
   const isClass = layout !== null && /\.converter$|^(transforms|predicates)\.[^.]+\.type$/.test(name);
-  return {
+  const definition = {
     name,
     type: isClass ? "CLASS" : option.type,
     required: option.isRequired,
@@ -51,11 +56,12 @@ function definitionOf(name: string, option: Option, layout: Layout | null, order
     importance: option.importance,
     documentation: option.help,
     group: layout?.group ?? null,
-    order_in_group: layout === null ? -1 : order,
+    order_in_group: order,
     width: layout?.width ?? "NONE",
     display_name: layout?.title ?? name,
     dependents: [],
   };
+  return { definition, choices: option.choices };
 }
 
 /**
@@ -73,20 +79,16 @@ function offered(table: OptionTable, config: Config, prefix = ""): [string, Opti
 
 /** The options of one connector, transform or predicate. */
 export function definitionsOf(table: OptionTable): OptionDefinition[] {
-  return offered(table, {}).map(([name, option]) => definitionOf(name, option, null, -1));
-}
-
-interface Entry {
-  readonly definition: OptionDefinition;
-  readonly option: Option;
+  return offered(table, {}).map(([name, option]) => entryOf(name, option).definition);
 }
 
 function frameworkEntries(kind: "source" | "sink"): Entry[] {
   const counts = new Map<string, number>();
-  return [...frameworkOptions(kind)].map(([name, { option, layout }]) => {
+  return Object.entries(frameworkTable(kind)).map(([name, option]) => {
+    const { layout } = option;
     const order = (counts.get(layout.group) ?? 0) + 1;
     counts.set(layout.group, order);
-    return { option, definition: definitionOf(name, option, layout, order) };
+    return entryOf(name, option, layout, order);
   });
 }
 
@@ -97,12 +99,8 @@ function stepEntries(config: Config, worker: WorkerContext): Entry[] {
   return listedSteps(config, worker).flatMap(({ kind, name, options }) => {
     const title = kind === "transforms" ? "Transforms" : "Predicates";
     const layout: Layout = { group: `${title}: ${name}`, width: "LONG", title: name };
-    return offered({ type: stepType, ...options }, config, `${kind}.${name}.`).map(
-      ([key, option], order) => ({
-        option,
-        definition: definitionOf(key, option, layout, order),
-      }),
-    );
+    const all = offered({ type: stepType, ...options }, config, `${kind}.${name}.`);
+    return all.map(([key, option], order) => entryOf(key, option, layout, order));
   });
 }
 
@@ -114,28 +112,25 @@ export function validationAnswer(
   { problems, warnings }: Findings,
 ): ValidationAnswer {
   const { kind, options } = type.connector;
-  const plainEntry = ([name, option]: [string, Option]): Entry => ({
-    option,
-    definition: definitionOf(name, option, null, -1),
-  });
+  const framework = frameworkEntries(kind);
   const steps = stepEntries(config, worker);
   const known = [
-    ...frameworkEntries(kind).filter(({ definition: { name } }) => !(name in options || name.includes("*"))),
+    ...framework.filter(({ definition }) => !(definition.name in options)),
     ...steps,
-    ...offered(options, config).map(plainEntry),
+    ...offered(options, config).map(([name, option]) => entryOf(name, option)),
   ];
   const names = new Set(known.map(({ definition }) => definition.name));
   const others = [...new Set([...problems.keys(), ...warnings.keys()])].filter((name) => !names.has(name));
   const table = allOptions(type, config, worker);
   const redact = redactorFor(config, table);
-  const describe = ({ definition, option }: Entry): ConfigValue => {
+  const describe = ({ definition, choices }: Entry): ConfigValue => {
     const { name } = definition;
     const value = {
       name,
       value: Object.hasOwn(config, name)
         ? shownValue(table, name, config[name]!, redact)
-        : option.defaultText,
-      recommended_values: option.choices,
+        : definition.default_value,
+      recommended_values: choices,
       errors: problems.has(name) ? [problems.get(name)!] : [],
       ...(warnings.has(name) && { warnings: [warnings.get(name)!] }),
       visible: true,
@@ -145,8 +140,8 @@ export function validationAnswer(
   return {
     name: config["connector.class"] ?? type.className,
     error_count: problems.size,
-    groups: [...groupNames(kind), ...new Set(steps.map(({ definition }) => definition.group!))],
-    configs: [...known, ...others.map((name) => plainEntry([name, undeclared]))].map(describe),
+    groups: [...new Set([...framework, ...steps].map(({ definition }) => definition.group!))],
+    configs: [...known, ...others.map((name) => entryOf(name, undeclared))].map(describe),
   };
 }
 

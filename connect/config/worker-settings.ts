@@ -121,7 +121,6 @@ export interface WorkerSettings {
   readonly sessionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly rebalanceDelayMs: number;
-  readonly stopMs: number;
   readonly policy: TaskPolicy;
   readonly modules: readonly string[];
   readonly allowedFiles: readonly string[];
@@ -223,7 +222,6 @@ export function readWorkerSettings(config: Config): WorkerSettings {
     sessionTimeoutMs: options["session.timeout.ms"],
     heartbeatMs: options["heartbeat.interval.ms"],
     rebalanceDelayMs: options["scheduled.rebalance.max.delay.ms"],
-    stopMs: tasks.policy.stopTimeoutMs,
     policy: tasks.policy,
     modules: options.connectors,
     allowedFiles: options["files.allowed"],

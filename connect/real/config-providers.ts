@@ -13,7 +13,8 @@ import { isDenied, isWithin } from "./allowed-paths.ts";
 
 const fileBytesMax = 4 * 1024 * 1024;
 
-function readAllowed(path: string, { allowedPaths }: Provider, name: string): string {
+function readAllowed(path: string, { allowedPaths }: Provider, name: string, denied: Denied): string {
+  if (isDenied(path, denied.files)) throw new Error(`${path} holds the worker's own credentials`);
   if (!isAbsolute(path)) throw new Error(`${path} should be an absolute path`);
   if (allowedPaths !== null && !isWithin(path, allowedPaths)) {
     const setting = `config.providers.${name}.param.allowed.paths`;
@@ -40,14 +41,11 @@ function providing(
   providers: ReadonlyMap<string, Provider>,
   denied: Denied = { files: [], names: [] },
 ): ConfigProviders {
-  const read = (path: string, provider: Provider, name: string): string => {
-    if (isDenied(path, denied.files)) throw new Error(`${path} holds the worker's own credentials`);
-    return readAllowed(path, provider, name);
-  };
   const lookUp: LookUp = ({ provider: name, path, key }) => {
     const provider = providers.get(name)!;
-    if (provider.kind === "directory") return read(join(path, key), provider, name);
-    if (provider.kind === "file") return ownValue(parseProperties(read(path, provider, name)), key);
+    const read = (file: string): string => readAllowed(file, provider, name, denied);
+    if (provider.kind === "directory") return read(join(path, key));
+    if (provider.kind === "file") return ownValue(parseProperties(read(path)), key);
     if (denied.names.includes(key)) throw new Error(`${key} is reserved for the worker itself`);
     if (provider.allowedNames?.some((pattern) => pattern.test(key)) === false) {
       const setting = `config.providers.${name}.param.allowlist.pattern`;

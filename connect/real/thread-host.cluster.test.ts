@@ -1,4 +1,4 @@
-// test: a task's thread follows the commands that arrive while it is still loading its modules.
+// test: a task's thread follows early commands, and gets the errors of its calls to the worker.
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -43,4 +43,30 @@ it("resumes a paused task that has not started yet", async () => {
   task.resume();
   await started.promise;
   await expect.poll(() => valuesOf(cluster, "slow")).toEqual([1]);
+});
+
+it("fails only the task if its call to the worker fails", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "ottla-thread-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const connectors = join(folder, "fed.mjs");
+  const definition = '{ name: "fed", open: ({ feeds }) => feeds() }';
+  await writeFile(connectors, `export default { kind: "sink", options: {}, definition: ${definition} };`);
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const host = new ThreadHost({
+    env: realClientEnv({ logLevel: "error" }),
+    worker: { connectors },
+    connection: { bootstrap: cluster.bootstrap },
+    stopMs: 5_000,
+  });
+  const config = { name: "fed", "connector.class": "fed", topics: "fed" };
+  const ended = Promise.withResolvers<unknown>();
+  const task = host.start({ connector: "fed", task: 0, config, partitions: [] }, false, {
+    loadOffsets: async () => [],
+    loadFeeds: () => Promise.reject(new Error("a source's feed is broken")),
+    onTopic: () => {},
+    onRunning: () => {},
+    onEnd: ended.resolve,
+  });
+  await using _stop = { [Symbol.asyncDispose]: () => task.stop() };
+  expect(await ended.promise).toMatchObject({ message: "a source's feed is broken" });
 });

@@ -5,7 +5,6 @@ import { Worker } from "node:worker_threads";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { LogFields } from "../../base/ports/log.ts";
 import type { ConnectionConfig, OAuthBearerToken } from "../../client/core.ts";
-import type { Feed } from "../connector.ts";
 import { fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type {
@@ -15,25 +14,21 @@ import type {
   TaskHost,
   TaskSpec,
 } from "../runtime/task-host.ts";
-import type { StoredSourceOffset } from "../state/offset-table.ts";
 import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
 
+/** What a thread can ask its worker for. */
+export interface WorkerCalls extends Pick<TaskEvents, "loadOffsets" | "loadFeeds"> {
+  readonly loadToken: () => Promise<OAuthBearerToken>;
+}
+
 export type ToThread =
-  | { readonly kind: "token"; readonly call: number; readonly token: OAuthBearerToken }
-  | { readonly kind: "noToken"; readonly call: number; readonly reason: string }
-  | { readonly kind: "feeds"; readonly feeds: readonly Feed[] }
   | { readonly kind: "pause" | "resume" | "stop" }
-  | {
-      readonly kind: "offsets";
-      readonly call: number;
-      readonly offsets: readonly StoredSourceOffset[] | null;
-    };
+  | { readonly kind: "answer"; readonly id: number; readonly value?: unknown; readonly error?: string };
 
 export type FromThread =
   | { readonly kind: "running" }
-  | { readonly kind: "feeds" }
+  | { readonly kind: "call"; readonly id: number; readonly name: keyof WorkerCalls }
   | { readonly kind: "topic"; readonly topic: string }
-  | { readonly kind: "offsets" | "token"; readonly call: number }
   | { readonly kind: "metrics"; readonly metrics: TaskMetrics }
   | {
       readonly kind: "log";
@@ -65,19 +60,6 @@ export interface ThreadHostOptions {
   readonly stopMs: number;
 }
 
-async function sendToken(
-  provide: () => OAuthBearerToken | Promise<OAuthBearerToken>,
-  call: number,
-  send: (message: ToThread) => void,
-): Promise<void> {
-  try {
-    const { value, extensions } = await provide();
-    send({ kind: "token", call, token: { value, extensions } });
-  } catch (error) {
-    send({ kind: "noToken", call, reason: fullMessage(error) });
-  }
-}
-
 export class ThreadHost implements TaskHost {
   readonly #options: ThreadHostOptions;
 
@@ -95,6 +77,18 @@ export class ThreadHost implements TaskHost {
     const workerData: ThreadData = { spec, worker, connection: copied, asksForTokens, isPaused };
     const thread = new Worker(threadMain, { workerData, execArgv: [] });
     const send = (message: ToThread): void => thread.postMessage(message);
+    const loadToken = async (): Promise<OAuthBearerToken> => {
+      const { value, extensions } = await provide!();
+      return { value, extensions };
+    };
+    const calls: WorkerCalls = { ...events, loadToken };
+    const answer = async (id: number, name: keyof WorkerCalls): Promise<void> => {
+      try {
+        send({ kind: "answer", id, value: await calls[name]() });
+      } catch (error) {
+        send({ kind: "answer", id, error: fullMessage(error) });
+      }
+    };
     const { promise: exited, resolve: exit } = Promise.withResolvers<void>();
     let hasEnded = false;
     const end = (failure: ConnectorTaskFailure | null): void => {
@@ -110,16 +104,7 @@ export class ThreadHost implements TaskHost {
       else if (message.kind === "metrics") Object.assign(metrics, message.metrics);
       else if (message.kind === "log") env.log[message.level](message.fields, message.message);
       else if (message.kind === "end") end(message.failure);
-      else if (message.kind === "feeds")
-        void events.loadFeeds().then((feeds) => send({ kind: "feeds", feeds }));
-      else if (message.kind === "token") void sendToken(provide!, message.call, send);
-      else {
-        const { call } = message;
-        events.loadOffsets(spec.connector).then(
-          (offsets) => send({ kind: "offsets", call, offsets }),
-          () => send({ kind: "offsets", call, offsets: null }),
-        );
-      }
+      else void answer(message.id, message.name);
     });
     // The thread reports uncaught errors itself. These are failures to start, or a lack of memory.
     thread.on("error", (error: Error) => fail(error.message, error.stack));

@@ -1,7 +1,6 @@
 // shell: the routes for connectors and tasks. Configuration changes are forwarded to the leader, and the
 // restart of a task to the worker that runs it.
 import type { Clock } from "../../base/ports/clock.ts";
-import { sleep } from "../../base/with-timeout.ts";
 import { maskedConfig, redactorForReaders, withStoredSecrets } from "../config/masked-config.ts";
 import { type InitialState, readConfigObject, readInitialState } from "../config/properties.ts";
 import { allOptions, redactorOf } from "../config/resolve-connector.ts";
@@ -65,7 +64,7 @@ export class ConnectorsApi {
   }
 
   #typeOf({ config }: ConnectorEntry): string {
-    return this.#deps.facts.types.find(config["connector.class"] ?? "", config)?.connector.kind ?? "unknown";
+    return this.#deps.facts.types.of(config)?.connector.kind ?? "unknown";
   }
 
   #shownConfig({ config }: ConnectorEntry, isReader = false): Config {
@@ -143,19 +142,16 @@ export class ConnectorsApi {
 
   list = async (request: ApiRequest): Promise<ApiAnswer> => {
     const { query, isReader } = request;
-    const entries = this.#deps.herder.state.configs.connectors;
+    const { configs, statuses } = this.#deps.herder.state;
+    const entries = configs.connectors;
     const expanded = query.getAll("expand");
     if (expanded.length === 0) return ok(entries.map(({ name }) => name));
     const pairs = entries.map((entry) => {
       const parts: Record<string, object> = {};
       if (expanded.includes("info")) parts.info = this.#info(entry, isReader);
-      if (expanded.includes("status")) {
-        try {
-          parts.status = this.#status(entry, request);
-        } catch (error) {
-          // A connector that was just created has no status yet.
-          if (!(error instanceof ApiError)) throw error;
-        }
+      // A connector that was just created has no status yet.
+      if (expanded.includes("status") && statuses.get({ connector: entry.name, task: null }) !== null) {
+        parts.status = this.#status(entry, request);
       }
       return [entry.name, parts];
     });
@@ -179,8 +175,7 @@ export class ConnectorsApi {
 
   status = async (request: ApiRequest): Promise<ApiAnswer> => {
     const { params } = request;
-    const { herder } = this.#deps;
-    const entry = herder.state.configs.get(params.name!);
+    const entry = this.#deps.herder.state.configs.get(params.name!);
     if (entry === null) throw notFound(`No status found for connector ${params.name}`);
     return ok(this.#status(entry, request));
   };
@@ -188,8 +183,7 @@ export class ConnectorsApi {
   tasks = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
     const { facts, masksSecrets } = this.#deps;
     const { name, config: own, tasks } = this.#entry(params.name!);
-    const type = facts.types.find(own["connector.class"] ?? "", own);
-    const table = allOptions(type, own, facts);
+    const table = allOptions(facts.types.of(own), own, facts);
     const redact = redactorOf(facts, own);
     const shown = (config: Config): Config =>
       masksSecrets || isReader
@@ -232,12 +226,10 @@ export class ConnectorsApi {
     const name = isObject(body) && typeof body.name === "string" ? body.name.trim() : "";
     return this.changes.run(request, name, async () => {
       if (!isObject(body)) throw new ApiError(400, "the body should be an object with name and config");
-      const strange = Object.keys(body).find((key) => !["name", "config", "initial_state"].includes(key));
+      const known = ["name", "config", "initial_state"];
+      const strange = Object.keys(body).find((key) => !known.includes(key));
       if (strange !== undefined)
-        throw new ApiError(
-          400,
-          `Unrecognized field "${strange}"; the known fields are name, config, initial_state`,
-        );
+        throw new ApiError(400, `Unrecognized field "${strange}"; the known fields are ${known.join(", ")}`);
       if (name === "") throw new ApiError(400, "the connector needs a name");
       checkName(name);
       const { state } = this.#deps.herder;
@@ -256,15 +248,12 @@ export class ConnectorsApi {
   };
 
   async #created(name: string): Promise<ApiAnswer> {
-    const { isAlone, clock } = this.#deps;
-    const endMs = clock.monotonicMs() + tasksMs;
+    const { isAlone, herder } = this.#deps;
     const isPlanned = (): boolean => {
-      const entry = this.#deps.herder.state.configs.get(name);
+      const entry = herder.state.configs.get(name);
       return entry === null || entry.target !== "STARTED" || entry.tasks.length > 0;
     };
-    while (isAlone && !isPlanned() && clock.monotonicMs() < endMs) {
-      await sleep(clock, 5);
-    }
+    if (isAlone) await herder.until(isPlanned, tasksMs);
     const entry = this.#entry(name);
     const shown = isAlone ? entry : { ...entry, tasks: [] };
     return { status: 201, body: this.#info(shown), location: `/connectors/${encodeURIComponent(name)}` };

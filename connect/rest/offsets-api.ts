@@ -95,7 +95,7 @@ export class OffsetsApi {
   /** Returns null for a source that this worker does not have. */
   #settings({ config }: ConnectorEntry): ConnectorSettings | null {
     const { facts } = this.#deps;
-    if (facts.types.find(config["connector.class"] ?? "", config) === null) {
+    if (facts.types.of(config) === null) {
       if (config.topics === undefined && config["topics.regex"] === undefined) return null;
       throw new ApiError(400, `This worker does not have ${config["connector.class"]}. Ask one that does.`);
     }
@@ -218,10 +218,8 @@ export class OffsetsApi {
     const settings = this.#settings(entry);
     const source = settings?.type.connector.kind === "source" ? settings.type.connector.definition : null;
     if (source?.backfill === undefined) {
-      throw new ApiError(
-        400,
-        `${entry.config["connector.class"]} cannot backfill a table; alter its offsets`,
-      );
+      const className = entry.config["connector.class"];
+      throw new ApiError(400, `${className} cannot backfill a table; alter its offsets`);
     }
     const requested = async (): Promise<GivenOffset> => {
       const context = { options: settings!.options, signal: AbortSignal.timeout(stopWaitMs) };
@@ -248,11 +246,10 @@ export class OffsetsApi {
     const entry = await this.#needStopped(params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
-      await this.#withGroup(entry.name, settings, (admin, group) => admin.deleteGroups([group])).catch(
-        (error) => {
-          if (!hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) throw error;
-        },
-      );
+      const deleted = this.#withGroup(entry.name, settings, (admin, group) => admin.deleteGroups([group]));
+      await deleted.catch((error) => {
+        if (!hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) throw error;
+      });
     } else {
       await this.#changeSource(entry.name, settings, (table) =>
         table.of(entry.name).map(({ partition }) => ({ partition, offset: null })),

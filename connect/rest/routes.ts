@@ -51,11 +51,8 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
     [`POST /ottla${one}/snapshot`]: inTurn(offsets.redacted(offsets.backfill)),
     "GET /ottla/tasks": async (request) => connectors.reports(request, describeTasks(deps.herder)),
     "GET /ottla/logs": async (request) => {
-      const { query } = request;
-      return connectors.reports(
-        request,
-        deps.lines.since(Number(query.get("after") ?? 0), query.get("connector")),
-      );
+      const lines = deps.lines.since(Number(request.query.get("after") ?? 0), request.query.get("connector"));
+      return connectors.reports(request, lines);
     },
   };
 }

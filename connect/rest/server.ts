@@ -1,5 +1,6 @@
 // adapter: serves the REST API's routes as JSON over HTTP. A body must be declared as JSON, because a foreign
 // web page can send other content types without a CORS preflight.
+import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
@@ -24,17 +25,10 @@ const forwardMs = 90_000;
 type ListenerSettings = Pick<WorkerSettings, "listen" | "advertised" | "allowedHosts">;
 type App = Hono<{ Bindings: HttpBindings }>;
 
-async function readText(incoming: IncomingMessage): Promise<string> {
-  const body = await readBody(incoming, bodyBytesMax);
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(body);
-  } catch {
-    throw new ApiError(400, "The body is not valid UTF-8.");
-  }
-}
-
 async function readJson(incoming: IncomingMessage): Promise<unknown> {
-  const text = await readText(incoming);
+  const body = await readBody(incoming, bodyBytesMax);
+  if (!isUtf8(body)) throw new ApiError(400, "The body is not valid UTF-8.");
+  const text = new TextDecoder().decode(body);
   if (text.trim() === "") return undefined;
   if (!/^application\/json\s*(;|$)/i.test(incoming.headers["content-type"] ?? "")) {
     throw new ApiError(

@@ -1,5 +1,6 @@
 // shell: a connector on the worker that owns it. It plans the connector's tasks, writes them to the config
 // topic, and plans again when source partitions, topics or the lag may have changed.
+
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
@@ -11,12 +12,13 @@ import { concealPartition, redactorOf, resolveConnector } from "../config/resolv
 import type { Source } from "../connector.ts";
 import { type Config, throwFirstProblem } from "../options.ts";
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
+import { canonicalText } from "../state/offset-table.ts";
 import type { ConnectState } from "./connect-state.ts";
 import { RestartRules } from "./restart-rules.ts";
 import { failureOf, type WorkerFacts } from "./start-task.ts";
 import type { ReportStatus } from "./status-reporter.ts";
 import type { ConnectorTaskFailure } from "./task-host.ts";
-import { isSameTasks, SinkScaler, sinkTasks, sourceTasks, taskClassOf } from "./task-plan.ts";
+import { SinkScaler, sinkTasks, sourceTasks, taskClassOf } from "./task-plan.ts";
 
 const replanMs = 60_000;
 const scalingMs = 10_000;
@@ -75,9 +77,7 @@ export class ConnectorJob {
       this.#rules.started(clock.monotonicMs());
       delayMs = await this.#plan(entry);
       this.#failure = null;
-      report(entry.target === "STARTED" ? "RUNNING" : entry.target, null, {
-        warnings: this.#warnings ?? [],
-      });
+      report(entry.target === "STARTED" ? "RUNNING" : entry.target, null, { warnings: this.#warnings ?? [] });
     } catch (error) {
       if (signal.aborted) return;
       this.#failure = failureOf(error, redactorOf(facts, entry.config));
@@ -101,10 +101,10 @@ export class ConnectorJob {
       return null;
     }
     if (entry.target === "PAUSED") return null;
-    const { config, settings, problems, warnings, redact } = resolveConnector(facts, entry.config);
+    const { config, settings, problems, warnings } = resolveConnector(facts, entry.config);
     throwFirstProblem(problems);
     if (this.#warnings === null) {
-      this.#warnings = [...warnings.values()].map(redact);
+      this.#warnings = [...warnings.values()];
       for (const warning of this.#warnings) env.log.warn({ connector: entry.name }, warning);
     }
     const { type, tasksMax } = settings;
@@ -116,7 +116,7 @@ export class ConnectorJob {
         : sinkTasks(entry.config, taskClass, await this.#sinkTaskCount(entry, settings));
     // A late plan must not overwrite that of the next configuration.
     this.#stopping.signal.throwIfAborted();
-    const isChanged = entry.isInconsistent || !isSameTasks(tasks, entry.tasks);
+    const isChanged = entry.isInconsistent || canonicalText(tasks) !== canonicalText(entry.tasks);
     if (isChanged) await state.writeConfigs(configRecords.tasks(entry.name, tasks));
     if (settings.isExactlyOnce && (isChanged || entry.fencedTasks === null)) {
       await this.#fence(settings, Math.max(entry.possibleWriters, tasks.length), tasks.length);

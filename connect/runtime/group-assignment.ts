@@ -280,11 +280,11 @@ export class GroupAssignment {
     if (!this.#isPeer(url) || env.clock.monotonicMs() - sinceMs < announcementMs) return;
     this.#doubted.sinceMs = env.clock.monotonicMs();
     env.log.warn({}, `removing the group's leader, because it ${this.#strangerText()}`);
-    await this.#remove([leaderId], "the leader is not known to be a worker");
+    await this.#remove([{ memberId: leaderId }], "the leader is not known to be a worker");
   }
 
-  async #remove(ids: readonly string[], reason: string): Promise<void> {
-    const members = ids.map((memberId) => ({ memberId }));
+  async #remove(peers: readonly Pick<Peer, "memberId">[], reason: string): Promise<void> {
+    const members = peers.map(({ memberId }) => ({ memberId }));
     await this.#deps.state.admin.removeGroupMembers(this.#deps.groupId, { members, reason }).catch(() => {});
   }
 
@@ -313,10 +313,7 @@ export class GroupAssignment {
       }
       if (dead.length === 0 || this.#isClosed) continue;
       env.log.warn({ members: dead.length }, "a worker has died; its tasks are being reassigned");
-      await this.#remove(
-        dead.map(({ memberId }) => memberId),
-        "nothing listens at the worker's address",
-      );
+      await this.#remove(dead, "nothing listens at the worker's address");
     }
   }
 

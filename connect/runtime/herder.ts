@@ -113,22 +113,18 @@ export class Herder {
     return this.#deps.env;
   }
 
-  /** Resolves when the worker has its first assignment, or after the timeout. */
-  async untilReady(timeoutMs: number): Promise<void> {
-    await this.#until(() => this.isReady, timeoutMs);
-  }
-
   /**
    * Resolves with true when no worker runs a task of a stopped connector, and with false after the timeout.
    */
   untilStopped(connector: string, timeoutMs: number): Promise<boolean> {
-    return this.#until(() => {
+    return this.until(() => {
       const entry = this.state.configs.get(connector);
       return entry === null || (entry.tasks.length === 0 && this.#havePredecessorsStopped(entry));
     }, timeoutMs);
   }
 
-  async #until(isReached: () => boolean, timeoutMs: number): Promise<boolean> {
+  /** Resolves with false after the timeout. */
+  async until(isReached: () => boolean, timeoutMs: number): Promise<boolean> {
     const { clock } = this.#deps.env;
     const endMs = clock.monotonicMs() + timeoutMs;
     while (!isReached() && clock.monotonicMs() < endMs) await sleep(clock, 5);
@@ -142,12 +138,8 @@ export class Herder {
 
   /** The tasks of this worker, by `CONNECTOR-TASK`. */
   get jobs(): ReadonlyMap<string, TaskJob> {
-    const all = [...this.#running.values()];
-    return new Map(
-      all.flatMap(({ connector, task, job }) =>
-        job instanceof TaskJob ? [[`${connector}-${task}`, job]] : [],
-      ),
-    );
+    const tasks = [...this.#running.values()].map(({ job }) => job).filter((job) => job instanceof TaskJob);
+    return new Map(tasks.map((job) => [`${job.spec.connector}-${job.spec.task}`, job]));
   }
 
   get connectorCount(): number {

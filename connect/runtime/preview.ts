@@ -12,6 +12,7 @@ import { type RecordSteps, readRecordSteps, type TransformStep } from "../config
 import { resolveConnector } from "../config/resolve-connector.ts";
 import { type Redact, redactTree } from "../config/secrets.ts";
 import type { Sink, Source, SourceContext, SourceRecord } from "../connector.ts";
+import { fromUtf8 } from "../data/bytes.ts";
 import { jsonForm, jsonFormText } from "../data/json-form.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
 import type { Config } from "../options.ts";
@@ -135,12 +136,8 @@ async function observe(
 function bytesText(bytes: Uint8Array | null): string {
   if (bytes === null) return "(null)";
   // A schema id is valid UTF-8, but not text.
-  if (bytes[0] === 0) return `(base64) ${Buffer.from(bytes).toString("base64")}`;
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) || "(empty)";
-  } catch {
-    return `(base64) ${Buffer.from(bytes).toString("base64")}`;
-  }
+  const text = bytes[0] === 0 ? null : fromUtf8(bytes);
+  return text === null ? `(base64) ${Buffer.from(bytes).toString("base64")}` : text || "(empty)";
 }
 
 function writtenLines(record: ConvertedRecord): string[] {
@@ -249,8 +246,8 @@ async function readTopics({ env, facts, settings, max }: PreviewDeps): Promise<R
   const { topics } = settings;
   const { isolation = "readUncommitted" } = settings.clients.consumer;
   const connection = connectionOf(settings.clients, "consumer", facts.connection);
-  const admin = new AdminClient(env, connection);
-  const consumer = new ConsumerClient(env, { ...connection, isolation });
+  await using admin = new AdminClient(env, connection);
+  await using consumer = new ConsumerClient(env, { ...connection, isolation });
   const stopping = new AbortController();
   const timer = env.clock.after(readMs, () => stopping.abort());
   try {
@@ -263,13 +260,8 @@ async function readTopics({ env, facts, settings, max }: PreviewDeps): Promise<R
       const starts = await admin.listOffsets({ topic, at: "earliest" });
       for (const { partition, offset: end } of await admin.listOffsets({ topic, at: "latest" })) {
         const start = starts.find((item) => item.partition === partition)!.offset;
-        if (end <= start) continue;
-        assignments.push({
-          topic,
-          partition,
-          from: { offset: Math.max(start, end - max) },
-          to: { offset: end },
-        });
+        const from = { offset: Math.max(start, end - max) };
+        if (end > start) assignments.push({ topic, partition, from, to: { offset: end } });
       }
     }
     if (assignments.length === 0) return [];
@@ -282,6 +274,5 @@ async function readTopics({ env, facts, settings, max }: PreviewDeps): Promise<R
     return found;
   } finally {
     timer.cancel();
-    await Promise.all([consumer.close(), admin.close()]);
   }
 }

@@ -11,10 +11,10 @@ import { throwFirstProblem } from "../options.ts";
 import { SinkTask } from "../task/sink-task.ts";
 import { SourceTask } from "../task/source-task.ts";
 import { StageError } from "../task/stage-error.ts";
-import type { RunningTask } from "../task/task.ts";
+import type { RunningTask, WorkerLink } from "../task/task.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 import { logThrough } from "./log-lines.ts";
-import type { ConnectorTaskFailure, TaskEvents, TaskSpec } from "./task-host.ts";
+import type { ConnectorTaskFailure, TaskSpec } from "./task-host.ts";
 
 /** The worker as its tasks see it. */
 export interface WorkerFacts extends ResolveContext {
@@ -56,7 +56,7 @@ export function startTask(
   env: ClientEnv,
   facts: WorkerFacts,
   spec: TaskSpec,
-  events: Pick<TaskEvents, "loadOffsets" | "loadFeeds" | "onRunning" | "onTopic">,
+  link: WorkerLink,
   metrics: TaskMetrics,
 ): RunningTask {
   // Source partitions are data: a file's name must not be resolved as a variable.
@@ -69,21 +69,17 @@ export function startTask(
   const { connector, task } = spec;
   try {
     const deps = {
+      ...link,
       env: { ...env, log: taskLog(env.log, spec, redact) },
       connection: facts.connection,
       connector,
       task,
       settings,
       steps: readRecordSteps(config, facts),
-      config,
       worker: facts.config,
       partitions: spec.partitions.map((partition) => revealPartition(partition, config)),
       offsetsTopic: facts.offsetsTopic,
       groupId: facts.groupId,
-      loadOffsets: () => events.loadOffsets(connector),
-      loadFeeds: events.loadFeeds,
-      onRunning: events.onRunning,
-      onTopic: events.onTopic,
       metrics,
       redact,
       checkPath: facts.checkPath,

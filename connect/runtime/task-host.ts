@@ -1,7 +1,8 @@
 // port: where tasks run: each in a thread of its own, or all in the thread of the caller.
-import type { Feed, SourcePartition } from "../connector.ts";
+
+import type { SourcePartition } from "../connector.ts";
 import type { Config } from "../options.ts";
-import type { StoredSourceOffset } from "../state/offset-table.ts";
+import type { WorkerLink } from "../task/task.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 
 /** Plain data, which can be sent to a thread. */
@@ -22,11 +23,7 @@ export interface ConnectorTaskFailure {
   readonly place: string | null;
 }
 
-export interface TaskEvents {
-  readonly loadOffsets: (connector: string) => Promise<readonly StoredSourceOffset[]>;
-  readonly loadFeeds: () => Promise<readonly Feed[]>;
-  readonly onRunning: () => void;
-  readonly onTopic: (topic: string) => void;
+export interface TaskEvents extends WorkerLink {
   /** Called once, with null if the task was stopped. */
   readonly onEnd: (failure: ConnectorTaskFailure | null) => void;
 }

@@ -1,8 +1,7 @@
 // shell: a task on this worker. It starts the task, reports its status, and restarts it after a failure.
 
 import type { Timer } from "../../base/ports/clock.ts";
-import type { Feed } from "../connector.ts";
-import type { StoredSourceOffset } from "../state/offset-table.ts";
+import type { WorkerLink } from "../task/task.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 import type { JobDeps } from "./connector-job.ts";
 import { RestartRules } from "./restart-rules.ts";
@@ -14,12 +13,8 @@ const rewordMs = 3_000;
 /** The same for the time of progress. Every worker reads the whole topic when it starts. */
 const progressMs = 60_000;
 
-export interface TaskJobDeps extends JobDeps {
+export interface TaskJobDeps extends JobDeps, Omit<WorkerLink, "onRunning"> {
   readonly host: TaskHost;
-  readonly onTopic: (topic: string) => void;
-  /** Rejects if the task belongs to an earlier configuration. */
-  readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
-  readonly loadFeeds: () => Promise<readonly Feed[]>;
   readonly restartsFailed: boolean;
 }
 
@@ -30,8 +25,8 @@ interface Reported extends StatusNotes {
 }
 
 export class TaskJob {
+  readonly spec: TaskSpec;
   readonly #deps: TaskJobDeps;
-  readonly #spec: TaskSpec;
   readonly #rules = new RestartRules();
   #hosted: HostedTask | null = null;
   #timer: Timer | null = null;
@@ -46,7 +41,7 @@ export class TaskJob {
 
   constructor(deps: TaskJobDeps, spec: TaskSpec, isPaused: boolean) {
     this.#deps = deps;
-    this.#spec = spec;
+    this.spec = spec;
     this.#isPaused = isPaused;
     this.#start();
   }
@@ -74,13 +69,13 @@ export class TaskJob {
     this.#isAlive = true;
     let hosted: HostedTask | null = null;
     const isCurrent = (): boolean => this.#hosted === hosted && !this.#isStopped;
-    hosted = host.start(this.#spec, this.#isPaused, {
+    hosted = host.start(this.spec, this.#isPaused, {
       loadOffsets,
       loadFeeds,
       onTopic,
       onRunning: () => {
         if (!isCurrent()) return;
-        env.log.info({ connector: this.#spec.connector, task: this.#spec.task }, "task started");
+        env.log.info({ connector: this.spec.connector, task: this.spec.task }, "task started");
         this.#reportAlive(null);
       },
       onEnd: (failure) => {
@@ -92,7 +87,7 @@ export class TaskJob {
 
   #failed(failure: ConnectorTaskFailure): void {
     const { env, report, restartsFailed } = this.#deps;
-    const { connector, task } = this.#spec;
+    const { connector, task } = this.spec;
     this.#failure = failure;
     this.#isAlive = false;
     const nowMs = env.clock.monotonicMs();

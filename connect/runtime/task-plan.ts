@@ -30,11 +30,8 @@ export function taskClassOf({ className, aliases }: ConnectorType, given: string
 }
 
 /** A task's configuration without what the planner has added. */
-export function userSettingsOf({
-  "task.class": _class,
-  [partitionsKey]: _partitions,
-  ...own
-}: Config): Config {
+export function userSettingsOf(task: Config): Config {
+  const { "task.class": _class, [partitionsKey]: _partitions, ...own } = task;
   return own;
 }
 
@@ -65,11 +62,7 @@ export function sourceTasks(
   for (const partition of left.values()) {
     tasks.reduce((least, task) => (task.length < least.length ? task : least)).push(partition);
   }
-  return tasks.map((own) => ({
-    ...config,
-    "task.class": taskClass,
-    [partitionsKey]: jsonText(own),
-  }));
+  return tasks.map((own) => ({ ...config, "task.class": taskClass, [partitionsKey]: jsonText(own) }));
 }
 
 export function sinkTasks(config: Config, taskClass: string, count: number): Config[] {
@@ -80,13 +73,6 @@ export function sinkTasks(config: Config, taskClass: string, count: number): Con
 export function partitionsOf(task: Config): readonly SourcePartition[] {
   const text = task[partitionsKey];
   return text === undefined ? [] : (parseJson(text) as SourcePartition[]);
-}
-
-export function isSameTasks(one: readonly Config[], other: readonly Config[]): boolean {
-  return (
-    one.length === other.length &&
-    one.every((task, index) => canonicalText(task) === canonicalText(other[index]))
-  );
 }
 
 export interface PartitionProgress {

@@ -38,20 +38,14 @@ export interface ConfigTopicRecord {
   readonly value: unknown;
 }
 
-interface MutableEntry {
+/** `config` is null while only other records of the connector have been read. */
+type MutableEntry = {
+  -readonly [Field in Exclude<keyof ConnectorEntry, "config">]: ConnectorEntry[Field];
+} & {
   config: Config | null;
-  configVersion: number;
-  target: TargetState;
   /** Task configurations that wait for their commit record. */
   uncommitted: Map<number, Config>;
-  tasks: Config[];
-  tasksVersion: number;
-  isInconsistent: boolean;
-  fencedTasks: number | null;
-  possibleWriters: number;
-}
-
-const isText = (value: unknown): value is string => typeof value === "string";
+};
 
 export class ConfigState {
   readonly #entries = new Map<string, MutableEntry>();
@@ -73,24 +67,15 @@ export class ConfigState {
   get(name: string): ConnectorEntry | null {
     const entry = this.#entries.get(name);
     if (entry === undefined || entry.config === null) return null;
-    const { config, target, tasks, tasksVersion, configVersion, isInconsistent, fencedTasks } = entry;
-    return {
-      name,
-      config,
-      target,
-      tasks: isInconsistent ? [] : tasks,
-      tasksVersion,
-      configVersion,
-      isInconsistent,
-      fencedTasks,
-      possibleWriters: entry.possibleWriters,
-    };
+    const { uncommitted: _, ...fields } = entry;
+    return { ...fields, config: entry.config };
   }
 
   #entry(name: string): MutableEntry {
     let entry = this.#entries.get(name);
     if (entry === undefined) {
       entry = {
+        name,
         config: null,
         configVersion: 0,
         target: "STARTED",
@@ -118,7 +103,7 @@ export class ConfigState {
       return { kind: "restart", connector: restarted, withTasks, onlyFailed: fields["only-failed"] === true };
     }
     const logger = after("logger-cluster-");
-    if (logger !== null && isText(fields?.level))
+    if (logger !== null && typeof fields?.level === "string")
       return { kind: "logger", name: logger, level: fields.level };
     const connector = after("connector-");
     if (connector !== null) this.#applyConfig(connector, fields);
@@ -156,7 +141,7 @@ export class ConfigState {
     const tasks = Array.from({ length }, (_, index) => entry.uncommitted.get(index));
     entry.isInconsistent = tasks.includes(undefined);
     entry.possibleWriters = Math.max(entry.possibleWriters, length);
-    if (!entry.isInconsistent) entry.tasks = tasks as Config[];
+    entry.tasks = entry.isInconsistent ? [] : (tasks as Config[]);
     entry.uncommitted = new Map();
     entry.tasksVersion = this.#version;
     entry.fencedTasks = null;

@@ -23,7 +23,7 @@ export interface WorkRound {
   readonly delayMs: number;
 }
 
-const isTask = (work: string): boolean => /^task:/.test(work);
+const isTask = (work: string): boolean => work.startsWith("task:");
 
 export class WorkAssignor {
   readonly #maxDelayMs: number;
@@ -60,7 +60,7 @@ export class WorkAssignor {
     this.#last = new Map(members.map(({ memberId, workerId }) => [workerId, assigned.get(memberId)!]));
     const times = [...this.#held.values()].map(({ untilMs }) => untilMs - nowMs);
     return {
-      delayMs: times.length === 0 ? 0 : Math.max(0, ...times),
+      delayMs: Math.max(0, ...times),
       assignments: members.map(({ memberId, owned }) => {
         const kept = new Set(assigned.get(memberId));
         return { memberId, work: [...kept], revoked: owned.filter((item) => !kept.has(item)) };
@@ -124,10 +124,8 @@ function revokeExcess(
     const most = share + (larger > 0 ? 1 : 0);
     larger--;
     for (let left = countOf(items, kind) - most; left > 0; left--) {
-      items.splice(
-        items.findLastIndex((item) => isTask(item) === kind),
-        1,
-      );
+      const last = items.findLastIndex((item) => isTask(item) === kind);
+      items.splice(last, 1);
     }
   }
 }

@@ -6,11 +6,13 @@ import type { TaskDeps } from "./task.ts";
 const warningsMax = 1_000;
 const shownMax = 10;
 
-export function connectorContext(deps: TaskDeps, signal: AbortSignal): Omit<ConnectorContext, "stalled"> {
+export type SharedContext = Omit<ConnectorContext<never>, "stalled">;
+
+export function connectorContext(deps: TaskDeps, signal: AbortSignal): SharedContext {
   const { settings, connector, task, env, checkPath, metrics, redact } = deps;
   const warned = new Set<string>();
   return {
-    options: settings.options,
+    options: settings.options as never,
     signal,
     log: (message) => env.log.info({ connector, task }, message),
     warn: (message) => {

@@ -168,7 +168,7 @@ export class RecordPath {
           ? []
           : Object.entries(given.headers).map(([key, value]) => ({ key, value, schema: null })),
     };
-    return this.#steps.transforms.length > 0 ? this.transform(record, null) : record;
+    return this.transform(record, null);
   }
 
   /** Await it until it returns undefined, then call `write`. */

@@ -19,11 +19,8 @@ export function openRegistry(
   { clients, type }: ConnectorSettings,
   { address }: RegistryUse,
 ): SchemaCache {
-  const connection = connectionOf(
-    clients,
-    type.connector.kind === "source" ? "producer" : "consumer",
-    worker,
-  );
+  const client = type.connector.kind === "source" ? "producer" : "consumer";
+  const connection = connectionOf(clients, client, worker);
   if (address !== null) return openSchemaCache(env, { ...connection, schemaRegistry: address });
   // A program may have given the worker a registry, which belongs to the worker's cluster.
   const isHome = connection.bootstrap === worker.bootstrap;

@@ -1,5 +1,6 @@
 // shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
+
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
@@ -15,6 +16,7 @@ import { heldNote, type InputBatch, type OwnedPartition, SinkInput } from "./sin
 import { StageError } from "./stage-error.ts";
 import { patienceMs, Stalls } from "./stalls.ts";
 import type { RunningTask, TaskDeps } from "./task.ts";
+import { countCall } from "./task-metrics.ts";
 
 const tickMs = 1_000;
 /** Calls to the connector that take longer than this are reported in the status. */
@@ -184,10 +186,9 @@ export class SinkTask implements RunningTask {
   }
 
   #context(): SinkContext<never> {
-    const { connector, task, settings } = this.#task;
+    const { connector, task } = this.#task;
     return {
       ...connectorContext(this.#task, this.#ending.signal),
-      options: settings.options as never,
       connector,
       task,
       stalled: (reason) => this.#stalls.set("connector", reason),
@@ -269,10 +270,7 @@ export class SinkTask implements RunningTask {
       if (records.length > 0) {
         const startMs = env.clock.monotonicMs();
         await writer.write(records);
-        const tookMs = env.clock.monotonicMs() - startMs;
-        metrics.calls++;
-        metrics.callMs += tookMs;
-        metrics.callMaxMs = Math.max(metrics.callMaxMs, tookMs);
+        countCall(metrics, env.clock.monotonicMs() - startMs);
         metrics.recordsWritten += records.length;
       }
       for (const { owner, nextOffset } of this.#batches) owner.finished = nextOffset;

@@ -4,16 +4,10 @@
 import type { Timer } from "../../base/ports/clock.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { asError } from "../../client/core.ts";
-import type {
-  ConnectorContext,
-  Source,
-  SourceContext,
-  SourceOffset,
-  SourcePartition,
-  SourceRecord,
-} from "../connector.ts";
+import type { Source, SourceContext, SourceOffset, SourcePartition, SourceRecord } from "../connector.ts";
 import { DataError, fullMessage } from "../errors.ts";
 import type { ConnectRecord } from "../record.ts";
+import type { SharedContext } from "./connector-context.ts";
 import type { ErrorPolicy, Retries } from "./error-policy.ts";
 import type { OutputTopics } from "./output-topics.ts";
 import type { PauseGate } from "./pause-gate.ts";
@@ -25,6 +19,7 @@ import type { SourceWriter } from "./source-writers.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
+import { countCall } from "./task-metrics.ts";
 
 /** Yield to the event loop after this many records. */
 const chunkMax = 1_000;
@@ -40,7 +35,7 @@ type Converting = ConvertedRecord | null | Promise<ConvertedRecord | null>;
 
 export interface SourceReaderDeps {
   readonly task: TaskDeps;
-  readonly context: Omit<ConnectorContext, "stalled">;
+  readonly context: SharedContext;
   readonly writer: SourceWriter;
   readonly topics: OutputTopics;
   readonly errors: ErrorPolicy;
@@ -168,9 +163,7 @@ export class SourceReader {
       } catch (error) {
         // The next `read` or the next task yields the held records again, possibly with other bytes.
         this.#replay.rewind(this.#holdsBack ? this.#records.splice(this.#covered) : []);
-        this.#heldBytes = 0;
-        this.#holdTimer?.cancel();
-        this.#holdTimer = null;
+        this.#endHold();
         if (signal.aborted) return;
         if (clock.monotonicMs() - startMs > recovery.resetAfterMs) this.#retries.reset();
         delayMs = this.#retries.failed(error);
@@ -186,7 +179,6 @@ export class SourceReader {
     const { task, context, stalls, errors } = this.#deps;
     return {
       ...context,
-      options: task.settings.options as never,
       signal: this.#ending.signal,
       offset: copyOffset(this.#offset ?? {}),
       partition: this.#partition,
@@ -240,10 +232,7 @@ export class SourceReader {
         break;
       }
     }
-    const tookMs = env.clock.monotonicMs() - startMs;
-    metrics.calls++;
-    metrics.callMs += tookMs;
-    metrics.callMaxMs = Math.max(metrics.callMaxMs, tookMs);
+    countCall(metrics, env.clock.monotonicMs() - startMs);
   }
 
   /** Returns null in the common case, in which there is nothing to wait for. */
@@ -323,24 +312,28 @@ export class SourceReader {
       return;
     }
     this.#offset = offset;
-    this.#newOffset = this.#offset;
-    this.#covered = this.#records.length;
-    this.#heldBytes = 0;
+    this.#newOffset = offset;
     this.#awaitsOffset = false;
     this.#replay.advance();
-    this.#retries.reset();
-    this.#holdTimer?.cancel();
-    this.#holdTimer = null;
+    this.#cover();
   }
 
   /** Stops waiting for an offset for the records so far. */
+  #cover(): void {
+    this.#covered = this.#records.length;
+    this.#retries.reset();
+    this.#endHold();
+  }
+
   #release(): void {
+    this.#cover();
+    this.#flush();
+  }
+
+  #endHold(): void {
+    this.#heldBytes = 0;
     this.#holdTimer?.cancel();
     this.#holdTimer = null;
-    this.#covered = this.#records.length;
-    this.#heldBytes = 0;
-    this.#retries.reset();
-    this.#flush();
   }
 
   /** A source that is paused or waits for the registry cannot yield the offset, so its records wait too. */

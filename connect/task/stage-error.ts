@@ -56,7 +56,7 @@ export interface StageDetails {
 }
 
 /** The beginning of a value, as text without control characters. */
-export function excerptOf(content: unknown): string {
+function excerptOf(content: unknown): string {
   if (content === null || content === undefined) return "null";
   if (content instanceof Uint8Array)
     return quoted(Buffer.from(content.subarray(0, excerptBytes)).toString("utf8"));

@@ -48,3 +48,9 @@ export function newMetrics(): TaskMetrics {
     warnings: [],
   };
 }
+
+export function countCall(metrics: TaskMetrics, tookMs: number): void {
+  metrics.calls++;
+  metrics.callMs += tookMs;
+  metrics.callMaxMs = Math.max(metrics.callMaxMs, tookMs);
+}

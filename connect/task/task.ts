@@ -9,28 +9,33 @@ import type { Config } from "../options.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "./task-metrics.ts";
 
-export interface TaskDeps {
-  readonly env: ClientEnv;
-  readonly connection: ConnectionConfig;
-  readonly connector: string;
-  readonly task: number;
-  readonly settings: ConnectorSettings;
-  readonly steps: RecordSteps;
-  /** Its variables are resolved. */
-  readonly config: Config;
-  readonly worker: Config;
-  /** The source partitions that this task reads. Empty for a sink. */
-  readonly partitions: readonly SourcePartition[];
-  readonly offsetsTopic: string;
-  /** The workers' group, which is the prefix of transactional ids and instance ids. */
-  readonly groupId: string;
-  /** Resolves with every offset of the connector that was stored in the worker's topic before the call. */
+/** What a task asks of its worker, and tells it. */
+export interface WorkerLink {
+  /**
+   * Resolves with every offset of the connector that was stored in the worker's topic before the call.
+   * Rejects if the task belongs to an earlier configuration.
+   */
   readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
   readonly loadFeeds: () => Promise<readonly Feed[]>;
   /** Called when the task has started. */
   readonly onRunning: () => void;
   /** Called for each topic that the task reads or writes. */
   readonly onTopic: (topic: string) => void;
+}
+
+export interface TaskDeps extends WorkerLink {
+  readonly env: ClientEnv;
+  readonly connection: ConnectionConfig;
+  readonly connector: string;
+  readonly task: number;
+  readonly settings: ConnectorSettings;
+  readonly steps: RecordSteps;
+  readonly worker: Config;
+  /** The source partitions that this task reads. Empty for a sink. */
+  readonly partitions: readonly SourcePartition[];
+  readonly offsetsTopic: string;
+  /** The workers' group, which is the prefix of transactional ids and instance ids. */
+  readonly groupId: string;
   readonly metrics: TaskMetrics;
   /** Hides secrets in text that leaves the task other than through `env.log` or as its failure. */
   readonly redact: (text: string) => string;
