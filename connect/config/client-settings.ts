@@ -145,6 +145,10 @@ export const clientKinds: readonly ClientKind[] = ["producer", "consumer", "admi
 /** A sink task's default, which is shorter than the client's so that a dead task is replaced sooner. */
 export const sinkSessionTimeoutMs = 10_000;
 
+export function sinkGroupOf({ consumer }: ClientSettings, connector: string): string {
+  return consumer.groupId ?? `connect-${connector}`;
+}
+
 const kafkaSessionTimeoutMs = 45_000;
 /** Brokers remember this many batches of an idempotent producer. */
 const idempotentInFlightMax = 5;

@@ -4,7 +4,7 @@
 import { ConfigError } from "../errors.ts";
 import { type Config, type Findings, integer, list, readOptions } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
-import { type ClientSettings, clientKinds, readClientSettings } from "./client-settings.ts";
+import { type ClientSettings, clientKinds, readClientSettings, sinkGroupOf } from "./client-settings.ts";
 import { commonOptions, sinkOptions, sourceOptions } from "./framework-options.ts";
 import { subConfig } from "./record-steps.ts";
 import { Report } from "./report.ts";
@@ -247,7 +247,7 @@ function checkOverrides(
       }
     }
   }
-  const groupId = clients.consumer.groupId ?? `connect-${config.name}`;
+  const groupId = sinkGroupOf(clients, String(config.name));
   if (kind === "sink" && clients.consumer.bootstrap === undefined && groupId === worker["group.id"]) {
     const key = clients.consumer.groupId === undefined ? "name" : "consumer.override.group.id";
     report.problems.set(key, `The sink's consumer group ${groupId} is also the workers' group.id.`);

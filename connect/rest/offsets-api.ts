@@ -3,7 +3,7 @@
 
 import { hasBrokerCode } from "../../client/core.ts";
 import { AdminClient } from "../../client/shells.ts";
-import { adminOptions } from "../config/client-settings.ts";
+import { adminOptions, sinkGroupOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { redactorForReaders } from "../config/masked-config.ts";
 import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
@@ -18,16 +18,8 @@ import {
 } from "../runtime/own-offsets.ts";
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import { canonicalText, type OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
-import {
-  type ApiAnswer,
-  ApiError,
-  type ApiRequest,
-  apiErrorOf,
-  notFound,
-  ok,
-  type Routes,
-} from "./api-error.ts";
-import type { ApiDeps } from "./connectors-api.ts";
+import { type ApiAnswer, ApiError, type ApiRequest, apiErrorOf, ok, type Routes } from "./api-error.ts";
+import { type ApiDeps, needEntry } from "./connectors-api.ts";
 
 const stopWaitMs = 30_000;
 
@@ -74,7 +66,7 @@ export class OffsetsApi {
    */
   redacted(handle: Routes[string]): Routes[string] {
     return async (request) => {
-      const { config } = this.#entry(request.params.name!);
+      const { config } = needEntry(this.#deps, request.params.name!);
       const redact = (request.isReader ? redactorForReaders : redactorOf)(this.#deps.facts, config);
       try {
         const answer = await handle(request);
@@ -84,12 +76,6 @@ export class OffsetsApi {
         throw new ApiError(status, redact(message));
       }
     };
-  }
-
-  #entry(name: string): ConnectorEntry {
-    const entry = this.#deps.herder.state.configs.get(name);
-    if (entry === null) throw notFound(`Connector ${name} not found`);
-    return entry;
   }
 
   /** Returns null for a source that this worker does not have. */
@@ -120,11 +106,11 @@ export class OffsetsApi {
   ): Promise<T> {
     const { herder, facts } = this.#deps;
     await using admin = new AdminClient(herder.env, adminOptions(clients, "consumer", facts.connection));
-    return await use(admin, clients.consumer.groupId ?? `connect-${name}`);
+    return await use(admin, sinkGroupOf(clients, name));
   }
 
   get = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = this.#entry(params.name!);
+    const entry = needEntry(this.#deps, params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
       const committed = await this.#withGroup(entry.name, settings, (admin, group) =>
@@ -150,11 +136,11 @@ export class OffsetsApi {
 
   /** Waits for the tasks, because their last commit would overwrite the change. */
   async #needStopped(name: string): Promise<ConnectorEntry> {
-    const isStopped = (): boolean => this.#entry(name).target === "STOPPED";
+    const isStopped = (): boolean => needEntry(this.#deps, name).target === "STOPPED";
     if (isStopped() && !(await this.#deps.herder.untilStopped(name, stopWaitMs))) {
       throw new ApiError(409, `The tasks of ${name} are still stopping. Try again later.`);
     }
-    if (isStopped()) return this.#entry(name);
+    if (isStopped()) return needEntry(this.#deps, name);
     const text = "Connectors must be in the STOPPED state before their offsets can be modified.";
     const advice = "This can be done for the specified connector by issuing a 'PUT' request to the";
     throw new ApiError(400, `${text} ${advice} '/connectors/${name}/stop' endpoint`);
@@ -185,7 +171,7 @@ export class OffsetsApi {
   /** A new leader does not wait for this change before it resumes the connector. */
   async #confirm({ name }: ConnectorEntry, verb: string): Promise<ApiAnswer> {
     await this.#deps.herder.state.readConfigs();
-    if (this.#entry(name).target !== "STOPPED")
+    if (needEntry(this.#deps, name).target !== "STOPPED")
       throw new ApiError(409, `${name} was resumed while its offsets were ${verb}. Stop it and try again.`);
     return ok({ message: `The offsets for this connector have been ${verb} successfully` });
   }
@@ -211,7 +197,7 @@ export class OffsetsApi {
   /** The request is kept in the offset, where it survives restarts, so the connector stops for a moment. */
   backfill = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
     const { state } = this.#deps.herder;
-    const entry = this.#entry(params.name!);
+    const entry = needEntry(this.#deps, params.name!);
     const { name, target } = entry;
     const table = isObject(body) ? body.table : undefined;
     if (typeof table !== "string") throw new ApiError(400, 'the body should be {"table": "SCHEMA.TABLE"}');

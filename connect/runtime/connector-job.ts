@@ -6,7 +6,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { hasBrokerCode } from "../../client/core.ts";
 import { AdminClient } from "../../client/shells.ts";
-import { adminOptions } from "../config/client-settings.ts";
+import { adminOptions, sinkGroupOf } from "../config/client-settings.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import { concealPartition, redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import type { Source } from "../connector.ts";
@@ -147,8 +147,7 @@ export class ConnectorJob {
     const { env, facts } = this.#deps;
     await using admin = new AdminClient(env, adminOptions(clients, "consumer", facts.connection));
     if (tasksMax === "auto") {
-      const group = clients.consumer.groupId ?? `connect-${entry.name}`;
-      const found = await admin.groupLag(group).catch(() => null);
+      const found = await admin.groupLag(sinkGroupOf(clients, entry.name)).catch(() => null);
       return this.#scaler.wantedTasks(entry.tasks.length, found?.partitions ?? [], env.clock.monotonicMs());
     }
     const partitions = (await admin.listTopics())

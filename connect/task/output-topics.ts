@@ -12,7 +12,6 @@ import { type AdminClient, createTopicIfMissing } from "../../client/shells.ts";
 import { BatchWriter } from "../../proto/batch/build.ts";
 import type { TopicCreation } from "../config/framework-settings.ts";
 import { DataError, fullMessage, isTransient, retriable } from "../errors.ts";
-import type { ErrorPolicy } from "./error-policy.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { StageError } from "./stage-error.ts";
 import { type TopicDeps, TopicKeys } from "./topic-keys.ts";
@@ -55,14 +54,12 @@ const unknownLimits: TopicLimits = { bytesMax: Infinity, ageMaxMs: Infinity, isC
 
 export class OutputTopics {
   readonly #deps: TopicDeps;
-  readonly #errors: ErrorPolicy;
   readonly #producer: ProducerSettings;
   readonly #topics = new Map<string, OpenTopic>();
   readonly #pending = new Map<string, Promise<void>>();
 
-  constructor(deps: TopicDeps, errors: ErrorPolicy) {
+  constructor(deps: TopicDeps) {
     this.#deps = deps;
-    this.#errors = errors;
     this.#producer = readProducerOptions({ ...deps.task.connection, ...deps.task.settings.clients.producer });
   }
 
@@ -141,12 +138,11 @@ export class OutputTopics {
 
   /** Retries `work`, and shares it between the source partitions that need it at the same time. */
   #once(action: string, work: () => Promise<void>): Promise<void> {
-    const pending =
-      this.#pending.get(action) ??
-      this.#errors
-        .retries(action)
-        .run(work, this.#errors.wait)
-        .finally(() => this.#pending.delete(action));
+    const known = this.#pending.get(action);
+    if (known !== undefined) return known;
+    const { errors } = this.#deps;
+    const attempts = errors.retries(action).run(work, errors.wait);
+    const pending = attempts.finally(() => this.#pending.delete(action));
     this.#pending.set(action, pending);
     return pending;
   }

@@ -3,7 +3,7 @@
 import { sleep } from "../../base/with-timeout.ts";
 import { asError, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
-import { adminOptions, sinkSessionTimeoutMs } from "../config/client-settings.ts";
+import { adminOptions, sinkGroupOf, sinkSessionTimeoutMs } from "../config/client-settings.ts";
 import type { CaughtUp } from "../connector.ts";
 import type { ReadBytes } from "./record-path.ts";
 import { patienceMs, type Stalls } from "./stalls.ts";
@@ -74,7 +74,7 @@ export class SinkInput {
     this.#admin = new AdminClient(env, adminOptions(settings.clients, "consumer", connection));
     this.consumer = new ConsumerClient(env, {
       ...connection,
-      groupId: `connect-${connector}`,
+      groupId: sinkGroupOf(settings.clients, connector),
       // Static membership lets a task replace its dead predecessor at once.
       groupInstanceId: `${groupId}-${connector}-${task}`,
       groupProtocol: "classic",

@@ -1,5 +1,6 @@
 // shell: keeps each key of a topic on its partition when the key's serialization changes, or else stops the
 // task before the first such record. The topic's last records show how keys were serialized before the start.
+
 import { untilAborted } from "../../base/with-timeout.ts";
 import { hasBrokerCode, murmur2 } from "../../client/core.ts";
 import { type AdminClient, ConsumerClient } from "../../client/shells.ts";
@@ -7,6 +8,7 @@ import { connectionOf } from "../config/client-settings.ts";
 import type { Schema } from "../data/schema.ts";
 import { keyPrefixHeader } from "../data/schema-header.ts";
 import { ConfigError } from "../errors.ts";
+import type { ErrorPolicy } from "./error-policy.ts";
 import { differenceOf, earlierForm, isSameForm, type Keyed, type KeyForm, keyFormOf } from "./key-forms.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import type { SchemaWaits } from "./schema-waits.ts";
@@ -19,6 +21,7 @@ const noSchema = {};
 export interface TopicDeps {
   readonly task: TaskDeps;
   readonly admin: AdminClient;
+  readonly errors: ErrorPolicy;
   readonly schemas: SchemaWaits;
   readonly stopping: AbortSignal;
   readonly warn: (message: string) => void;
