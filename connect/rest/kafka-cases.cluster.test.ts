@@ -47,7 +47,10 @@ async function prepare(given: string): Promise<void> {
     const config = { "connector.class": "FileStreamSource", file, topic: "t" };
     await call("POST", "/connectors", { name: "c", config });
     await waitForBody("/connectors/c/status", isRunning);
-    await waitForBody("/connectors/c/offsets", ({ offsets }: { offsets: unknown[] }) => offsets.length === 1);
+    // The source stores the position 0 before it reads the file.
+    const isAtEnd = ({ offsets }: { offsets: { offset: { position: number } }[] }): boolean =>
+      offsets[0]?.offset.position === 10;
+    await waitForBody("/connectors/c/offsets", isAtEnd);
     await waitForBody("/connectors/c/topics", ({ c }: { c: { topics: string[] } }) => c.topics.length === 1);
   }
   if (given !== "stopped") return;
