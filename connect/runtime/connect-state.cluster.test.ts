@@ -49,3 +49,15 @@ it("a worker finds the latest offsets and configurations behind old ends", async
     new Set(['["__ottla-read-barrier",{}] null', "target-state-__ottla-read-barrier null"]),
   );
 });
+
+it("a worker does not start if retention could delete its offsets", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await cluster.createTopic("connect-offsets", { partitions: 1 });
+  await using refused = stateOf(realClientEnv(), cluster);
+  await expect(refused.open()).rejects.toThrow("connect-offsets has cleanup.policy=delete");
+  await cluster
+    .admin()
+    .alterConfigs([{ subject: { type: "topic", name: "connect-offsets" }, set: { "retention.ms": "-1" } }]);
+  await using accepted = stateOf(realClientEnv(), cluster);
+  await accepted.open();
+});

@@ -74,12 +74,15 @@ export class TableTopic {
   }
 
   async #checkCompaction(): Promise<void> {
-    const { admin, topic, env } = this.#deps;
+    const { admin, topic, barrierKey } = this.#deps;
+    // Workers write their statuses again.
+    if (barrierKey === barrierKeys.statuses) return;
     const [found] = await admin.describeConfigs([{ type: "topic", name: topic }]).catch(() => []);
-    const policy = found?.configs.find(({ name }) => name === "cleanup.policy")?.value;
-    if (!policy?.includes("delete")) return;
-    env.log.warn(
-      {},
+    const setting = (wanted: string) => found?.configs.find(({ name }) => name === wanted)?.value;
+    const policy = setting("cleanup.policy");
+    const keepsAll = setting("retention.ms") === "-1" && setting("retention.bytes") === "-1";
+    if (!policy?.includes("delete") || keepsAll) return;
+    throw new ConfigError(
       `the topic ${topic} has cleanup.policy=${policy} and will lose state; set it to compact`,
     );
   }
