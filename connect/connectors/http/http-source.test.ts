@@ -141,12 +141,56 @@ describe("a listing", () => {
   });
 
   it("stops when a newest-first page does not reach back to known items", async () => {
-    await using server = await startHttp(() => ({ body: [{ id: 9 }, { id: 8 }] }));
+    const ids = range(8, 18);
+    await using server = await startHttp(() => ({ body: ids.map((id) => ({ id })).toReversed() }));
     await expect(poller(server.url, "key=/id", {}, { key: 3 })()).rejects.toThrow("behavior.on.gap=ignore");
-    expect(await poller(server.url, "key=/id", { "behavior.on.gap": "ignore" }, { key: 3 })()).toEqual([
-      8, 9,
-    ]);
-    expect(await poller(server.url, "key=/id", {}, { key: 7 })()).toEqual([8, 9]);
+    expect(await poller(server.url, "key=/id", { "behavior.on.gap": "ignore" }, { key: 3 })()).toEqual(ids);
+    expect(await poller(server.url, "key=/id", {}, { key: 7 })()).toEqual(ids);
+  });
+
+  it("that is short has a gap only if it is declared newest-first", async () => {
+    await using server = await startHttp(() => ({ body: [9, 8].map((id) => ({ id, at: at(id) })) }));
+    const poll = (more: object) => poller(server.url, "timestamp=/at", more, { timestamp: at(1) })();
+    expect(await poll({})).toEqual([8, 9]);
+    await expect(poll({ "http.response.list.order.direction": "DESC" })).rejects.toThrow("behavior.on.gap");
+  });
+
+  it("yields a change that keeps an old timestamp if the offset has the whole item", async () => {
+    const item = { id: 1, at: at(1), state: "pending" };
+    await using server = await startHttp(() => ({ body: [item] }));
+    const poll = poller(server.url, `${dated},item=/`);
+    await poll();
+    item.state = "paid";
+    expect([await poll(), await poll()]).toEqual([[1], []]);
+  });
+
+  it("yields equal items without a key as often as it lists them", async () => {
+    const items = [1, 1].map((id) => ({ id, at: at(1) }));
+    await using server = await startHttp(() => ({ body: items }));
+    const poll = poller(server.url, "timestamp=/at");
+    expect([await poll(), await poll()]).toEqual([[1, 1], []]);
+    items.push(items[0]!);
+    expect(await poll()).toEqual([1]);
+  });
+
+  it.each([
+    [1_001, 1_001],
+    [600, 659],
+  ])("yields a second change with the timestamp %i, after a poll at %i", async (second, pollSecond) => {
+    let state = "pending";
+    let now = pollSecond;
+    await using server = await startHttp(() => ({
+      headers: { date: new Date(now * 1_000).toUTCString() },
+      body: [
+        { id: 1, at: at(1), now },
+        { id: 2, at: at(second), state },
+      ],
+    }));
+    const poll = poller(server.url, dated);
+    expect([await poll(), await poll()]).toEqual([[1, 2], []]);
+    state = "paid";
+    now += 100;
+    expect([await poll(), await poll()]).toEqual([[2], []]);
   });
 
   it.each([
@@ -269,6 +313,11 @@ describe("a timestamp", () => {
     ["Sat, 01 Feb 2025 10:00:00 GMT", {}, ms],
     ["Sat Feb 01 10:00:00 +0000 2025", {}, ms],
     ["01/02/2025 10:00", { [pattern]: "dd/MM/yyyy HH:mm" }, ms],
+    ["2025-02-01 10:00:00 UTC", { [zone]: "Asia/Tokyo" }, ms],
+    [202502011000, { [pattern]: "yyyyMMddHHmm" }, ms],
+    ["20250201110000", { [pattern]: "yyyyMMddHHmmss", [zone]: "Europe/Prague" }, ms],
+    ["2025-01-02 11:00", { [pattern]: "yyyy-dd-MM HH:mm", [zone]: "Europe/Prague" }, ms],
+    [ms, { [pattern]: "yyyy-MM-dd" }, ms],
   ])("%j with %j is %j", async (value, more, expected) => {
     expect(await timestampOf(value, more)).toBe(expected);
   });
@@ -430,6 +479,11 @@ describe("paging", () => {
       (token) => ({ body: from(token), headers: { "x-next": next(token) } }),
     ],
     ["numbers, like GitHub", numbered, (number) => ({ body: from(3 * (Number(number) - 1)) })],
+    ...[{ status: 404 }, { body: {} }].map((end): (typeof styles)[number] => [
+      `numbers up to ${JSON.stringify(end)}`,
+      { ...numbered, ...data },
+      (number) => (Number(number) > 3 ? end : { body: { data: from(3 * (Number(number) - 1)) } }),
+    ]),
     ["a last page that repeats", numbered, (number) => ({ body: from(3 * Math.min(Number(number) - 1, 2)) })],
   ];
 
@@ -442,6 +496,29 @@ describe("paging", () => {
     const poll = poller(server.url, "key=/id", more);
     await expect(poll()).rejects.toThrow("503");
     expect([await poll(), await poll()]).toEqual([range(0, 8), []]);
+  });
+
+  it("follows a cursor that advances on the server", async () => {
+    const scrolls: number[] = [];
+    await using server = await startHttp(({ url }) => {
+      const next = Number(url.searchParams.get("p") ?? scrolls.push(0) - 1);
+      return { body: { data: from((scrolls[next]! += 3) - 3), next } };
+    });
+    const more = { ...param, ...data, "http.response.cursor.pointer": "/next" };
+    expect(await poller(server.url, "key=/id", more)()).toEqual(range(0, 8));
+  });
+
+  it.each([{ status: 400 }, { body: { error: "busy" } }])("does not take %j for the end", async (reply) => {
+    await using server = await startHttp(({ url }) =>
+      url.search === "?p=1" ? { body: { data: from(0) } } : reply,
+    );
+    const poll = poller(server.url, "key=/id", { ...numbered, ...data });
+    await expect(poll()).rejects.toThrow("http.response.more.pointer");
+  });
+
+  it("fails if the first page is not found", async () => {
+    await using server = await startHttp(() => ({ status: 404 }));
+    await expect(poller(server.url, "key=/id", numbered)()).rejects.toThrow("404");
   });
 
   it("stops if the server ignores the parameter", async () => {

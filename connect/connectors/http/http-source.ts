@@ -17,7 +17,7 @@ import { firstPageRequest, type Page, type PageRequest, pageOf, valueAt } from "
 import { basicAuthorization, itemsIn, parseHeaders, parseUrl, send, shownUrl } from "./request.ts";
 import { type Fill, inBody, inUrl, templateFiller } from "./request-template.ts";
 import { type HttpSourceOptions, httpSourceOptions } from "./source-options.ts";
-import { fieldText, Timestamps, unitOption, zoneOption } from "./timestamps.ts";
+import { fieldText, minuteMs, Timestamps, timeStepsMs, unitOption, zoneOption } from "./timestamps.ts";
 
 type Context = SourceContext<HttpSourceOptions, SourceOffset>;
 
@@ -33,8 +33,6 @@ const pagesMax = 100_000;
 const pieceItems = 10_000;
 /** Fewer items may be sorted by chance. */
 const sortedMin = 10;
-const minuteMs = 60_000;
-const timeStepsMs = [1, 10, 100, 1_000, minuteMs, 60 * minuteMs, dayMs];
 const gapOption = "behavior.on.gap";
 const repeatsOption = "http.response.last.page.repeats";
 
@@ -149,8 +147,8 @@ class Poll {
     direction ??= directionOf([...listed.values()]);
     // A fixed set of items, all of which were updated, can look newest-first by chance.
     const isRelisted = ({ fields: { key } }: Item): boolean => key !== undefined && key === seen.newest.key;
-    const isFeed = configured === "DESC" || (direction === "DESC" && !listed.values().some(isRelisted));
-    if (isFeed) this.#refuseGap([...listed.values()]);
+    const isFeed = direction === "DESC" && listed.size >= sortedMin && !listed.values().some(isRelisted);
+    if (configured === "DESC" || isFeed) this.#refuseGap([...listed.values()]);
     const records = takeNew();
     if (records.length > 0) yield records;
   }
@@ -159,7 +157,7 @@ class Poll {
     const seen = this.#seen;
     if (this.#context.options[gapOption] === "ignore" || this.#asksBy.size > 0 || seen.isEmpty) return;
     const isAdjacent = (item: Item): boolean =>
-      seen.isPast(item) && (seen.isOld(item) || seen.distance(item) === 1n);
+      seen.isPast(item) && (seen.isOld(item) || seen.hasChanged(item) || seen.distance(item) === 1n);
     if (!items.some((item) => seen.isPast(item)) || items.some(isAdjacent)) return;
     const remedy = `list more items or set up paging, or set ${gapOption}=ignore to continue without them`;
     const problem = "the listing does not reach back to the last item seen, so items may be missing";
@@ -207,6 +205,8 @@ class Poll {
     const neighbours = [...before.items.slice(-1), ...after.items.slice(0, 1)];
     if (this.#pointers.length === 0 || known.size === 0 || after.items.some(isKnown)) return [];
     if (neighbours.length === 2 && neighbours.every((item) => this.#seen.isOld(item))) return [];
+    // A cursor that stays the same advances on the server, so another request would use up a page.
+    if (nameOf(before.request) === nameOf(after.request)) return [];
     const again = await this.#probe(before.request, first);
     const at = again?.items.findLastIndex(isKnown) ?? 0;
     if (at < 0) throw retriable(`${shownUrl(first.url)} moved by more than a page while it was read`);
@@ -279,13 +279,14 @@ class Poll {
   }
 
   #withItems(page: Page): ItemPage {
-    const all = page.elements.map((element) => this.#itemOf(element));
+    const counts = new Map<string, number>();
+    const all = page.elements.map((element) => this.#itemOf(element, counts));
     const problems = all.filter((item) => typeof item === "string");
     return { ...page, items: all.filter((item) => typeof item !== "string"), problems };
   }
 
-  /** Returns the reason if the element lacks a value or a field of the offset. */
-  #itemOf(element: unknown): Item | string {
+  /** Returns the reason if the element lacks a value or a field of the offset. `counts` is per page. */
+  #itemOf(element: unknown, counts: Map<string, number>): Item | string {
     const valuePointer = this.#context.options["http.response.record.pointer"];
     const absent = [valuePointer, ...this.#pointers.map(([, pointer]) => pointer)].find(
       (pointer) => valueAt(element, pointer) === undefined,
@@ -294,10 +295,15 @@ class Poll {
     const fields = Object.fromEntries(this.#pointers.map(([name, at]) => [name, valueAt(element, at)]));
     // Without a key the fields need not be unique, as when two items have the same timestamp.
     const hasKey = (fields.key ?? fields.id ?? null) !== null;
+    const identity = jsonFormText(hasKey ? Object.values(fields).map(fieldText) : element);
+    const twins = counts.get(identity) ?? 0;
+    if (!hasKey) counts.set(identity, twins + 1);
+    const value = valueAt(element, valuePointer);
     return {
-      value: valueAt(element, valuePointer),
+      value,
       fields,
-      fingerprint: digest(jsonFormText(hasKey ? Object.values(fields).map(fieldText) : element)),
+      fingerprint: digest(twins === 0 ? identity : `${identity} ${twins}`),
+      content: () => digest(jsonFormText(value)),
       position: positionOf(fields, this.#timestamps),
       ms: this.#timestamps.ofRecord(fields.timestamp),
     };

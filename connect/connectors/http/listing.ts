@@ -7,7 +7,7 @@
 // its timestamp is above the floor. All items above the floor are remembered, wherever they are listed.
 import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
-import { fieldText, type Timestamps, unitOption } from "./timestamps.ts";
+import { fieldText, type Timestamps, timeStepsMs, unitOption } from "./timestamps.ts";
 
 export const rememberedMax = 1_000;
 export const fingerprintLength = 12;
@@ -21,6 +21,10 @@ const floorField = "ottla.latest";
 const recentField = "ottla.recent";
 /** How many items of a listing in unknown order are not among the most recently listed. */
 const forgottenField = "ottla.forgotten";
+/** The fingerprint and content of each item that could still change within its timestamp. */
+const openField = "ottla.open";
+/** How long a change may take to appear in the listing. */
+const lagMs = 2_000;
 /** Ends the fingerprints if they cover only a part of the last listing. */
 const partialMark = "+";
 
@@ -31,6 +35,8 @@ export interface Item {
   /** What `http.response.record.offset.pointer` selects. */
   readonly fields: SourceOffset;
   readonly fingerprint: string;
+  /** A digest of the value, as long as a fingerprint. */
+  readonly content: () => string;
   readonly position: bigint | null;
   /** The record's timestamp. */
   readonly ms: number | null;
@@ -76,6 +82,7 @@ export class SeenItems {
   #floor: bigint | null;
   readonly #recent: ReadonlySet<string>;
   readonly #forgotten: unknown;
+  readonly #open: string;
   /** The items above the floor in the earlier pieces of this poll. Null before the first piece. */
   #above: readonly Item[] | null = null;
 
@@ -88,15 +95,22 @@ export class SeenItems {
     this.#floor = /^-?\d+$/.test(String(floor)) ? BigInt(String(floor)) : null;
     this.#recent = fingerprintsIn(offset[recentField]);
     this.#forgotten = offset[forgottenField];
+    this.#open = String(offset[openField] ?? "");
   }
 
   get isEmpty(): boolean {
     return this.#fingerprints === null && Object.keys(this.newest).length === 0;
   }
 
+  /** Whether the item has changed again within its timestamp. */
+  hasChanged({ fingerprint, content }: Item): boolean {
+    return this.#open.includes(fingerprint) && !this.#open.includes(fingerprint + content());
+  }
+
   /** Whether the item is among the most recently listed. */
   has(item: Item): boolean {
-    if (this.#fingerprints !== null) return this.#fingerprints.has(item.fingerprint);
+    if (this.#fingerprints !== null)
+      return this.#fingerprints.has(item.fingerprint) && !this.hasChanged(item);
     return Object.entries(item.fields).every(
       ([name, value]) =>
         fieldText(value) === fieldText(this.newest[name]) ||
@@ -136,7 +150,9 @@ export class SeenItems {
     this.#fingerprints = new Set([...unlisted, ...listed].slice(-rememberedMax));
     this.#isComplete = listed.size <= rememberedMax;
     this.newest = newest;
-    const recent = this.#moveFloor(ordered).filter((item) => !this.has(item));
+    const above = this.#moveFloor(ordered);
+    const recent = above.filter((item) => !this.#fingerprints!.has(item.fingerprint));
+    const open = above.filter((item) => this.#isOpen(item)).slice(-rememberedMax);
     if (recent.length > recentMax) {
       const remedy = `set ${unitOption}=none if they do not state when an item changed`;
       throw new ConfigError(`more than ${recentMax} timestamps are in the future; ${remedy}`, unitOption);
@@ -145,9 +161,15 @@ export class SeenItems {
       [seenField]: [...this.#fingerprints].join("") + (this.#isComplete ? "" : partialMark),
       ...(this.#floor === null ? {} : { [floorField]: String(this.#floor) }),
       ...(recent.length === 0 ? {} : { [recentField]: recent.map((item) => item.fingerprint).join("") }),
+      ...(open.length === 0 ? {} : { [openField]: open.map((it) => it.fingerprint + it.content()).join("") }),
       ...(forgotten === null ? {} : { [forgottenField]: forgotten }),
     };
     return { fresh, offset: { ...newest, ...memory } };
+  }
+
+  /** Older items are not compared, because fields such as an age differ in every response. */
+  #isOpen({ ms }: Item): boolean {
+    return ms !== null && Math.abs(this.startMs - ms) < timeStepsMs.findLast((it) => ms % it === 0)! + lagMs;
   }
 
   /** Time has passed an item that the offset was held back from. */
@@ -164,7 +186,8 @@ export class SeenItems {
       !isRemembered && (first >= 0 ? at < first : isSorted && this.isOld(item));
     const isAbove = ({ fields, position }: Item): boolean =>
       fields.timestamp !== undefined && position !== null && position > (this.#floor ?? position);
-    const unknown = (item: Item): boolean => !this.has(item) && !this.#recent.has(item.fingerprint);
+    const unknown = (item: Item): boolean =>
+      this.hasChanged(item) || !(this.has(item) || this.#recent.has(item.fingerprint));
     const skipped = new Set(ordered.filter((item, at) => isForgotten(item, at) && !isAbove(item)));
     const skippedMax = this.#isComplete && this.#fingerprints!.size < rememberedMax ? 0 : this.#forgotten;
     if (direction === null && typeof skippedMax === "number" && skipped.size > skippedMax) {

@@ -109,10 +109,16 @@ export function pageOf(
   response: HttpResponse,
   { options, warn }: { readonly options: HttpSourceOptions; readonly warn: (text: string) => void },
 ): Page {
-  if (response.status === 204 || response.status === 304) return { request, elements: [], next: null };
-  if (!response.isOk) throw new Error(failureText(response));
+  const end = { request, elements: [], next: null };
+  // Without a flag, only a request for the page after the last finds the end of numbered pages.
+  const mayBePastEnd =
+    options[moreOption] === null && Number(request.token) > (options[firstOption] ?? Infinity);
+  const hint = mayBePastEnd ? `. If the listing ends here, set ${moreOption}, or page by links` : "";
+  if ([204, 304].includes(response.status) || (mayBePastEnd && response.status === 404)) return end;
+  if (!response.isOk) throw new Error(failureText(response) + hint);
   const subject = `the response of ${shownUrl(response.url)}`;
   const text = bodyText(response);
+  if (mayBePastEnd && /^\s*\{\s*\}\s*$/.test(text)) return end;
   let json: unknown;
   try {
     json = parseJson(text);
@@ -121,7 +127,8 @@ export function pageOf(
   }
   const { "http.response.list.pointer": listAt, [cursorOption]: cursorAt, [headerOption]: header } = options;
   const list = valueAt(json, listAt);
-  if (list === undefined) throw new Error(`${subject} has nothing at http.response.list.pointer=${listAt}`);
+  if (list === undefined)
+    throw new Error(`${subject} has nothing at http.response.list.pointer=${listAt}${hint}`);
   const elements = list === null ? [] : Array.isArray(list) ? list : [list];
   const hasMore = options[moreOption] === null ? null : valueAt(json, options[moreOption]);
   let next: PageRequest | null = null;

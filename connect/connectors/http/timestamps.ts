@@ -1,6 +1,6 @@
 // core: reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
 
-import { canOnlyBeMillis, tryParseTimestamp } from "../../data/calendar.ts";
+import { canOnlyBeMillis, dayMs, tryParseTimestamp } from "../../data/calendar.ts";
 import { fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { quoted } from "../../data/quoted.ts";
@@ -10,6 +10,9 @@ import type { HttpSourceOptions } from "./source-options.ts";
 
 export const unitOption = "http.response.record.timestamp.unit";
 export const zoneOption = "http.response.record.timestamp.parser.zone";
+export const minuteMs = 60_000;
+/** The resolutions that timestamps come in. */
+export const timeStepsMs: readonly number[] = [1, 10, 100, 1_000, minuteMs, 60 * minuteMs, dayMs];
 const patternOption = "http.response.record.timestamp.parser.pattern";
 const dateMaxMs = 8.64e15;
 const numeric = /^(\d{1,19})(?:\.(\d+))?$/;
@@ -32,11 +35,12 @@ export class Timestamps {
   /** Orders timestamps: nanoseconds for a date, and millionths of a number. Null for other text. */
   position(value: unknown): bigint | null {
     const text = fieldText(value);
+    const pattern = this.#options[patternOption];
+    if (this.#isOnlyPattern(text)) return BigInt(this.#parse(text, pattern!)) * 1_000_000n;
     const [, whole, fraction = ""] = numeric.exec(text) ?? [];
     if (whole !== undefined) return BigInt(whole + fraction.padEnd(6, "0").slice(0, 6));
-    const exact = tryParseTimestamp(text);
+    const exact = tryParseTimestamp(text.replace(/ (?:UTC|GMT)$/, "Z"));
     if (exact !== null || (value ?? "") === "") return exact;
-    const pattern = this.#options[patternOption];
     const ms = spelledOut.test(text) ? Date.parse(text) : Number.NaN;
     if (!Number.isNaN(ms)) return BigInt(ms) * 1_000_000n;
     return pattern === null ? null : BigInt(this.#parse(text, pattern)) * 1_000_000n;
@@ -47,6 +51,7 @@ export class Timestamps {
     const text = fieldText(value);
     const position = this.position(value);
     if (position === null) return null;
+    if (this.#isOnlyPattern(text)) return Number(position / 1_000_000n);
     const unit = numeric.test(text) ? this.#options[unitOption] : null;
     const nanos = unit === null || unit === "none" ? position : (position * nanosPer(unit)) / 1_000_000n;
     const ms = Number(nanos / 1_000_000n);
@@ -65,6 +70,7 @@ export class Timestamps {
       throw new ConfigError(`the timestamp ${quoted(text)} is not in ISO 8601; ${remedy}`, patternOption);
     }
     if (ms === null || ms < 0 || ms > dateMaxMs) return null;
+    if (this.#isOnlyPattern(text)) return ms;
     // Without a unit, a number must be milliseconds, or too small for a time in any unit.
     if (unit !== null || !numeric.test(text) || canOnlyBeMillis(ms)) return ms;
     if (ms < 1e8) return null;
@@ -75,6 +81,8 @@ export class Timestamps {
   /** The timestamp `ms` later, in the same form. A number counts as milliseconds. */
   moved(value: unknown, ms: number): string {
     const text = fieldText(value);
+    const pattern = this.#options[patternOption];
+    if (this.#isOnlyPattern(text)) return this.#format(pattern!).format(this.#parse(text, pattern!) + ms);
     if (numeric.test(text)) return text.replace(/^\d+/, (whole) => String(BigInt(whole) + BigInt(ms)));
     const [clock] = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)?/.exec(text) ?? [];
     const date = new Date(Number((this.position(clock ?? text) ?? 0n) / 1_000_000n) + ms);
@@ -82,8 +90,14 @@ export class Timestamps {
       const iso = date.toISOString().replace("T", clock[10] ?? "T");
       return iso.slice(0, clock.length) + text.slice(clock.length);
     }
-    const pattern = this.#options[patternOption];
     return pattern === null ? date.toUTCString() : this.#format(pattern).format(date.getTime());
+  }
+
+  /** The text has the pattern's form, but would be misread as a number or as ISO 8601. */
+  #isOnlyPattern(text: string): boolean {
+    const pattern = this.#options[patternOption] ?? "";
+    if (numeric.test(text)) return pattern.replace(/[a-z]/gi, "0") === text.replace(/\d/g, "0");
+    return /^y+-d/.test(pattern) && /^\d{4}-/.test(text);
   }
 
   #format(pattern: string): JavaDateFormat {
