@@ -9,19 +9,23 @@ import type { SinkRecord } from "../../record.ts";
 import type { ElasticsearchOptions } from "./options.ts";
 
 const idBytesMax = 512;
-const timestampMaxMs = 1e15;
+const timestampMaxMs = 9e12;
+/** The versions that a keyless record owns. Each update of its document, by anyone, uses one. */
+const versionsPerRecord = 1_000_000;
 
 export interface Operation {
   readonly record: SinkRecord;
   readonly action: "index" | "update" | "delete";
   readonly index: string;
   readonly id: string;
-  /** JSON text. Null for a deletion. */
+  /** JSON text. Null for a deletion, and for an update that only asks for the version. */
   readonly document: string | null;
   /** Keeps a task that has lost its partition from overwriting what its successor wrote. */
   readonly version: bigint | null;
   /** A version from the user's header is meant to skip older ones. */
   readonly versionSource: "offset" | "header" | "timestamp";
+  /** A document with the same version is not replaced. */
+  readonly isStrict?: boolean;
 }
 
 export function ignoresKey({ topic }: SinkRecord, options: ElasticsearchOptions): boolean {
@@ -39,16 +43,16 @@ export function operationOf(record: SinkRecord, options: ElasticsearchOptions): 
   if (document?.startsWith("{") === false)
     throw new DataError(`a document must be an object, not ${kindOf(value)}`);
   if (action === "update") refuseLongDecimals(parseJson(document!), "");
-  // The server assigns the versions of upserts, so a delete between them cannot set its own version.
   const operation = { record, action, index, id, document, version: null, versionSource: "offset" } as const;
-  if (options["write.method"] === "upsert") return operation;
   if (!usesKey) {
     // It falls with time, so a replay passes, but a later record at the same offset is refused.
-    const version = BigInt(Math.max(0, timestampMaxMs - (record.timestamp ?? 0)));
-    return { ...operation, version, versionSource: "timestamp" };
+    const msLeft = BigInt(Math.max(1, timestampMaxMs - Math.max(0, record.timestamp ?? 0)));
+    return { ...operation, version: msLeft * BigInt(versionsPerRecord), versionSource: "timestamp" };
   }
+  // The server assigns the versions of upserts, so a delete between them cannot set its own version.
+  if (options["write.method"] === "upsert") return operation;
   const own = ownVersion(record, options["external.version.header"]);
-  if (own !== null) return { ...operation, version: own, versionSource: "header" };
+  if (own !== null) return { ...operation, version: own, versionSource: "header", isStrict: true };
   return { ...operation, version: BigInt(origin.offset) };
 }
 
@@ -79,11 +83,11 @@ function refuseLongDecimals(json: unknown, path: string): void {
     refuseLongDecimals(item, path === "" ? name : `${path}.${name}`);
 }
 
-export function bulkLines({ action, index, id, document, version, versionSource }: Operation): string {
-  const type = versionSource === "header" ? "external" : "external_gte";
-  const versioning = version === null ? {} : { version, version_type: type };
+export function bulkLines({ action, index, id, document, version, isStrict }: Operation): string {
+  const type = isStrict ? "external" : "external_gte";
+  const versioning = version === null || action === "update" ? {} : { version, version_type: type };
   const head = `${jsonFormText({ [action]: { _index: index, _id: id, ...versioning } })}\n`;
-  if (document === null) return head;
+  if (document === null) return action === "update" ? `${head}{"doc":{}}\n` : head;
   return action === "update" ? `${head}{"doc":${document},"doc_as_upsert":true}\n` : `${head}${document}\n`;
 }
 
@@ -95,11 +99,13 @@ export interface BulkError {
 
 export interface BulkItem {
   readonly status: number;
+  readonly _version?: number;
   readonly error?: BulkError;
 }
 
 export type Outcome =
   | { readonly kind: "stored" }
+  | { readonly kind: "missing" }
   | { readonly kind: "outdated"; readonly current: bigint }
   | { readonly kind: "malformed" | "transient" | "refused"; readonly reason: string };
 
@@ -118,21 +124,30 @@ function reasonOf(error: BulkError | undefined): string {
   return `${error.type}: ${error.reason}${cause}`;
 }
 
+/** Throws ConfigError if the version of a keyless record's document comes from another record. */
+function checkSameRecord({ id, version, versionSource }: Operation, current: number): void {
+  // A low version was assigned by the server, and says nothing about the record.
+  if (versionSource !== "timestamp" || current < versionsPerRecord) return;
+  if (Math.abs(current - Number(version)) < versionsPerRecord / 2) return;
+  const problem = `the document ${id} holds a record from before the topic was recreated`;
+  throw new ConfigError(`${problem}; set index.name to a new index, or delete the old one`, "index.name");
+}
+
 /** Throws ConfigError. */
-export function outcomeOf(operation: Operation, { status, error }: BulkItem): Outcome {
+export function outcomeOf(operation: Operation, { status, error, _version }: BulkItem): Outcome {
+  if (error?.type === "document_missing_exception" && operation.document === null) return { kind: "missing" };
+  checkSameRecord(operation, _version ?? 0);
   const isGone =
     operation.action === "delete" && (error === undefined || error.type === "index_not_found_exception");
   if ((status >= 200 && status < 300) || (status === 404 && isGone)) return { kind: "stored" };
   const reason = reasonOf(error);
-  if (status === 409 && operation.version !== null) {
+  if (status === 409 && operation.version !== null && operation.action !== "update") {
     if (operation.versionSource === "header") return { kind: "stored" };
-    if (operation.versionSource === "timestamp") {
-      const problem = `the document ${operation.id} holds a record from before the topic was recreated`;
-      throw new ConfigError(`${problem}; set index.name to a new index, or delete the old one`, "index.name");
-    }
     const current = /current version \[(\d+)\]/.exec(reason)?.[1];
-    return current === undefined
-      ? { kind: "refused", reason }
+    if (current === undefined) return { kind: "refused", reason };
+    checkSameRecord(operation, Number(current));
+    return operation.isStrict
+      ? { kind: "transient", reason }
       : { kind: "outdated", current: BigInt(current) };
   }
   if (status === 409 || status === 429 || status >= 500) return { kind: "transient", reason };

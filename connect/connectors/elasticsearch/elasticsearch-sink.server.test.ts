@@ -114,12 +114,43 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     expect(await documents(index)).toEqual({ a: { n: 2 }, c: { n: 2 } });
   });
 
-  it("replays a record without a key, but stops at another record with its offset", async () => {
-    for (let pass = 0; pass < 2; pass++) await write("keyless", [{ value: { n: 1 }, timestamp: 1_000 }]);
-    const later = [{ value: { n: 2 }, timestamp: 2_000 }];
-    await expect(write("keyless", later, lenient)).rejects.toThrow("set index.name");
-    await write("keyless", later, { "index.name": "keyless-2" });
-    expect(await documents("keyless")).toEqual({ "keyless+0+0": { n: 1 } });
+  it.each([
+    ["insert", { n: 1 }],
+    ["upsert", { n: 1, tag: 1 }],
+  ])("replays a keyless %s, but stops at another record with its offset", async (method, replayed) => {
+    const more = { ...lenient, "write.method": method };
+    const records = [0, 1].map(() => ({ value: { n: 1 }, timestamp: 1_000 }));
+    const stamped = `${method}+0+0`;
+    const plain = `${method}+0+1`;
+    await server.request("PUT", `/${method}/_doc/${encodeURIComponent(plain)}`, { n: 0, tag: 1 });
+    for (let pass = 0; pass < 2; pass++) await write(method, records, more);
+    await server.request("POST", `/${method}/_update/${encodeURIComponent(stamped)}`, { doc: { tag: 1 } });
+    await write(method, records, more);
+    const later = [{ value: { n: 2 }, timestamp: 1_001 }];
+    await expect(write(method, later, more)).rejects.toThrow("set index.name");
+    await write(method, later, { ...more, "index.name": `${method}-2` });
+    expect(await documents(method)).toEqual({ [stamped]: replayed, [plain]: replayed });
+    expect(await documents(`${method}-2`)).toEqual({ [stamped]: { n: 2 } });
+  });
+
+  it("reports the bulks that are stored, and continues there after a failure", async () => {
+    await using flaky = await startHttp(() =>
+      flaky.requests.length === 4 ? { status: 503 } : { body: { items: [{ index: { status: 201 } }] } },
+    );
+    const config = configTexts({ "connection.url": flaky.url, "batch.size": 1 });
+    const context = {
+      options: needOptions(elasticsearchSink.options, config),
+      signal: new AbortController().signal,
+    };
+    const writer = await elasticsearchSink.definition.open!(context as never);
+    const records = [0, 1, 2, 3].map((offset) => {
+      const origin = { topic: "a", partition: 0, offset };
+      return { ...origin, origin, key: "a", value: { offset }, valueSchema: null, headers: [] } as never;
+    });
+    await expect(writer.write(records)).rejects.toThrow("503");
+    expect(writer.safe!("a", 0)).toBe(2);
+    await writer.write(records);
+    expect(flaky.requests.map(({ body }) => /"offset":(\d)/.exec(body)![1]).join("")).toBe("012323");
   });
 
   it("stops if two topics differ only in case, unless index.name merges them", async () => {

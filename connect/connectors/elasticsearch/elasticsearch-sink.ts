@@ -69,7 +69,7 @@ class ElasticsearchWriter implements SinkWriter {
   readonly #context: SinkContext<ElasticsearchOptions>;
   readonly #servers: readonly HttpRequest[];
   #server = 0;
-  /** The first offset of each partition in the write that is in progress. */
+  /** Where each partition continues in the write that is in progress, also if the write is retried. */
   readonly #writing = new Map<string, number>();
   /** Changes with each ownership check, so that there is something to commit. */
   #token = "";
@@ -98,7 +98,10 @@ class ElasticsearchWriter implements SinkWriter {
     this.#writing.delete(partitionName({ topic, partition }));
   }
 
-  async write(records: readonly SinkRecord[]): Promise<void> {
+  async write(all: readonly SinkRecord[]): Promise<void> {
+    const records = all.filter(
+      ({ origin }) => origin.offset >= (this.#writing.get(partitionName(origin)) ?? 0),
+    );
     for (const { origin } of records.toReversed()) this.#writing.set(partitionName(origin), origin.offset);
     this.#refuseSharedIndex(records);
     const operations: Operation[] = [];
@@ -107,13 +110,40 @@ class ElasticsearchWriter implements SinkWriter {
       if (operation !== null) operations.push(operation);
     }
     for (const bulk of inBulks(operations, this.#context.options)) {
-      const outdated = await this.#write(bulk);
-      if (outdated.length === 0) continue;
-      await this.#confirmOwnership(outdated);
-      if ((await this.#write(outdated)).length > 0)
-        throw retriable("another writer is changing the same documents");
+      const outdated = await this.#write(await this.#withCreations(bulk));
+      if (outdated.length > 0) {
+        await this.#confirmOwnership(outdated);
+        if ((await this.#write(outdated)).length > 0)
+          throw retriable("another writer is changing the same documents");
+      }
+      // Not the next offset, because a transform can turn one record into several.
+      for (const { record } of bulk) this.#writing.set(partitionName(record.origin), record.origin.offset);
     }
     this.#writing.clear();
+  }
+
+  /** An update cannot set or check a version, so keyless upserts ask for it, and create what is missing. */
+  async #withCreations(bulk: readonly Operation[]): Promise<readonly Operation[]> {
+    const keyless = bulk.filter(({ action, version }) => action === "update" && version !== null);
+    if (keyless.length === 0) return bulk;
+    const outcomes = await this.#outcomesOf(keyless.map((it) => ({ ...it, document: null })));
+    const missing = new Set(keyless.filter((_, at) => outcomes[at]!.kind === "missing"));
+    // Only the first operation on a document creates it.
+    const first = new Map([...missing].toReversed().map((it) => [`${it.index}/${it.id}`, it]));
+    const creations = new Set(first.values());
+    return bulk.map((it) => (creations.has(it) ? { ...it, action: "index", isStrict: true } : it));
+  }
+
+  /** Throws unless every outcome is about the document itself. */
+  async #outcomesOf(bulk: readonly Operation[]): Promise<Outcome[]> {
+    const outcomes = await this.#send(bulk);
+    for (const [at, outcome] of outcomes.entries()) {
+      if (outcome.kind === "transient")
+        throw retriable(`the index ${bulk[at]!.index} is busy: ${outcome.reason}`);
+      if (outcome.kind === "refused")
+        throw new Error(`the index ${bulk[at]!.index} refuses writes: ${outcome.reason}`);
+    }
+    return outcomes;
   }
 
   /** Topics whose names differ only in case would overwrite each other's documents. */
@@ -156,18 +186,12 @@ class ElasticsearchWriter implements SinkWriter {
    */
   async #write(bulk: readonly Operation[]): Promise<Operation[]> {
     const { options, reject, warn } = this.#context;
-    const outcomes = await this.#send(bulk);
+    const outcomes = await this.#outcomesOf(bulk);
     const outdated = new Map<string, Operation>();
-    for (const [at, outcome] of outcomes.entries()) {
-      if (outcome.kind === "transient")
-        throw retriable(`the index ${bulk[at]!.index} is busy: ${outcome.reason}`);
-      if (outcome.kind === "refused")
-        throw new Error(`the index ${bulk[at]!.index} refuses writes: ${outcome.reason}`);
-    }
     for (const [at, outcome] of outcomes.entries()) {
       const operation = bulk[at]!;
       const name = `${operation.index}/${operation.id}`;
-      if (outcome.kind === "stored") outdated.delete(name);
+      if (outcome.kind === "stored" || outcome.kind === "missing") outdated.delete(name);
       else if (outcome.kind === "outdated") outdated.set(name, { ...operation, version: outcome.current });
       else if (options["behavior.on.malformed.documents"] === "fail")
         await reject(operation.record, outcome.reason);
