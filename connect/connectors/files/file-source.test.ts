@@ -188,6 +188,9 @@ describe("rotation", () => {
     ["late compression", "a.log.2.gz", { "a.log.1": "3", "a.log.2.gz": "" }, "2 3 4"],
     ["dates", "a-20260101.log.gz", { "a-20260102.log": "3", "a-20260101.log.gz": "" }, "2 3 4"],
     ["a late write", "a.log.3", { "a.log.2": "3", "a.log.3": "", "a.log.1": "3b" }, "2 3 3b 4"],
+    ["months first", "a-12-29-2026-9.log", { "a-12-29-2026-9.log": "", "a-12-29-2026-10.log": "3" }, "2 3 4"],
+    ["days first", "a-31-12-26.log.gz", { "a-31-12-26.log.gz": "", "a-01-01-27.log.gz": "3" }, "2 3 4"],
+    ["no year", "a-12-31.log", { "a-12-31.log": "", "a-01-01.log": "3" }, "2 3 4"],
     ["a backup", "a.log.1", { "a.log.1": "", "a.log.bak": "other" }, "2 4"],
     ["a dated backup", "a.log.1", { "a.log.1": "", "a.log.20260101": "1" }, "2 4"],
     ["rising numbers", "a.log.1", { "a.log.1": "", "a.log.2": "3" }, "2 3 4"],
@@ -266,6 +269,24 @@ describe("rotation", () => {
       message: expect.stringContaining(problem),
     });
     expect(await new PolledSource(fileSource, { file, ...skipping }, source.offset).poll()).toContain("3");
+  });
+
+  test("if neither names nor times give an order, the task fails until the files are renamed", async () => {
+    const { folder, file, source } = follow("1\n");
+    utimesSync(file, 1, 1);
+    await source.poll();
+    const own = join(folder, "a-12-30.log");
+    const next = join(folder, "a-12-31.log");
+    renameSync(file, own);
+    writeFileSync(next, "3\n");
+    utimesSync(next, 2, 2);
+    appendFileSync(own, "2\n");
+    writeFileSync(file, "4\n");
+    await expect(source.poll()).rejects.toThrow(/where it belongs.*start with the year/);
+    source.restart();
+    renameSync(own, `${file}.2026-12-30`);
+    renameSync(next, `${file}.2026-12-31`);
+    expect(await source.poll()).toEqual(["3", "4"]);
   });
 
   test("numbers that can count either way fail the task until the numbering is set", async () => {

@@ -296,11 +296,15 @@ class Poll {
         else this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
       }
       for (const rotated of listed) {
-        const isPlaced = rotated === own || (after !== null && rotated.series === own!.series);
-        if (isPlaced || !rotated.isCertain || rotated.modifiedMs <= modifiedMs) continue;
+        const isInSeries = rotated.series === own?.series;
+        if (rotated === own || (isInSeries ? after !== null : !rotated.isCertain)) continue;
+        if (rotated.modifiedMs <= (isInSeries ? (this.#offset.modifiedMs ?? modifiedMs) : modifiedMs))
+          continue;
         if (await this.#isCopy(rotated, [file, ...later, current, this.#held.previous])) continue;
-        const problem = `${rotated.path} is newer than the last file read, but its name does not say`;
-        this.#missing(`${problem} where it belongs. Name it like the other rotated files, or move it away`);
+        this.#missing(
+          `${rotated.path} may have unread lines, but its name does not say where it belongs. ` +
+            "Name the rotated files alike, with numbers or dates that start with the year, or move it away",
+        );
       }
       return later;
     } catch (error) {

@@ -1,5 +1,6 @@
-// core: which rotated files of a log are newer than a given one, and in which order. Dates in the names
-// settle that. Numbers do not: logrotate gives the oldest file the highest number, but Log4j 2 the lowest.
+// core: which rotated files of a log are newer than a given one, and in which order. Dates that start
+// with the year settle that. Numbers do not: logrotate gives the oldest file the highest number, but Log4j 2
+// the lowest. Files with other names have the order of their modification times.
 import { ConfigError } from "../../errors.ts";
 
 export interface RotatedFile {
@@ -30,6 +31,8 @@ const rotationMark = /^[._-](?:\d[\dT._-]*|old|bak)$/;
 const numberMark = /^\d{1,5}$/;
 /** A date that starts with its year, or a Unix time. */
 const dateMark = /^(?:20\d\d\D?\d\d|1\d{9})/;
+/** A date whose parts can have any order. */
+const anyDate = /\d{4}\D?\d\d|^\d\d?\D\d\d?\D20\d\d|^\d\d-\d\d-\d\d/;
 
 /** Null if `name` is not a rotated name of `log`. */
 export function readName(
@@ -41,8 +44,8 @@ export function readName(
     const added = name.slice(stem.length, name.length - extension.length);
     if (!name.startsWith(stem) || !name.endsWith(extension) || !rotationMark.test(added)) continue;
     const mark = added.slice(1);
-    const kind = numberMark.test(mark) ? "number" : dateMark.test(mark) ? "date" : mark.replace(/\d/g, "0");
-    const isCertain = extension === "" ? mark !== "bak" : /\d{4}\D?\d\d/.test(mark);
+    const kind = numberMark.test(mark) ? "number" : dateMark.test(mark) ? "date" : mark.replace(/\d+/g, "0");
+    const isCertain = extension === "" ? mark !== "bak" : anyDate.test(mark);
     return { isCertain, series: `${stem}${added[0]}<${kind}>${extension}`, mark };
   }
   return null;
@@ -63,7 +66,7 @@ const fitsTimes = (oldestFirst: readonly RotatedFile[]): boolean =>
 
 /**
  * The files of the series of `own` that are newer, oldest first, and whether there is a gap in their numbers.
- * Null if the names have no order. Throws ConfigError if the numbers can count either way.
+ * Null if neither names nor times give an order. Throws ConfigError if the numbers can count either way.
  */
 export function filesAfter(
   own: RotatedFile,
@@ -77,7 +80,11 @@ export function filesAfter(
   const lower = rising.slice(0, rising.indexOf(own));
   const higher = rising.slice(lower.length + 1);
   if (dateMark.test(own.mark)) return { files: higher, hasGap: false };
-  if (!numberMark.test(own.mark)) return null;
+  if (!numberMark.test(own.mark)) {
+    const byTime = rising.toSorted((one, other) => one.modifiedMs - other.modifiedMs);
+    const at = byTime.indexOf(own);
+    return at <= older && fitsTimes(byTime) ? { files: byTime.slice(at + 1), hasGap: false } : null;
+  }
   const isChanged = (file: RotatedFile): boolean =>
     mayHaveChanged(file, Math.min(modifiedMs ?? 0, own.modifiedMs));
   let falls = numbering === "highest-is-oldest";
