@@ -116,9 +116,29 @@ test("a value.schema without fields is refused, because it would empty every row
 });
 
 test.each([
-  { "value.schema": struct({ id: { type: "STRING", isOptional: true } }) },
-  { "schema.generation.enabled": true, "schema.generation.key.fields": "id" },
-])("a field that is not a column causes a warning, with %j", async (options) => {
+  ["a.csv", "ID\n1\n", { "key.fields": "id" }],
+  ["a.jsonl", '{"ID":1}\n', { "key.fields": "id,part" }],
+  ["a.csv", "order,ID\n1,1\n1,2\n", { "key.fields": "order,id" }],
+  ["a.csv", "ID\n1\n", { "schema.generation.enabled": true, "schema.generation.key.fields": "id" }],
+])("a misspelled key field fails the task: %s with %j and %j", async (name, content, options) => {
+  const source = sourceOf(name, content, { ...options, "halt.on.error": false });
+  source.toleratesErrors = true;
+  const message = expect.stringMatching(/no field "id".*key\.fields/);
+  await expect(source.poll()).rejects.toMatchObject({ name: "ConfigError", message });
+});
+
+test.each([
+  ["a.jsonl", '{"id":1}\n{"id":1}\n{"id":1,"part":2}\n', ["1-", "1-", "1-2"]],
+  ["a.csv", "id,part\n1,\n1,\n", ["1-", "1-"]],
+  ["a.csv", "id\n1\n2\n", ["1-", "2-"]],
+])("a part of the key is optional: %s with %j", async (name, content, keys) => {
+  const source = sourceOf(name, content, { "key.fields": "id,part" });
+  await source.poll();
+  expect(source.records.map(({ key }) => key)).toEqual(keys);
+});
+
+test("a field that is not a column causes a warning", async () => {
+  const options = { "value.schema": struct({ id: { type: "STRING", isOptional: true } }) };
   const source = sourceOf("a.csv", "ID,name\n1,Anna\n", options);
   await source.poll();
   expect([...source.warnings]).toEqual([expect.stringContaining('has no column "id"')]);

@@ -88,6 +88,24 @@ export async function* readRows(path: string, options: FolderOptions): AsyncGene
   }
 }
 
+/** The cells of the row that is taken as the CSV header, and none for text. Null if there is no such row. */
+export async function headerOf(path: string, options: FolderOptions): Promise<string[] | null> {
+  if (layoutOf(options).namesOf !== undefined || options.format === "text") return null;
+  const plain = { ...options, "csv.first.row.as.header": "false", "value.schema": null } as const;
+  try {
+    for await (const [row] of readRows(path, plain)) {
+      const { input, format } = row!;
+      if (format !== "csv") return format === "text" ? [] : null;
+      return input.names().map((name) => input.field(name) ?? "");
+    }
+  } catch {
+    // The error is reported when the file is read.
+    return null;
+  }
+  // The rest of an upload can be shorter than the lines to skip.
+  return options["csv.skip.lines"] > 0 ? await headerOf(path, { ...options, "csv.skip.lines": 0 }) : null;
+}
+
 /** True if `checksum` covers only a beginning of the row. In a CSV row, that ends in the last cell. */
 export function wasCutOff({ input: { value }, format, before }: Row, checksum: number): boolean {
   const end = format === "csv" ? '"}\n' : "\n";
@@ -162,6 +180,10 @@ function keySchemaOf(options: FolderOptions): Schema | null {
   return schema.fields?.length === 0 ? null : schema;
 }
 
+const fieldOf = (row: unknown, name: string): unknown => (isObject(row) ? getField(row, name) : undefined);
+
+const partialKeysMax = 100_000;
+
 /** Makes the records of one file. */
 export class RecordMaker {
   readonly #file: FoundFile;
@@ -171,6 +193,8 @@ export class RecordMaker {
   readonly #spooldirHeaders: Readonly<Record<string, unknown>> | null;
   #valueSchema: Schema | null;
   #hasCheckedColumns = false;
+  /** The keys of a CSV file that lacks a key column. */
+  readonly #partialKeys = new Set<string>();
 
   constructor(file: FoundFile, context: ConnectorContext<FolderOptions>) {
     const { options } = context;
@@ -198,7 +222,7 @@ export class RecordMaker {
       return {
         value,
         ...(this.#valueSchema === null ? {} : { valueSchema: this.#valueSchema }),
-        ...this.#key(row),
+        ...this.#key(row, format === "csv"),
         ...this.#timestamp(value),
         headers: { "file.name": this.#file.name, "file.line": String(input.line), ...more },
       };
@@ -213,25 +237,48 @@ export class RecordMaker {
   #checkColumns(columns: readonly string[]): void {
     const { options, warn } = this.#context;
     this.#hasCheckedColumns = true;
-    for (const { field } of [options["value.schema"], this.#keySchema].flatMap((one) => one?.fields ?? [])) {
+    for (const { field } of options["value.schema"]?.fields ?? []) {
       if (!columns.includes(field))
         warn(`A file has no column ${quoted(field)}, so that field gets no value.`);
     }
   }
 
-  #key(row: unknown): Pick<SourceRecord, "key" | "keySchema"> {
-    const { options, warn } = this.#context;
+  #key(row: unknown, isCsv: boolean): Pick<SourceRecord, "key" | "keySchema"> {
     const keySchema = this.#keySchema;
-    if (keySchema !== null) return { key: structOf(row, keySchema, this.#parseDate), keySchema };
-    if (options["key.fields"].length === 0) return {};
-    const parts = options["key.fields"].map((name) => {
-      const part = isObject(row) ? getField(row, name) : undefined;
-      if (part === undefined)
-        warn(`A record has no field ${quoted(name)}, so that part of its key is empty.`);
+    if (keySchema !== null) {
+      const key = structOf(row, keySchema, this.#parseDate);
+      // In JSON, the schema says which fields may be absent.
+      if (isCsv) this.#checkKey(row, Object.keys(key), true);
+      return { key, keySchema };
+    }
+    const names = this.#context.options["key.fields"];
+    if (names.length === 0) return {};
+    this.#checkKey(row, names, isCsv);
+    const parts = names.map((name) => {
+      const part = fieldOf(row, name);
       if (part === null || typeof part !== "object" || part instanceof Decimal) return String(part ?? "");
       throw new DataError(`the key field ${quoted(name)} should be a string or a number`);
     });
     return { key: parts.join("-") };
+  }
+
+  /** A misspelled key field gives different rows the same key, and compaction keeps only one of them. */
+  #checkKey(row: unknown, names: readonly string[], isCsv: boolean): void {
+    const missing = names.filter((name) => fieldOf(row, name) === undefined);
+    if (missing.length === 0) return;
+    const { options, warn } = this.#context;
+    const problem = `A record has no field ${quoted(missing[0]!)}`;
+    const key = JSON.stringify(isCsv && names.map((name) => fieldOf(row, name)));
+    if (missing.length === names.length || this.#partialKeys.has(key)) {
+      const schemaOption = options["key.schema"] === null ? "schema.generation.key.fields" : "key.schema";
+      const option = this.#keySchema === null ? "key.fields" : schemaOption;
+      throw new ConfigError(
+        `${problem}, so it has no key of its own. Correct ${option} or the file.`,
+        option,
+      );
+    }
+    if (isCsv && this.#partialKeys.size < partialKeysMax) this.#partialKeys.add(key);
+    warn(`${problem}, so that part of its key is empty.`);
   }
 
   #timestamp(value: unknown): Pick<SourceRecord, "timestamp"> {

@@ -28,7 +28,7 @@ import { folderSource } from "./folder-source.ts";
 
 function watch(files: Record<string, string>, more: Record<string, unknown> = {}, offset?: SourceOffset) {
   const folder = temporaryFolder();
-  const put = (name: string, content: string): void => {
+  const put = (name: string, content: string | Uint8Array): void => {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
     writeFileSync(join(folder, name), content);
   };
@@ -157,6 +157,14 @@ describe("uploads that pause", () => {
     expect(source.offset).toEqual({});
   });
 
+  test("a last line without an end does not hold back files that were ready before it", async () => {
+    const { folder } = watch({ "a.csv": "id\n25", "b.csv": "id\n1" });
+    utimesSync(join(folder, "b.csv"), 1, 1);
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 2_000 });
+    onTestFinished(() => void vi.useRealTimers());
+    expect(await new PolledSource(folderSource, { "input.path": folder }).poll()).toEqual(rows(1));
+  });
+
   test("a finished file that grows fails the task until it is moved back", async () => {
     const { folder, source } = watch({ "a.csv": "id\n1\n" });
     await source.poll();
@@ -164,7 +172,7 @@ describe("uploads that pause", () => {
     appendFileSync(join(folder, "finished/a.csv"), "2\n");
     await expect(source.poll()).rejects.toMatchObject(stop("has grown"));
     renameSync(join(folder, "finished/a.csv"), join(folder, "a.csv"));
-    expect(await source.poll()).toEqual(rows(1, 2));
+    expect([await source.poll(), await source.poll()]).toEqual([rows(1, 2), []]);
   });
 
   test("a deleted file that grows fails the task", async () => {
@@ -191,6 +199,36 @@ describe("uploads that pause", () => {
     put("b.csv", "id\n2500\n3\n");
     expect(await source.poll()).toEqual(rows(2500, 3));
   });
+
+  test.each<[string, string, string, Record<string, unknown>]>([
+    ["a.csv", "id,status,note\n1,paid,ok\n", "2,open,see note\n3,paid,ok\n", {}],
+    ["a.csv", "id,paid\n1,open\n", "2,paid\n", {}],
+    ["a.csv", "title\nid,v\n1,a\n", "2,b\n3,c\n4,d\n", { "csv.skip.lines": 1 }],
+    ["a.csv", "title\nid,v\n1,a\n", "2,b\n", { "csv.skip.lines": 1 }],
+    ["a.csv", "id,v\n1,a\n", "2,b\n", { "csv.first.row.as.header": "auto" }],
+    ["a.csv", "name,amount\nAnn,1\n", "Bea,2\nCy,3\n", { "file.charset": "UTF-16LE" }],
+    ["a.txt", "id\tv\n1\ta\n", "2\tb\n3\tc\n", {}],
+  ])("%s with %j, then %j, fails the task until it is whole (%j)", async (name, start, rest, options) => {
+    const { put, source } = watch({}, options);
+    const upload = (text: string): Promise<unknown[]> => {
+      put(name, Buffer.from(text, "file.charset" in options ? "utf16le" : "utf8"));
+      return source.poll();
+    };
+    const [first] = await upload(start);
+    await expect(upload(rest)).rejects.toMatchObject(stop("lacks the header"));
+    expect(await upload(start + rest)).toContainEqual(first);
+  });
+
+  test.each(["id,amount,day\n2,3,4\n", "at;NAME;id\n2;3;4\n", "id,name\n", "\n"])(
+    "%j is a new file with an old name",
+    async (content) => {
+      const { put, left, source } = watch({ "a.csv": "id,name\n1,Ann\n" });
+      await source.poll();
+      put("a.csv", content);
+      await source.poll();
+      expect(left()).not.toContain("a.csv");
+    },
+  );
 
   test("after a crash during cleanup, a new file with the same first rows is read in full", async () => {
     const { put, source } = watch({ "a.csv": "id\n1\n" });

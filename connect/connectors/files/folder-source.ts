@@ -29,7 +29,7 @@ import {
   checkHeader,
   checkRemoved,
   continuedUpload,
-  endsOf,
+  lastLineOf,
   removeAndWatch,
   stillWatched,
 } from "./folder-uploads.ts";
@@ -83,9 +83,11 @@ class Poll {
     if (hasShrunk || unversioned.size > 0) yield this.#offset();
     let failure: DataError | null = null;
     try {
+      let minimumAgeMs = options["file.minimum.age.ms"] ?? ageMs.ended;
       for (const file of files) {
-        const isOld = file.ageMs >= (options["file.minimum.age.ms"] ?? ageMs.ended);
-        if (isOld && (yield* this.#take(file)) === "wait") break;
+        if (file.ageMs < minimumAgeMs) continue;
+        // Files that were ready before it was written pass it, or a steady supply would hold them for ever.
+        if ((yield* this.#take(file)) === "wait") minimumAgeMs = file.ageMs + ageMs.ended;
         yield* this.#cleanUp();
       }
     } catch (error) {
@@ -134,13 +136,12 @@ class Poll {
       let mark: string | null = null;
       try {
         checkPath(path);
-        const ends = await endsOf(file, options);
-        if (isOpen && ends.lastLine !== "ended") return;
+        const lastLine = await lastLineOf(file, options);
+        if (isOpen && lastLine !== "ended") return;
         const isYoung = file.ageMs < (options["file.minimum.age.ms"] ?? ageMs.open);
-        if (ends.lastLine === "open" && isYoung && !this.#isPreview)
-          return file.size > 0 ? "wait" : undefined;
-        mark = file.identity + (ends.lastLine === "open" ? "~" : "");
-        checkHeader(file, ends, this.#progress.removed);
+        if (lastLine === "open" && isYoung && !this.#isPreview) return file.size > 0 ? "wait" : undefined;
+        mark = file.identity + (lastLine === "open" ? "~" : "");
+        if (lastLine !== "unknown") await checkHeader(file, options, this.#progress.removed);
         // After a crash, the offset can still list a file that has been removed.
         const isNew = !isKept && known?.mark && known.mark.replace("~", "") !== file.identity;
         yield* this.#records(file, isNew ? null : known);

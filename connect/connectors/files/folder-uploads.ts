@@ -8,33 +8,29 @@ import { readAt } from "./file-access.ts";
 import { type FoundFile, identityOf } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
 import type { RemovedFile } from "./folder-progress.ts";
+import { headerOf } from "./folder-records.ts";
 
 const watchedMs = 15 * 60_000;
 const watchedMax = 100;
 /** An open file keeps its disk space. */
 const openMax = 10;
+const columnsMax = 8;
 
-export interface FileEnds {
-  /** "unknown" for a compressed file, which is invalid unless it is complete. */
-  readonly lastLine: "ended" | "open" | "unknown";
-  readonly columns: RemovedFile["columns"];
+/** "unknown" for a compressed file, which is invalid unless it is complete. */
+export async function lastLineOf(
+  { path, size }: FoundFile,
+  { format }: FolderOptions,
+): Promise<"ended" | "open" | "unknown"> {
+  await using handle = await open(path, "r");
+  if ((await readAt(handle, 0, 2)).toString("latin1") === "\x1f\x8b") return "unknown";
+  const tail = (await readAt(handle, Math.max(0, size - 2), 1024)).toString("latin1");
+  const isJson = format === "json" || (format === "auto" && /\.(?:jsonl?|ndjson)$/i.test(path));
+  return (isJson ? /[\r\n}\]]\0?$/ : /[\r\n]\0?$/).test(tail) ? "ended" : "open";
 }
 
-export async function endsOf({ path, size }: FoundFile, options: FolderOptions): Promise<FileEnds> {
-  await using handle = await open(path, "r");
-  const head = (await readAt(handle, 0, 1024)).toString("latin1");
-  const tail = (await readAt(handle, Math.max(0, size - 2), 1024)).toString("latin1");
-  if (head.startsWith("\x1f\x8b")) return { lastLine: "unknown", columns: [] };
-  const is = (format: string, names: RegExp): boolean =>
-    options.format === format || (options.format === "auto" && names.test(path));
-  const end = is("json", /\.(?:jsonl?|ndjson)$/i) ? /[\r\n}\]]\0?$/ : /[\r\n]\0?$/;
-  const hasHeader = options["csv.first.row.as.header"] === "true" && options["csv.skip.lines"] === 0;
-  const line = hasHeader && is("csv", /\.(?:[ct]sv|tab)$/i) ? head.trim().split(/[\r\n]/)[0]! : "";
-  const names = line.toLowerCase().match(/[a-z_\x80-\xff][\w\x80-\xff]*/g) ?? [];
-  return {
-    lastLine: end.test(tail) ? "ended" : "open",
-    columns: names.slice(0, 8).map((name) => crc32(name)),
-  };
+async function columnsOf({ path }: FoundFile, options: FolderOptions): Promise<number[] | undefined> {
+  const names = (await headerOf(path, options))?.map((name) => name.trim().toLowerCase());
+  return names?.filter((name) => name !== "").map((name) => crc32(name));
 }
 
 export function continuedUpload(path: string, problem: string, remedy: string): ConfigError {
@@ -45,10 +41,17 @@ export function continuedUpload(path: string, problem: string, remedy: string): 
 }
 
 /** A writer that opens the file again for each part creates a file without a header. Throws ConfigError. */
-export function checkHeader(file: FoundFile, ends: FileEnds, removed: readonly RemovedFile[]): void {
+export async function checkHeader(
+  file: FoundFile,
+  options: FolderOptions,
+  removed: readonly RemovedFile[],
+): Promise<void> {
   const last = removed.findLast(({ name, atMs }) => name === file.name && file.modifiedMs - atMs < watchedMs);
-  if (!last?.columns.length || file.size === 0 || ends.lastLine === "unknown") return;
-  if (last.columns.some((column) => ends.columns.includes(column))) return;
+  const columns = last?.columns.length ? await columnsOf(file, options) : undefined;
+  if (last === undefined || columns === undefined) return;
+  // Columns can change between files, and a cell of a row can equal a column name.
+  const shared = last.columns.filter((column) => columns.includes(column)).length;
+  if (columns[0] === last.columns[0] || shared * 2 > Math.min(columns.length, last.columns.length)) return;
   const remedy = "Replace it with the whole file or, if it is a new file, rename it";
   throw continuedUpload(file.path, "lacks the header of the last file with that name", remedy);
 }
@@ -72,14 +75,16 @@ export async function removeAndWatch(
   remove: () => Promise<string | null>,
 ): Promise<RemovedFile[]> {
   const { name, size, identity } = file;
-  const { columns } = await endsOf(file, options);
+  const columns = (await columnsOf(file, options))?.slice(0, columnsMax) ?? [];
   const handles = deletedOf(signal);
   const handle = await open(file.path, "r");
   try {
     const path = await remove();
     if ((await handle.stat()).nlink === 0 && !signal.aborted && !handles.has(identity))
       handles.set(identity, handle);
-    return [...removed, { name, atMs: Date.now(), size, identity, path, columns }].slice(-watchedMax);
+    // A file that was moved back has been read again, so its earlier size does not count.
+    const others = removed.filter((other) => other.identity !== identity);
+    return [...others, { name, atMs: Date.now(), size, identity, path, columns }].slice(-watchedMax);
   } finally {
     if (handles.get(identity) !== handle) await handle.close();
     await release(handles, [...handles.keys()].slice(-openMax));
