@@ -490,12 +490,20 @@ describe("paging", () => {
   it.each(styles)("follows %s, and loses nothing if a poll fails halfway", async (_name, more, reply) => {
     let count = 0;
     await using server = await startHttp(({ url, body }) => {
-      if (++count === 2) return { status: 503 };
+      if (++count === 2) return { status: 503, headers: { "retry-after": "1" } };
       return reply(body === "" ? url.searchParams.get("p") : (JSON.parse(body).variables?.after ?? null));
     });
     const poll = poller(server.url, "key=/id", more);
     await expect(poll()).rejects.toThrow("503");
     expect([await poll(), await poll()]).toEqual([range(0, 8), []]);
+  });
+
+  it("gets through on a server that fails every third request", async () => {
+    let count = 0;
+    await using server = await startHttp(({ url }) =>
+      ++count % 3 === 0 ? { status: 503 } : page(items, url, 2),
+    );
+    expect(await poller(server.url, "key=/id")()).toEqual(range(0, 8));
   });
 
   it("follows a cursor that advances on the server", async () => {

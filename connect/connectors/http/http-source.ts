@@ -11,10 +11,18 @@ import {
 import { dayMs } from "../../data/calendar.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { quoted } from "../../data/quoted.ts";
-import { ConfigError, retriable } from "../../errors.ts";
+import { ConfigError, RetriableError, retriable } from "../../errors.ts";
 import { directionOf, fingerprintLength, type Item, positionOf, SeenItems } from "./listing.ts";
 import { firstPageRequest, type Page, type PageRequest, pageOf, valueAt } from "./pages.ts";
-import { basicAuthorization, itemsIn, parseHeaders, parseUrl, send, shownUrl } from "./request.ts";
+import {
+  basicAuthorization,
+  type HttpResponse,
+  itemsIn,
+  parseHeaders,
+  parseUrl,
+  send,
+  shownUrl,
+} from "./request.ts";
 import { type Fill, inBody, inUrl, templateFiller } from "./request-template.ts";
 import { type HttpSourceOptions, httpSourceOptions } from "./source-options.ts";
 import { fieldText, minuteMs, Timestamps, timeStepsMs, unitOption, zoneOption } from "./timestamps.ts";
@@ -264,15 +272,28 @@ class Poll {
     return moved(timeStepsMs.find((ms) => nameOf(moved(ms)) !== nameOf(own)) ?? 0);
   }
 
+  /**
+   * A failed poll starts again, so on a flaky server a long listing ends only if a page gets a second try.
+   * A cursor gets none, because the failed request may have advanced it on the server.
+   */
+  #send(request: PageRequest, first: PageRequest): Promise<HttpResponse> {
+    const isCursor = request.token !== undefined && first.token === undefined;
+    return send(request).catch((error: unknown) => {
+      const isBrief = error instanceof RetriableError && error.afterMs === null;
+      if (!isBrief || isCursor) throw error;
+      return send(request);
+    });
+  }
+
   /** Null if the server refuses the request, as it does for a link that can be used only once. */
   async #probe(request: PageRequest, first = request): Promise<ItemPage | null> {
-    const response = await send(request);
+    const response = await this.#send(request, first);
     if ([400, 404, 410, 422].includes(response.status)) return null;
     return this.#withItems(pageOf(first, request, response, this.#context));
   }
 
   async #get(request: PageRequest, first = request): Promise<ItemPage> {
-    const response = await send(request);
+    const response = await this.#send(request, first);
     const nowMs = Date.parse(response.headers.get("date") ?? "") || Date.now();
     this.#seen.startMs = Math.min(this.#seen.startMs, nowMs);
     return this.#withItems(pageOf(first, request, response, this.#context));
