@@ -1,4 +1,4 @@
-// test: connectors that ran under the release f302874 continue under this one, from the topics, offsets,
+// test: connectors that ran under an earlier release continue under this one, from the topics, offsets,
 // slots and files that it left. That release's broker and worker copy the first rows; then both are replaced.
 import { GetObjectCommand, ListObjectsV2Command, PutObjectCommand } from "@aws-sdk/client-s3";
 import { describe, expect, it, onTestFailed } from "vitest";
@@ -25,9 +25,9 @@ import { missingOpensearch, startOpensearch } from "./servers/opensearch.ts";
 import { missingPostgres, startPostgres } from "./servers/postgres.ts";
 import { missingS3, type S3Server, startS3 } from "./servers/s3.ts";
 
-const commit = "f302874";
+const commits = ["f302874", "aa938dd0"];
 const missing =
-  (isInHistory(commit) ? null : `the clone lacks the commit ${commit}`) ??
+  (commits.every(isInHistory) ? null : `the clone lacks one of the commits ${commits.join(", ")}`) ??
   missingPostgres ??
   missingMariadb ??
   missingS3 ??
@@ -118,7 +118,11 @@ async function s3Pipelines(s3: S3Server): Promise<Pipeline[]> {
   ];
 }
 
-async function startPipelines(stack: AsyncDisposableStack, folder: string): Promise<Pipeline[]> {
+async function startPipelines(
+  stack: AsyncDisposableStack,
+  folder: string,
+  commit: string,
+): Promise<Pipeline[]> {
   const postgres = await stack.use(await startPostgres()).createDatabase();
   const mariadb = await stack.use(await startMariadb()).createDatabase();
   const search = stack.use(await startOpensearch());
@@ -162,7 +166,7 @@ async function startPipelines(stack: AsyncDisposableStack, folder: string): Prom
         [...(await hdfs.files(lake))].flatMap(([path, bytes]) =>
           /tmp/.test(path) ? [] : idsIn(String(bytes)),
         ),
-      wasBroken: true,
+      wasBroken: commit === "f302874",
     },
   ];
 }
@@ -173,12 +177,12 @@ async function expectUpTo(last: number, bootstrap: string, pipelines: readonly P
     .toEqual(allUpTo(last, pipelines));
 }
 
-describe(`connectors of the release ${commit}`, skipWhen(missing), () => {
+describe.for(commits)("connectors of the release %s", skipWhen(missing), (commit) => {
   it("continue from their stored offsets, and lose and repeat nothing", { timeout: 600_000 }, async () => {
     await using stack = new AsyncDisposableStack();
     const { path } = stack.use(temporaryFolder("ottla-connect-upgrade-"));
     const { launcher } = stack.use(earlierRelease(commit));
-    const pipelines = await startPipelines(stack, path);
+    const pipelines = await startPipelines(stack, path, commit);
     const group = ["--group", "connect"];
     {
       await using old = await runCluster({ brokers: 1, path, launcherOf: () => launcher });
