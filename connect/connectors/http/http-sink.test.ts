@@ -33,7 +33,7 @@ const atOffsets = (offsets: number[], key: string | null = null) =>
 describe("a response", () => {
   it.each([301, 302, 303])("with status %i fails the task instead of becoming a GET", async (status) => {
     await using server = await startHttp(() => ({ status, headers: { location: "/moved" } }));
-    await expect(send(server.url, numbered(1))).rejects.toThrow(`If ${server.url}/moved is correct`);
+    await expect(send(server.url, numbered(1))).rejects.toThrow("configure the final URL");
     expect(server.requests).toHaveLength(1);
   });
 
@@ -123,10 +123,10 @@ describe("a request", () => {
     ]);
   });
 
-  it("uses the credentials in the URL, which no message shows", async () => {
+  it("uses the credentials in the URL; no message shows them or the path", async () => {
     await using server = await startHttp(() => ({ status: 403 }));
     const url = `http://app:p%40ss@127.0.0.1:${server.port}/hook?token=abc`;
-    await expect(send(url, numbered(1))).rejects.toThrow(/^http:\/\/127\.0\.0\.1:\d+\/hook responded/);
+    await expect(send(url, numbered(1))).rejects.toThrow(/^http:\/\/127\.0\.0\.1:\d+\/\.\.\. responded/);
     expect(server.requests[0]!.headers.authorization).toBe(`Basic ${btoa("app:p@ss")}`);
   });
 

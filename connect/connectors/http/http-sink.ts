@@ -14,7 +14,6 @@ import {
   parseHeaders,
   parseUrl,
   send,
-  shownUrl,
 } from "./request.ts";
 import { type HttpSinkOptions, httpSinkOptions } from "./sink-options.ts";
 
@@ -276,8 +275,8 @@ export const httpSink: Sink = sink({
     const { urlOf } = endpointOf(options, AbortSignal.abort());
     return records.map((record) => {
       if (record.value === null && options["behavior.on.null.values"] !== "send") return "nothing";
-      const url = shownUrl(new URL(urlOf(record)));
-      return `${options["request.method"]} ${url}  ${Buffer.from(bodyOf(record)).toString("utf8")}`;
+      const { origin, pathname } = new URL(urlOf(record));
+      return `${options["request.method"]} ${origin}${pathname}  ${Buffer.from(bodyOf(record)).toString("utf8")}`;
     });
   },
 });

@@ -96,7 +96,7 @@ const digest = (text: string): string =>
   createHash("sha256").update(text).digest("base64url").slice(0, fingerprintLength);
 
 const nameOf = ({ url, headers, body }: PageRequest): string =>
-  digest(JSON.stringify([shownUrl(url), url.search, [...headers], body]));
+  digest(JSON.stringify([url.origin + url.pathname, url.search, [...headers], body]));
 
 class Poll {
   readonly #context: Context;

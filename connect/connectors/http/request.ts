@@ -66,9 +66,9 @@ export function basicAuthorization(user: string, password: string): string {
   return `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`;
 }
 
-/** Without credentials and query, for messages. */
+/** For messages, which reach statuses and dead letters. The path of a webhook is its password. */
 export function shownUrl(url: URL): string {
-  return url.origin + url.pathname;
+  return url.pathname === "/" ? `${url.origin}/` : `${url.origin}/...`;
 }
 
 function sharesCredentials(to: URL, from: URL): boolean {
@@ -86,7 +86,7 @@ export function failureText({ url, status, headers, body }: HttpResponse): strin
   const summary = `${shownUrl(url)} responded with status ${status}`;
   const target = redirectStatuses.has(status) ? URL.parse(headers.get("location") ?? "", url.href) : null;
   if (target !== null) {
-    const remedy = `If ${shownUrl(target)} is correct, configure that URL instead`;
+    const remedy = `If it should lead to ${shownUrl(target)}, configure the final URL instead`;
     return `${summary}, a redirect that is not safe to follow. ${remedy}`;
   }
   const text = body
