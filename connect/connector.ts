@@ -129,8 +129,8 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
 /** All tasks of the connector have been given the records that its topics had `ageMs` ago. */
 export interface CaughtUp {
   readonly ageMs: number;
-  /** False if that leaves out a partition that is paused, because its sink `isFull`. */
-  readonly isComplete: boolean;
+  /** That leaves out the partitions of these topics that are paused, because their sink `isFull`. */
+  readonly pausedTopics: readonly string[];
 }
 
 export interface SinkContext<Options = unknown> extends ConnectorContext<Options> {

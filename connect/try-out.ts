@@ -155,7 +155,7 @@ async function trySink(
       }
     },
     feeds: async () => [],
-    caughtUp: async () => ({ ageMs: 0, isComplete: true }),
+    caughtUp: async () => ({ ageMs: 0, pausedTopics: [] }),
     originalValue: ({ value }: SinkRecord) => value,
     reject: async (record: SinkRecord, reason: string) => void rejected.push({ record, reason }),
   } as never;

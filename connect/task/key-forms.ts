@@ -26,6 +26,8 @@ export interface KeyForm {
   readonly layout: string | null;
   /** With a registry: the schema id with which the key was hashed to its partition. */
   readonly prefix: Uint8Array;
+  /** For a key that this task wrote: the name of its schema, which plain JSON does not show. */
+  readonly source?: string | undefined;
 }
 
 const plainText = "text or plain JSON";
@@ -90,9 +92,19 @@ export function keyFormOf(record: Keyed, converter: Converter): KeyForm {
 const isForeign = (earlier: KeyForm, form: KeyForm): boolean =>
   !earlier.isOwn && (earlier.encoding !== form.encoding || (earlier.type === null) !== (form.type === null));
 
+const isUuid = (value: unknown): boolean => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(String(value));
+
+/** Plain JSON keys with the same fields can be those of two tables. A UUID was never a number. */
+function isSameType(one: KeyForm, other: KeyForm): boolean {
+  const isApart = (a: KeyForm, b: KeyForm): boolean =>
+    a.fields.some(([name, value]) => isUuid(value) && typeof new Map(b.fields).get(name) === "number");
+  const isOtherSource = one.fields.length > 0 && one.source && other.source && one.source !== other.source;
+  return one.type === other.type && !isOtherSource && !isApart(one, other) && !isApart(other, one);
+}
+
 /** `one` is the earlier form. */
 export function isSameForm(one: KeyForm, other: KeyForm): boolean {
-  if (isForeign(one, other) || one.type !== other.type || one.frame !== other.frame) return false;
+  if (isForeign(one, other) || !isSameType(one, other) || one.frame !== other.frame) return false;
   const isAlike = ([name, value]: readonly [string, unknown], at: number): boolean => {
     const [otherName, own] = other.fields[at]!;
     return name === otherName && (value === null || own === null || typeof value === typeof own);
@@ -104,7 +116,7 @@ export function isSameForm(one: KeyForm, other: KeyForm): boolean {
 export function earlierForm(form: KeyForm, earlier: readonly KeyForm[]): KeyForm | undefined {
   return (
     earlier.find((one) => isSameForm(one, form)) ??
-    earlier.find((one) => one.type === form.type && !isForeign(one, form)) ??
+    earlier.find((one) => isSameType(one, form) && !isForeign(one, form)) ??
     // A topic that has keys of this converter as well as others is mixed on purpose.
     (earlier.every((one) => isForeign(one, form)) ? earlier[0] : undefined)
   );

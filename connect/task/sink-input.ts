@@ -64,7 +64,7 @@ export class SinkInput {
   /** The end offsets that the group has yet to reach, and when the last ones that it reached were noted. */
   #goal: { readonly atMs: number; readonly ends: readonly (TopicPartition & { offset: number })[] } | null =
     null;
-  #reached = { atMs: Number.NEGATIVE_INFINITY, isComplete: true };
+  #reached = { atMs: Number.NEGATIVE_INFINITY, pausedTopics: [] as string[] };
 
   constructor(deps: SinkInputDeps) {
     const { env, connection, settings, connector, task, groupId } = deps.task;
@@ -207,15 +207,15 @@ export class SinkInput {
     const ends = this.#goal.ends.filter(
       (end) => end.offset > (starts.get(topicPartitionKey(end)) ?? end.offset),
     );
-    const unread = (await this.consumer.committed(ends)).filter((found, at) => {
+    const unread = (await this.consumer.committed(ends)).flatMap((found, at) => {
       const read = /^held:(\d+)$/.exec(found?.metadata ?? "")?.[1] ?? found?.offset ?? -1;
-      return Number(read) < ends[at]!.offset;
+      return Number(read) < ends[at]!.offset ? [{ topic: ends[at]!.topic, note: found?.metadata }] : [];
     });
-    if (unread.every((found) => found?.metadata === "held:full")) {
-      this.#reached = { atMs: this.#goal.atMs, isComplete: unread.length === 0 };
+    if (unread.every(({ note }) => note === "held:full")) {
+      this.#reached = { atMs: this.#goal.atMs, pausedTopics: unread.map(({ topic }) => topic) };
       this.#goal = null;
     }
-    return { ageMs: clock.monotonicMs() - this.#reached.atMs, isComplete: this.#reached.isComplete };
+    return { ageMs: clock.monotonicMs() - this.#reached.atMs, pausedTopics: this.#reached.pausedTopics };
   }
 
   setFull(owner: OwnedPartition, isFull: boolean): void {
@@ -266,8 +266,16 @@ export class SinkInput {
   async wait(timeoutMs: number): Promise<void> {
     const { clock } = this.#deps.task.env;
     if (this.#backlog.length === 0) await this.#wake.waitAtMost(clock, timeoutMs);
-    // The other batches of the same fetch arrive within this turn.
+    // A position also moves without records: past transaction markers, or to the end of the log.
+    const moved = this.consumer.lag().flatMap(({ position: nextOffset, ...partition }) => {
+      const owner = this.find(partition);
+      const isAhead = owner?.isStarted === true && nextOffset > Math.max(owner.delivered, 0);
+      return isAhead ? [{ owner, records: [], nextOffset, bytes: 0 }] : [];
+    });
+    // The batches before those positions, and the others of the same fetch, arrive within this turn.
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+    const waiting = new Set(this.#backlog.map(({ owner }) => owner));
+    this.#backlog.push(...moved.filter(({ owner }) => !waiting.has(owner)));
   }
 
   /** Removes up to `max.poll.records` from the backlog. */

@@ -89,7 +89,7 @@ export class TopicKeys {
     const { topic, key, keySchema, headers = [] } = record;
     for (const one of this.#unread) this.#remember(await this.#formOf(one));
     this.#unread = [];
-    const form = await this.#formOf({ topic, key: key!, headers });
+    const form = { ...(await this.#formOf({ topic, key: key!, headers })), source: keySchema?.name };
     const earlier = earlierForm(form, this.#forms) ?? form;
     const canStay = !this.#isCompacted && form.layout !== null && form.layout === earlier.layout;
     if (!canStay && !isSameForm(earlier, form)) {

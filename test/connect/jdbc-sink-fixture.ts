@@ -76,7 +76,7 @@ export class SinkFixture {
       originalValue: ({ value }: SinkRecord) => value,
       stalled: () => {},
       feeds: async () => [],
-      caughtUp: async () => ({ ageMs: 0, isComplete: true }),
+      caughtUp: async () => ({ ageMs: 0, pausedTopics: [] }),
       warn: (message: string) => void warnings.push(message),
       async reject({ offset }: SinkRecord, reason: string) {
         rejected[offset] = offset in rejected ? "rejected twice" : reason;

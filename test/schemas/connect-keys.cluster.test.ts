@@ -94,6 +94,14 @@ it.each<[string, number, Config, Config, Config, Given[]]>([
   await write(topic, next, after);
 });
 
+it("two tables share a topic although their plain JSON keys differ only in a field's type", async () => {
+  await create("routed", 3);
+  await write("routed", [...rows("int32", "orders.Key"), ...rows("string", "items.Key")]);
+  await create("uuids", 3);
+  await write("uuids", rows("int32", "orders.Key"));
+  await write("uuids", rows("string", "users.Key", { key: { id: crypto.randomUUID() } }));
+});
+
 it("a topic that has been emptied takes keys of another format", async () => {
   await create("emptied", 2);
   await write("emptied", rows("int32"));

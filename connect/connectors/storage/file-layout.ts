@@ -43,7 +43,7 @@ export const storageOptions = {
   ),
   "tombstone.encoded.partition": text("The folder for the keys of tombstones.", "tombstone"),
   "behavior.on.existing.files": oneOf(
-    "What to do if a file already exists with different content, as after recreating a topic.",
+    "What to do if a file exists with different content. overwrite leaves old files of other names in place.",
     ["fail", "overwrite"],
     "fail",
   ),

@@ -90,16 +90,21 @@ export class S3Bucket {
     return null;
   }
 
-  /** Null if the object was deleted or replaced. The caller destroys the stream. */
-  async open(Key: string, etag: string): Promise<Readable | null> {
+  /** The caller destroys the stream. */
+  async open(Key: string, etag: string): Promise<Readable | "deleted" | "replaced"> {
     const { sdk, client, request, objectOf } = this.#s3;
     const condition = etag === "" ? {} : { IfMatch: etag };
     const input = { ...objectOf(Key), ...condition };
     try {
       return (await client.send(new sdk.GetObjectCommand(input), request)).Body as Readable;
     } catch (error) {
-      if ((error as Error).name === "NoSuchKey" || statusOf(error) === 412) return null;
-      throw s3Error(`read ${this.root}${Key}`, error);
+      if ((error as Error).name === "NoSuchKey") return "deleted";
+      if (statusOf(error) !== 412 || etag === "") throw s3Error(`read ${this.root}${Key}`, error);
     }
+    // Some stores fail the condition for a missing object too.
+    const current = await this.open(Key, "");
+    if (typeof current === "string") return current;
+    current.on("error", () => {}).destroy();
+    return "replaced";
   }
 }

@@ -1,5 +1,6 @@
 // adapter: s3-source, which turns the lines or Avro records of the objects in S3 into records.
 // read-objects.ts explains its offset, in which an Avro record counts as a line.
+import type { Readable } from "node:stream";
 import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
@@ -151,24 +152,29 @@ async function* readObject(
   const { key, etag } = reading;
   const name = JSON.stringify(bucket.root + key);
   const topic = topicOf(key);
-  const body = topic === null ? null : await bucket.open(key, etag);
-  if (body === null || topic === null) {
-    if (topic !== null)
-      context.log(`${name} was deleted or replaced after ${reading.lines} lines were read.`);
+  const body = topic === null ? "excluded" : await bucket.open(key, etag);
+  if (body === "deleted" && reading.lines > 0) {
+    throw new ConfigError(
+      `${name} was deleted after ${reading.lines} lines were read. Restore it, or upload an empty object ` +
+        "in its place to skip the rest. Then restart the task.",
+    );
+  }
+  if (typeof body === "string" || topic === null) {
+    if (topic !== null) context.warn(`${name} was ${body} before it was read to the end.`);
     yield [{ offset: finished }];
     return finished;
   }
-  async function* batches(): AsyncGenerator<readonly (Line | Data)[]> {
+  async function* batches(stream: Readable): AsyncGenerator<readonly (Line | Data)[]> {
     try {
-      yield* isAvro ? avroRecords(body!) : objectLines(body!, context.options["file.encoding"]);
+      yield* isAvro ? avroRecords(stream) : objectLines(stream, context.options["file.encoding"]);
     } catch (error) {
       throw s3Error(`read ${name}`, error);
     } finally {
-      body!.destroy();
+      stream.destroy();
     }
   }
   let lines = 0;
-  for await (const batch of batches()) {
+  for await (const batch of batches(body)) {
     let records: Records = [];
     for (const line of batch) {
       if (++lines <= reading.lines) continue;

@@ -189,13 +189,16 @@ describe("s3-source", suite, () => {
     expect((await bucket.poll()).values).toEqual([6, 7]);
   });
 
-  it("continues after an object that vanished halfway", async () => {
+  it("stops for an object that vanished halfway, until an empty one takes its place", async () => {
     const bucket = await openBucket();
     await bucket.put("topics/t/a", "1\n2");
     await bucket.put("topics/t/b", "3");
     await bucket.poll({}, 1);
     await bucket.remove("topics/t/a");
-    expect((await bucket.poll()).values).toEqual([3]);
+    await expect(bucket.poll()).rejects.toMatchObject({ name: "ConfigError" });
+    await bucket.put("topics/t/a", Buffer.alloc(0));
+    const warnings = [expect.stringContaining("before it was read to the end")];
+    expect(await bucket.poll()).toMatchObject({ values: [3], warnings });
   });
 
   it("reads more objects than a listing or its offset holds", async () => {

@@ -200,8 +200,9 @@ export class StorageWriter implements SinkWriter {
     const how = stored === null ? "and the connector may not read it" : "with different content";
     return new ConfigError(
       `${this.#store.root}${name} already exists ${how}. The topic may have been recreated or the offsets ` +
-        "reset, or another connector writes there. Move the old files or change topics.dir to keep them, " +
-        "or set behavior.on.existing.files=overwrite.",
+        "reset, or another connector writes there. Move or delete the old files, or change topics.dir. " +
+        "behavior.on.existing.files=overwrite replaces only files of the same name, so the other old files " +
+        "would duplicate records.",
       "behavior.on.existing.files",
     );
   }

@@ -130,9 +130,16 @@ async function describeSqlite(database: Database, name: TableName): Promise<Targ
     'SELECT 1 FROM pragma_foreign_key_list($1) WHERE "table" = $1 COLLATE NOCASE',
     values,
   );
-  const columns = rows.map((row) =>
-    columnOf(row, isSet(row.counted) ? integerType(64) : columnTypeOf("sqlite", String(row.declared)), false),
+  // The catalog does not show a column's collation.
+  const [text] = await database.query(
+    `SELECT min(type <> 'view' AND sql NOT LIKE '%COLLATE%') AS is_binary
+     FROM sqlite_schema WHERE tbl_name = $1 COLLATE NOCASE AND sql IS NOT NULL`,
+    values,
   );
+  const columns = rows.map((row) => {
+    const type = isSet(row.counted) ? integerType(64) : columnTypeOf("sqlite", String(row.declared));
+    return columnOf(row, type, isSet(text!.is_binary));
+  });
   const uniqueKeys = uniqueKeysOf(keys);
   return { name, columns, uniqueKeys, isTransactional: true, isRecursive: references.length > 0 };
 }

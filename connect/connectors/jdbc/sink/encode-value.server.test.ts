@@ -46,6 +46,12 @@ function values(sink: SinkFixture): void {
     ]);
   });
 
+  it("takes the base64 of zero bytes for what it is", async () => {
+    await sink.db.sql(`CREATE TABLE t (${types})`);
+    await sink.write({}, valuesOf({ raw: Buffer.alloc(12).toString("base64") }));
+    expect(await sink.rows("SELECT length(raw) FROM t")).toEqual(["12"]);
+  });
+
   it("writes an array of dates or times into a JSON column as ISO text", async () => {
     await sink.db.sql(`CREATE TABLE t (id INT, ${types})`);
     const cases: [Schema, unknown, string][] = [

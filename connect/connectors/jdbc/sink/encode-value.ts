@@ -173,7 +173,9 @@ function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uin
   // JSON has bytes as base64. Hexadecimal digits are valid base64 too, but hardly ever meant as that.
   const bytes = Buffer.from(value, "base64");
   const isBase64 = base64(bytes) === value;
-  if (encoding === "auto" && schema === null && (!isBase64 || /^[\da-f]{16,}$/i.test(value))) {
+  // A run of A's is base64 for zero bytes.
+  const isHex = /^([\da-f]{16,}|[\dA-F]{16,})$/.test(value) && !value.includes("AAAAAAAA");
+  if (encoding === "auto" && schema === null && (!isBase64 || isHex)) {
     const option = "binary.text.encoding";
     throw new ConfigError(`is text in an unknown encoding; set ${option} to base64 or utf8`, option);
   }

@@ -27,6 +27,49 @@ async function settled({ writer }: OpenSink): Promise<void> {
   await expect.poll(firstHeld, soon).toBe(Number.POSITIVE_INFINITY);
 }
 
+function cascades(sink: SinkFixture): void {
+  const filled = (how: string): string =>
+    `${family(how)}; INSERT INTO p VALUES (1, 1), (2, 2); INSERT INTO t VALUES (1, 1, 5), (2, 2, 6)`;
+  const brief = { ...upsert, "constraint.wait.ms": 1 };
+  const stopOf = async ({ writer }: OpenSink): Promise<string> => await writer.tick!().then(String, String);
+
+  it("does not cascade a delete to a child that is about to move to another parent", async () => {
+    await sink.db.sql(filled("ON DELETE CASCADE"));
+    await using open = await sink.open(upsert);
+    await open.writer.write(recordsOf([parent(1, null)]));
+    await open.writer.write(recordsOf([child(1, { p: 2 })]));
+    await settled(open);
+    expect([await sink.rows(), await sink.rows("SELECT id FROM p")]).toEqual([["1|2|5", "2|2|6"], ["2"]]);
+  });
+
+  it("cascades to children that get no records, and waits for that table only once", async () => {
+    await sink.db.sql(filled("ON DELETE CASCADE"));
+    await using open = await sink.open({ ...brief, "exactly.once": true });
+    await open.writer.write(recordsOf([parent(1, null)]));
+    await settled(open);
+    await open.writer.write(recordsOf([parent(2, null)], 1));
+    expect([open.rejected, await sink.rows(), open.warnings.length]).toEqual([{}, [], 1]);
+  });
+
+  it("stops rather than cascade to a child whose own record is held", async () => {
+    await sink.db.sql(`${filled("ON DELETE CASCADE")}; CREATE UNIQUE INDEX u ON p (n)`);
+    await using open = await sink.open(brief);
+    await open.writer.write(recordsOf([parent(1, null), parent(5, { n: 1 }), child(1, { p: 5 })]));
+    await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*cascades.*Drop the foreign key/);
+    expect([open.rejected, await sink.rows()]).toEqual([{}, ["1|1|5", "2|2|6"]]);
+  });
+
+  it.each(["", "ON DELETE CASCADE"])("stops for a truncation that newer children block %s", async (how) => {
+    await sink.db.sql(filled(how));
+    await using open = await sink.open({ ...brief, "unwrap.change.events": true, "truncate.enabled": true });
+    const event = (op: string, after: object | null) => ({ op, before: null, after, source: {} });
+    const truncation = { topic: "p", value: event("t", null) };
+    await open.writer.write(recordsOf([child(3, event("c", { id: 3, p: 1 })), truncation]));
+    await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
+    expect([open.rejected, (await sink.rows()).length]).toEqual([{}, 3]);
+  });
+}
+
 function conflicts(sink: SinkFixture): void {
   it("replays a unique value that has passed to other rows, in batches of any size", async () => {
     await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, mail VARCHAR(9) UNIQUE, n INT)");
@@ -74,7 +117,18 @@ function conflicts(sink: SinkFixture): void {
     expect([open.rejected, await sink.rows("SELECT * FROM p")]).toEqual([{}, ["2|null"]]);
   });
 
+  cascades(sink);
   if (sink.kind.dialect === "mysql") return;
+  it("keeps a key that changes only in case apart from the old one", async () => {
+    await sink.db.sql("CREATE TABLE t (id TEXT PRIMARY KEY, n INT UNIQUE); INSERT INTO t VALUES ('Bob', 1)");
+    await using open = await sink.open(upsert);
+    for (const record of recordsOf([{ key: "bob", value: { n: 1 } }, { key: "Bob" }])) {
+      await open.writer.write([record]);
+    }
+    await settled(open);
+    expect([open.rejected, await sink.rows()]).toEqual([{}, ["bob|1"]]);
+  });
+
   it("waits for the parent of a deferred foreign key", async () => {
     await sink.db.sql(family("DEFERRABLE INITIALLY DEFERRED"));
     await using open = await sink.open(upsert);
@@ -130,8 +184,50 @@ function inWorker(sink: SinkFixture): void {
     expect(letters.map(({ value }) => String(value))).toEqual(['{"id":3,"p":8}']);
   });
 
+  it("rejects an orphan although partitions end with a marker, or have no offset", async () => {
+    const config = { ...(await configOf("idle")), "consumer.override.auto.offset.reset": "latest" };
+    await send("idle-p", { id: 1 });
+    await using worker = await TestWorker.start(cluster, {});
+    await worker.put("idle", config);
+    await expect.poll(() => worker.offsets("idle"), soon).toContainEqual({ kafka_offset: 1 });
+    await using producer = cluster.producer({ transactionalId: "idle" });
+    const rowsAfterSending = async (): Promise<string[]> => {
+      const records = [{ id: 1, p: 8 }, { id: 2 }].map((it) => ({
+        key: `${it.id}`,
+        value: JSON.stringify(it),
+      }));
+      if ((await sink.rows()).length === 0) {
+        await producer.transaction(async (it) => {
+          for (const record of records) await it.send({ ...record, topic: "idle-t" });
+        });
+      }
+      return await sink.rows();
+    };
+    await expect.poll(rowsAfterSending, { ...soon, interval: 500 }).toHaveLength(1);
+    await expect.poll(async () => (await topicRecords(cluster, "idle-dead")).length, soon).toBeGreaterThan(0);
+  });
+
+  it("rejects an orphan in a paused partition that cannot have its parent", async () => {
+    const inserts = { "insert.mode": "insert", "constraint.wait.records": 2 };
+    const config = { ...(await configOf("long")), ...inserts };
+    await using worker = await TestWorker.start(cluster, {});
+    await worker.put("long", { ...config, "constraint.wait.ms": 2_000 });
+    await send("long-t", { id: 1, p: 8 }, { id: 2 });
+    await expect.poll(() => worker.state("long"), soon).toMatch(/^RUNNING: holding back 2 record/);
+    await send("long-t", { id: 3 });
+    await expect.poll(() => sink.rows("SELECT id FROM t ORDER BY 1"), soon).toEqual(["2", "3"]);
+  });
+
+  it("names the remedy for an identity column that cannot be updated", async () => {
+    await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, n INT GENERATED ALWAYS AS IDENTITY)");
+    await expect(sink.write(upsert, [child(1, { n: 1 })])).rejects.toThrow("SET GENERATED BY DEFAULT");
+    await sink.db.sql("ALTER TABLE t ALTER COLUMN n SET GENERATED BY DEFAULT");
+    await sink.write(upsert, [child(1, { n: 1 })]);
+  });
+
   it("shows the wait, and stops rather than reject while a partition is paused", async () => {
     const config = { ...(await configOf("full")), "constraint.wait.records": 1, "constraint.wait.ms": 2_000 };
+    await sink.db.sql("DROP TABLE t; CREATE TABLE t (id INT PRIMARY KEY, p INT REFERENCES t)");
     await using worker = await TestWorker.start(cluster, {});
     await worker.put("full", config);
     await send("full-t", { id: 1, p: 8 });

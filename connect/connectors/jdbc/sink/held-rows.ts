@@ -1,9 +1,8 @@
 // core: rows that the database refuses because of other rows, such as a child whose parent has not arrived,
 // or a replayed row whose unique value has since passed to another. They are held back, uncommitted, until
 // other records make room for them or a later record of their key supersedes them.
-import type { CaughtUp } from "../../../connector.ts";
-import { ConfigError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
+import type { TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import type { Row } from "./row-encoder.ts";
 import { keyText } from "./statements.ts";
@@ -11,11 +10,20 @@ import { keyText } from "./statements.ts";
 /** Other rows may end the conflict. If none do, `cause` is the outcome. */
 export class Conflict extends Error {
   declare readonly cause: Error;
+  /** The tables of those rows, as `bareName` has them. Empty if they are unknown. */
+  readonly awaits: readonly string[];
 
-  constructor(cause: Error) {
+  constructor(cause: Error, awaits: readonly string[]) {
     super(cause.message, { cause });
+    this.awaits = awaits;
   }
 }
+
+/** A delete that would cascade to rows whose own records may yet move them to another parent. */
+export class Cascade extends Conflict {}
+
+/** Equal for all spellings of a table's name. */
+export const bareName = ({ table }: Pick<TableName, "table">): string => table.toLowerCase();
 
 /** Rows of one lane are written in order. The conflict is that of the row, or of one ahead of it. */
 export type Blocked = ReadonlyMap<Row, Conflict>;
@@ -28,8 +36,14 @@ export const tableLane = ({ table: { name } }: Row): string => `${name.schema}.$
 /** Keys that a collation may consider equal share a lane. A row without a key has its own. */
 export function keyLane(row: Row): string {
   if (row.keys.length === 0) return row.change.record.id;
-  const key = keyText(row).normalize("NFKD").toLowerCase();
-  return `${tableLane(row)}\0${key.replace(/[\p{M} ]/gu, "")}`;
+  const parts = keyText(row).split("\0");
+  const folded = (text: string): string =>
+    text
+      .normalize("NFKD")
+      .toLowerCase()
+      .replace(/[\p{M} ]/gu, "");
+  const key = parts.map((part, at) => (row.keys[at]?.comparesExactly ? part.trimEnd() : folded(part)));
+  return [tableLane(row), ...key].join("\0");
 }
 
 /** One row with the effect of writing both in order, or null if there is none. */
@@ -56,9 +70,10 @@ export function supersede(earlier: Row | null, row: Row, dialect: Dialect): Row 
 }
 
 interface Held {
+  readonly row: Row;
   readonly lane: string;
   readonly conflict: Conflict;
-  readonly sinceMs: number;
+  sinceMs: number;
   /** When the connector was first seen to have tried every record that existed at `sinceMs`. */
   triedMs: number;
 }
@@ -75,6 +90,12 @@ export class HeldRows {
 
   of(topic: string, partition: number): readonly SinkRecord[] {
     return this.#partitions.get(partitionLane({ topic, partition })) ?? [];
+  }
+
+  /** Whether a row waits to be inserted into the table, or updated in it. */
+  writesTo(table: string): boolean {
+    const isWrite = ({ change }: Row): boolean => !["delete", "truncate"].includes(change.operation);
+    return this.#held.values().some(({ row }) => bareName(row.table.name) === table && isWrite(row));
   }
 
   /** The rows that must queue behind held ones. */
@@ -96,7 +117,7 @@ export class HeldRows {
       const row = rows.get(record);
       const { sinceMs = nowMs, triedMs = Number.POSITIVE_INFINITY } = this.#held.get(record) ?? {};
       if (row === undefined) this.#held.delete(record);
-      else this.#held.set(record, { lane: laneOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
+      else this.#held.set(record, { row, lane: laneOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
     }
     this.#partitions = Map.groupBy(this.#held.keys(), ({ origin }) => partitionLane(origin));
     this.#lanes = new Map([...this.#held.values()].map(({ lane, conflict }) => [lane, conflict]));
@@ -111,19 +132,21 @@ export class HeldRows {
 
   /**
    * The records that have waited in vain: all tasks have tried the records that existed when they were held,
-   * and those of another `waitMs`. Throws ConfigError if some of these could not be read.
+   * and those of another `waitMs`. `ageMs` is that of CaughtUp.
    */
-  expired({ ageMs, isComplete }: CaughtUp, waitMs: number, nowMs: number): Set<SinkRecord> {
+  expired(ageMs: number, waitMs: number, nowMs: number): Set<SinkRecord> {
     const expired = new Set<SinkRecord>();
     for (const [record, held] of this.#held) {
       if (nowMs - ageMs >= held.sinceMs) held.triedMs = Math.min(held.triedMs, nowMs);
       if (nowMs - ageMs >= held.triedMs + waitMs) expired.add(record);
     }
-    if (isComplete || expired.size === 0) return expired;
-    throw new ConfigError(
-      `${this.reason}. A partition has reached constraint.wait.records, so those rows may be unread. Raise ` +
-        "that option or constraint.wait.ms, or set constraint.wait.ms=0 to treat such records as bad",
-      "constraint.wait.records",
-    );
+    return expired;
+  }
+
+  waitAgain(nowMs: number): void {
+    for (const held of this.#held.values()) {
+      held.sinceMs = nowMs;
+      held.triedMs = Number.POSITIVE_INFINITY;
+    }
   }
 }

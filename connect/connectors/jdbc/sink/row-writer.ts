@@ -1,9 +1,11 @@
 // shell: writes encoded rows through one connection, and finds the ones that the database refuses.
 import { quoted } from "../../../data/quoted.ts";
-import { DataError, fullMessage, isTransient } from "../../../errors.ts";
+import { ConfigError, DataError, fullMessage, isTransient } from "../../../errors.ts";
+import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, tableText } from "../sql.ts";
-import { type Blocked, Conflict, supersede } from "./held-rows.ts";
+import { type ForeignKey, foreignKeysOf, hasChildren } from "./foreign-keys.ts";
+import { type Blocked, bareName, Cascade, Conflict, supersede } from "./held-rows.ts";
 import { columnText, type Row, unavailableText } from "./row-encoder.ts";
 import { rowFaultOf } from "./row-faults.ts";
 import type { SinkSettings } from "./sink-options.ts";
@@ -17,6 +19,7 @@ import {
   upsertStatement,
   upsertsNatively,
 } from "./statements.ts";
+import type { TargetTable } from "./target-table.ts";
 
 const statementBytesMax = 16 * 2 ** 20;
 
@@ -28,11 +31,16 @@ const mysqlSession = `SET SESSION lock_wait_timeout = 50, SESSION sql_mode =
 const postgresSession = `SELECT set_config(name, '50s', false) FROM pg_settings
   WHERE name IN ('lock_timeout', 'idle_in_transaction_session_timeout') AND setting = '0'`;
 
+export const withoutKey =
+  "Drop the foreign key, restart the task, and add the key again once it has caught up";
+
 /** How to treat the rows that the database refuses. */
 export interface Sorting {
   readonly laneOf: (row: Row) => string;
   /** Whether a row has waited long enough for its conflict to end. */
-  readonly isExpired: (row: Row) => boolean;
+  readonly isExpired: (row: Row, conflict: Conflict) => boolean;
+  /** Called before an expired delete cascades. Throws if it must not. */
+  readonly onCascade: (row: Row, cascade: Cascade) => void;
   readonly reject: (row: Row, reason: string) => Promise<void>;
 }
 
@@ -47,9 +55,17 @@ export class RowWriter {
   readonly database: Database;
   readonly #settings: SinkSettings;
   readonly #warn: (message: string) => void;
+  readonly #awaitsChildren: (record: SinkRecord, child: string) => boolean;
+  readonly #foreignKeys = new WeakMap<TargetTable, readonly ForeignKey[]>();
   #packetMax = Number.POSITIVE_INFINITY;
 
-  constructor(database: Database, settings: SinkSettings, warn: (message: string) => void) {
+  constructor(
+    database: Database,
+    settings: SinkSettings,
+    warn: (message: string) => void,
+    awaitsChildren: (record: SinkRecord, child: string) => boolean,
+  ) {
+    this.#awaitsChildren = awaitsChildren;
     this.database = database;
     this.#settings = settings;
     this.#warn = warn;
@@ -71,12 +87,31 @@ export class RowWriter {
       const first = group[0]!;
       const { operation } = first.change;
       if (operation === "insert") await this.#insert(group);
-      else if (operation === "delete" || operation === "truncate") {
-        await this.#run(group, deleteStatement(group, dialect));
-      } else if (operation === "upsert" && upsertsNatively(first, dialect)) {
+      else if (operation === "delete" || operation === "truncate") await this.#delete(group);
+      else if (operation === "upsert" && upsertsNatively(first, dialect)) {
         await this.#run(group, upsertStatement(group, dialect));
       } else for (const row of group) await this.#update(row);
     }
+  }
+
+  async #foreignKeysOf(table: TargetTable): Promise<readonly ForeignKey[]> {
+    const keys = this.#foreignKeys.get(table) ?? (await foreignKeysOf(this.database, table.name));
+    this.#foreignKeys.set(table, keys);
+    return keys;
+  }
+
+  async #delete(rows: readonly Row[]): Promise<void> {
+    const { table, change } = rows[0]!;
+    const statement = deleteStatement(rows, this.database.dialect);
+    for (const key of this.#settings["constraint.wait.ms"] === 0 ? [] : await this.#foreignKeysOf(table)) {
+      const child = bareName(key.child);
+      if (!key.cascades || (change.operation === "truncate" && child === bareName(table.name))) continue;
+      if (!rows.some((row) => this.#awaitsChildren(row.change.record, child))) continue;
+      if (!(await hasChildren(this.database, key, statement))) continue;
+      const message = `deleting from ${tableText(table.name)} cascades to rows of ${tableText(key.child)}`;
+      throw new Cascade(new Error(message), [child]);
+    }
+    await this.#run(rows, statement);
   }
 
   async #update(row: Row): Promise<void> {
@@ -98,17 +133,18 @@ export class RowWriter {
     if (onMissingRow !== "reject") return;
     const advice = "use insert.mode=upsert to add it, or update.missing.row=ignore to skip it";
     const message = `${table} has no row with the ${key} of the record ${row.change.record.id}; ${advice}`;
-    throw this.#ifNotDeleted(new DataError(message));
+    throw this.#ifNotDeleted(row, new DataError(message));
   }
 
   /** A replayed update finds no row if the delete that follows it was written too. */
-  #ifNotDeleted(error: Error): Error {
+  #ifNotDeleted({ table }: Row, error: Error): Error {
     const mayBeDeleted = this.#settings["delete.enabled"] || this.#settings["truncate.enabled"];
-    return mayBeDeleted ? new Conflict(error) : error;
+    return mayBeDeleted ? new Conflict(error, [bareName(table.name)]) : error;
   }
 
   async #insert(rows: readonly Row[]): Promise<void> {
-    for (const { change, table, unavailable } of rows) {
+    for (const row of rows) {
+      const { change, table, unavailable } = row;
       for (const column of unavailable ?? []) {
         const mayOmit = column.isNullable || column.hasDefault;
         if (!mayOmit || this.#settings["unavailable.value.on.insert"] !== "omit") {
@@ -117,7 +153,7 @@ export class RowWriter {
             `${mayOmit ? "" : "make the column nullable and "}set unavailable.value.on.insert=omit`,
           ];
           const problem = unavailableText(change, column, table);
-          throw this.#ifNotDeleted(new Error(`${problem}. To continue, ${remedies.join(", or ")}`));
+          throw this.#ifNotDeleted(row, new Error(`${problem}. To continue, ${remedies.join(", or ")}`));
         }
         this.#warn(
           `New rows lack a value in ${columnText(column, table)}, because their records have only a ` +
@@ -141,13 +177,34 @@ export class RowWriter {
       const fault = rows.length === 1 ? rowFaultOf(cause, database.dialect, row, statement) : null;
       // The server's message may quote the value.
       const reason = JSON.stringify(fullMessage(cause).slice(0, 400)).slice(1, -1).replaceAll('\\"', '"');
-      if (fault === null) throw new Error(`cannot write to the table ${table}: ${reason}`, { cause });
+      if (fault === null) {
+        const isIdentity = (cause as { code?: string }).code === "428C9";
+        const remedy = isIdentity
+          ? `; run ALTER TABLE ${table} ALTER COLUMN ... SET GENERATED BY DEFAULT`
+          : "";
+        throw new Error(`cannot write to the table ${table}: ${reason}${remedy}`, { cause });
+      }
       const subject = fault.column === undefined ? `the table ${table}` : columnText(fault.column, row.table);
-      const error = new DataError(`${subject} refuses the record: ${reason}`, { cause });
+      // Skipping a truncation would leave all the old rows.
+      const error =
+        row.change.operation === "truncate"
+          ? new ConfigError(`cannot empty the table ${table}: ${reason}. ${withoutKey}`)
+          : new DataError(`${subject} refuses the record: ${reason}`, { cause });
+      if (fault.key === "foreign") throw new Conflict(error, this.#relatives(row));
       // If rows are only added, a duplicate stays one.
       const mayFree = this.#settings.mode !== "insert" || this.#settings["delete.enabled"];
-      throw fault.key === "foreign" || (fault.key === "unique" && mayFree) ? new Conflict(error) : error;
+      throw fault.key === "unique" && mayFree ? new Conflict(error, [bareName(row.table.name)]) : error;
     }
+  }
+
+  /** The tables that can end a foreign key's conflict: a delete's children, or any other row's parents. */
+  #relatives({ table, change }: Row): string[] {
+    const isDelete = change.operation === "delete" || change.operation === "truncate";
+    return (this.#foreignKeys.get(table) ?? []).flatMap((key) => {
+      const child = bareName(key.child);
+      const parent = bareName({ table: key.parent });
+      return (isDelete ? parent : child) === bareName(table.name) ? [isDelete ? child : parent] : [];
+    });
   }
 
   /** MySQL closes the connection on a larger statement, which would look like a transient error. */
@@ -168,6 +225,8 @@ export class RowWriter {
 
   /** Within a transaction, writes the good rows, rejects the bad ones, and returns the blocked ones. */
   async sortOut(rows: readonly Row[], sorting: Sorting): Promise<Blocked> {
+    // In PostgreSQL, no query can follow a failed statement.
+    for (const { table } of rows) await this.#foreignKeysOf(table);
     const pass = async (due: readonly Row[], isExpired: Sorting["isExpired"]): Promise<Blocked> => {
       const lanes = new Map<string, Lane>();
       await this.#bisect(due, lanes, { ...sorting, isExpired });
@@ -179,7 +238,8 @@ export class RowWriter {
       const left = [...blocked.keys()];
       // A row that was written may have made room for an earlier one.
       if (left.length > 0 && left.length < due.length) due = left;
-      else return left.some(sorting.isExpired) ? await pass(left, sorting.isExpired) : blocked;
+      else if (!left.some((row) => sorting.isExpired(row, blocked.get(row)!))) return blocked;
+      else return await pass(left, sorting.isExpired);
     }
   }
 
@@ -200,9 +260,13 @@ export class RowWriter {
     const merged = lane === undefined || isWhole ? row : supersede(lane.merged, row, this.database.dialect);
     const error = merged === null ? lane!.conflict : await this.#attempt([merged]);
     if (error === null) return void lanes.delete(laneOf(row));
-    if (error instanceof Conflict && (lane !== undefined || !isExpired(row))) {
+    if (error instanceof Conflict && (lane !== undefined || !isExpired(row, error))) {
       lane?.rows.push(row);
       return void lanes.set(laneOf(row), { rows: lane?.rows ?? [row], merged, conflict: error });
+    }
+    if (error instanceof Cascade) {
+      sorting.onCascade(row, error);
+      return await this.#bisect(rows, lanes, sorting);
     }
     const outcome = error instanceof Conflict ? error.cause : error;
     if (!(outcome instanceof DataError)) throw outcome;

@@ -5,16 +5,25 @@
 // for the rows at fault (row-writer.ts, row-faults.ts). Those that only conflict with other rows are held
 // back and tried again (held-rows.ts).
 import type { SinkContext, SinkWriter } from "../../../connector.ts";
-import { DataError, RetriableError } from "../../../errors.ts";
+import { ConfigError, DataError, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { databaseError } from "../open-database.ts";
-import { type Blocked, Conflict, HeldRows, keyLane, partitionLane, tableLane } from "./held-rows.ts";
+import {
+  type Blocked,
+  bareName,
+  type Cascade,
+  Conflict,
+  HeldRows,
+  keyLane,
+  partitionLane,
+  tableLane,
+} from "./held-rows.ts";
 import { OffsetsTable } from "./offsets-table.ts";
 import { changeOf, type RowChange } from "./row-change.ts";
 import type { Row, RowEncoder } from "./row-encoder.ts";
 import { sqliteForeignKey } from "./row-faults.ts";
-import { RowWriter, type Sorting } from "./row-writer.ts";
+import { RowWriter, type Sorting, withoutKey } from "./row-writer.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { checkNotFed, checkNotSource } from "./source-table.ts";
 import { missingFields, setUpTable } from "./table-setup.ts";
@@ -34,6 +43,11 @@ export class JdbcSinkWriter implements SinkWriter {
   /** A record that became a dead letter must not be written when its batch is retried. */
   readonly #rejected = new WeakSet<SinkRecord>();
   readonly #held = new HeldRows();
+  /** For each topic, the tables that this task has written its records to. */
+  readonly #targets = new Map<string, Set<string>>();
+  /** Deletes that have waited in vain for their children, and tables that nothing seems to feed. */
+  readonly #cascading = new WeakSet<SinkRecord>();
+  readonly #unfed = new Set<string>();
   /**
    * Whether no record may be stored ahead of a held one of its partition. A restart would write it again,
    * which is harmless only for upserts, updates and deletes.
@@ -65,7 +79,9 @@ export class JdbcSinkWriter implements SinkWriter {
   /** Closes a connection whose first use fails, or that meets a transient error. The next call reconnects. */
   async #connected<T>(work: (writer: RowWriter) => Promise<T>): Promise<T> {
     const isNew = this.#writer === null;
-    const writer = this.#writer ?? new RowWriter(await this.#connect(), this.#settings, this.#context.warn);
+    const writer =
+      this.#writer ??
+      new RowWriter(await this.#connect(), this.#settings, this.#context.warn, this.#awaitsChildren);
     this.#writer = writer;
     try {
       if (isNew) await writer.setUpSession();
@@ -84,12 +100,26 @@ export class JdbcSinkWriter implements SinkWriter {
 
   async tick(): Promise<void> {
     if (this.#held.reason === null || performance.now() < this.#retryAtMs) return;
-    const caughtUp = await this.#context.caughtUp();
+    const { ageMs, pausedTopics } = await this.#context.caughtUp();
     const startMs = performance.now();
-    await this.#apply(
-      this.#held.records,
-      this.#held.expired(caughtUp, this.#settings["constraint.wait.ms"], startMs),
-    );
+    const { records } = this.#held;
+    const expired = this.#held.expired(ageMs, this.#settings["constraint.wait.ms"], startMs);
+    const mayBeUnread = ({ awaits }: Conflict): boolean =>
+      pausedTopics.some((topic) => {
+        const tables = this.#targets.get(topic);
+        return tables?.size !== 1 || awaits.length === 0 || awaits.some((table) => tables.has(table));
+      });
+    await this.#apply(records, (row, conflict) => expired.has(row.change.record) && !mayBeUnread(conflict));
+    if (expired.size > 0 && pausedTopics.length > 0) {
+      if (this.#held.records.length < records.length) this.#held.waitAgain(performance.now());
+      else if (expired.size === records.length) {
+        throw new ConfigError(
+          `${this.#held.reason}. A partition has reached constraint.wait.records, so those rows may be ` +
+            "unread. Raise that option, or set constraint.wait.ms=0 to treat such records as bad",
+          "constraint.wait.records",
+        );
+      }
+    }
     // Most of the time is left to the records that the held ones wait for.
     this.#retryAtMs = performance.now() + Math.max(retryMs, 4 * (performance.now() - startMs));
   }
@@ -111,8 +141,27 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context.stalled(this.#held.reason);
   }
 
+  #feeds(table: string): boolean {
+    return this.#targets.values().some((tables) => tables.has(table));
+  }
+
+  readonly #awaitsChildren = (record: SinkRecord, child: string): boolean =>
+    !this.#cascading.has(record) && (!this.#unfed.has(child) || this.#feeds(child));
+
+  /** Children that get no records are not fed from Kafka, or their source does not log its cascades. */
+  readonly #onCascade = ({ change }: Row, { message, awaits }: Cascade): void => {
+    const child = awaits[0]!;
+    // After a truncation, the children of a table that is fed are newer than it.
+    if (this.#held.writesTo(child) || (change.operation === "truncate" && this.#feeds(child))) {
+      throw new ConfigError(`${message} that the source may still have. ${withoutKey}`);
+    }
+    this.#context.warn(`No records came for these rows within constraint.wait.ms, so ${message}.`);
+    this.#cascading.add(change.record);
+    this.#unfed.add(child);
+  };
+
   /** Writes new records, or with `expired` the held ones. */
-  async #apply(records: readonly SinkRecord[], expired: ReadonlySet<SinkRecord> | null): Promise<void> {
+  async #apply(records: readonly SinkRecord[], expired: Sorting["isExpired"] | null): Promise<void> {
     await this.#connected(async (writer) => {
       const changes = await this.#changesOf(records);
       const encoded = new Map<RowChange, Row>();
@@ -122,12 +171,16 @@ export class JdbcSinkWriter implements SinkWriter {
           await checkNotFed(writer.database, rows, await this.#context.feeds(), this.#settings.server);
           await checkNotSource(writer.database, rows, this.#context.originalValue);
         }
-        for (const row of rows) encoded.set(row.change, row);
+        for (const row of rows) {
+          const { topic } = row.change.record.origin;
+          this.#targets.set(topic, (this.#targets.get(topic) ?? new Set()).add(bareName(row.table.name)));
+          encoded.set(row.change, row);
+        }
       }
       const rows = changes.flatMap((change) => encoded.get(change) ?? []);
       const blocked = new Map(expired === null ? this.#held.behind(rows, this.#laneOf) : []);
-      const isExpired = ({ change }: Row): boolean =>
-        this.#settings["constraint.wait.ms"] === 0 || expired?.has(change.record) === true;
+      const isExpired = (row: Row, conflict: Conflict): boolean =>
+        this.#settings["constraint.wait.ms"] === 0 || expired?.(row, conflict) === true;
       let due = records;
       if (expired === null && this.#keepsOrder) {
         due = records.filter(({ origin }) => this.#held.of(origin.topic, origin.partition).length === 0);
@@ -219,6 +272,7 @@ export class JdbcSinkWriter implements SinkWriter {
     const sorting: Sorting = {
       laneOf: rollsBack ? laneInBatch : this.#laneOf,
       isExpired,
+      onCascade: this.#onCascade,
       reject: (row, reason) => this.#reject(row.change.record, reason),
     };
     const undo = new Error("rows are blocked");
@@ -251,8 +305,9 @@ export class JdbcSinkWriter implements SinkWriter {
       if (writer.isTransient(error) || !hasReachedCommit) throw error;
       // A deferred constraint has failed the commit without naming a row. Only PostgreSQL can check earlier.
       if (database.dialect === "postgresql") return await transaction("immediate");
-      if ((error as Error).message !== sqliteForeignKey || rows.some(isExpired)) throw error;
-      return new Map(rows.map((row) => [row, new Conflict(error as Error)]));
+      const conflict = new Conflict(error as Error, []);
+      if (conflict.message !== sqliteForeignKey || rows.some((row) => isExpired(row, conflict))) throw error;
+      return new Map(rows.map((row) => [row, conflict]));
     }
   }
 

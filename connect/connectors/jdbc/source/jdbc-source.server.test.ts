@@ -124,6 +124,21 @@ function testReplacedTables(create: Create, name: string): void {
     await untilEqual(async () => (await outcome()).includes("has been replaced"), true);
   });
 
+  it("continues after DDL that comes with an update of the newest row, or widens a decimal", async () => {
+    await using db = await create(
+      `${table}; ALTER TABLE t ADD price DECIMAL(9, 2) DEFAULT 1.5; ${insert("ab")}`,
+    );
+    const poller = new Poller(db, byId);
+    await poller.ids();
+    // As after DDL, which MySQL dates only to the second.
+    const table_mark = String(poller.offset.table_mark).replace(/^\S+/, "earlier");
+    poller.offset = { ...poller.offset, table_mark };
+    if (name === "PostgreSQL") await db.sql("ALTER TABLE t ALTER price TYPE DECIMAL(12, 4)");
+    else if (name !== "SQLite") await db.sql("ALTER TABLE t MODIFY price DECIMAL(12, 4)");
+    await db.sql(`UPDATE t SET note = 'changed' WHERE id = 2; ${insert("c")}`);
+    expect(await poller.ids()).toEqual([3]);
+  });
+
   it("continues after updates, deletions, a new column and a copy of the same rows", async () => {
     await using db = await create(`${table}; ${insert("abc")}`);
     const poller = new Poller(db, { ...byId, "validate.non.null": false });

@@ -1,7 +1,7 @@
 // adapter: notices that a table's ids have restarted, so that an incrementing offset would skip rows.
 //
-// The offset carries a mark of the table's storage and its newest row. New storage alone proves nothing, as
-// after ALTER TABLE or a restore, and neither does a changed row. Both together mean another table.
+// The offset carries a mark of the table's storage and its two newest rows. New storage alone proves nothing,
+// as after ALTER TABLE or a restore, and neither do changed rows. Both together mean another table.
 import { crc32 } from "node:zlib";
 import { ConfigError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
@@ -12,9 +12,14 @@ import type { SourceDatabase } from "./source-database.ts";
 /** Replaces the mark, so that the task stays stopped when the new ids have passed the offset. */
 export const restartedMark = "restarted";
 
+/** Widening a decimal or a timestamp adds zeros to its fraction. */
+function textOf(raw: unknown): string {
+  const text = raw instanceof Uint8Array ? Buffer.from(raw).toString("latin1") : String(raw);
+  return text.replace(/\.\d{1,40}$/, (fraction) => fraction.replace(/\.?0+$/, ""));
+}
+
 /** 16 bits for each value: enough to tell rows apart, and too few to reveal them. */
-const hashesOf = (row: RawRow): string[] =>
-  row.map((raw) => (crc32(raw instanceof Uint8Array ? raw : String(raw)) & 0xffff).toString(36));
+const hashesOf = (row: RawRow): string[] => row.map((raw) => (crc32(textOf(raw)) & 0xffff).toString(36));
 
 /** Columns may have been added or dropped. */
 const isSameRow = (one: readonly string[], other: readonly string[]): boolean =>
@@ -35,11 +40,11 @@ export async function markOf(
   const { id: highest } = plan.positionOf(top!);
   if (incrementing != null) {
     const last = BigInt(incrementing);
-    const [storage = origin.storage, id = "", ...hashes] = stored?.split(" ") ?? [];
+    const [storage = origin.storage, id = "", ...marked] = stored?.split(" ") ?? [];
     const isReplaced = async (): Promise<boolean> =>
       (await rows(null, last, 1)).length > 0 &&
-      !(await rows(BigInt(id) - 1n, BigInt(id), plan.pageSize)).some((row) =>
-        isSameRow(hashesOf(row), hashes),
+      !(await rows(BigInt(id) - 2n, BigInt(id), Math.max(plan.pageSize, 2))).some((row) =>
+        marked.some((hashes) => isSameRow(hashesOf(row), hashes.split("."))),
       );
     if (stored === restartedMark || (storage !== origin.storage && (await isReplaced()))) {
       throw new ConfigError(
@@ -50,6 +55,7 @@ export async function markOf(
     const isBelow = highest === null || highest < last;
     if (isBelow && origin.nextId !== null && origin.nextId <= last) return restartedMark;
   }
-  const [newest] = highest === null ? [] : await rows(highest - 1n, highest, 1);
-  return newest === undefined ? stored : [origin.storage, highest, ...hashesOf(newest)].join(" ");
+  const newest = highest === null ? [] : await rows(highest - 2n, highest, 2);
+  const marks = newest.map((row) => hashesOf(row).join("."));
+  return marks.length === 0 ? stored : [origin.storage, highest, ...marks].join(" ");
 }
