@@ -1,4 +1,5 @@
 // core: takes a key or value apart into its fields and puts it together again, with or without a schema.
+import { jsonFormText } from "../data/json-form.ts";
 import { quoted } from "../data/quoted.ts";
 import { getField, isObject, kindOf, type Schema, setField } from "../data/schema.ts";
 import { DataError } from "../errors.ts";
@@ -70,9 +71,17 @@ export function changeFields(
   return all.map((entry) => (names.includes(entry.name) ? { ...entry, ...change(entry) } : entry));
 }
 
+const twoFields = (name: string): DataError =>
+  new DataError(`the result would have two fields named ${quoted(name)}`);
+
+/** Throws DataError if one of two fields with the same name would lose its value. */
 export function objectOf(entries: readonly FieldEntry[]): Fields {
   const fields: Record<string, unknown> = {};
-  for (const { name, value } of entries) setField(fields, name, value);
+  for (const { name, value } of entries) {
+    const other = getField(fields, name) ?? null;
+    if (other !== null && value != null && jsonFormText(other) !== jsonFormText(value)) throw twoFields(name);
+    setField(fields, name, other ?? value);
+  }
   return fields;
 }
 
@@ -91,7 +100,7 @@ export function structOf(base: Omit<Schema, "type">, entries: readonly FieldEntr
   const { default: _default, ...properties } = base;
   const names = new Set<string>();
   const fields = entries.map(({ name, schema }) => {
-    if (names.has(name)) throw new DataError(`the result would have two fields named ${quoted(name)}`);
+    if (names.has(name)) throw twoFields(name);
     names.add(name);
     return { field: name, schema: schema! };
   });

@@ -19,6 +19,14 @@ function run(name: string, config: Config, value: unknown, schema: Schema | null
   return applied(create(needOptions(options, config)), value, schema).value;
 }
 
+it("rejects a record without a schema if two fields with one name differ", () => {
+  const renames = { renames: "a:b" };
+  expect(() => run("ReplaceField", renames, { a: 1, b: 2 })).toThrow(/two fields named/);
+  expect(() => run("Flatten", {}, { a: { b: 1 }, "a.b": 2 })).toThrow(/two fields named/);
+  expect(run("ReplaceField", renames, { a: [1], b: [1] })).toEqual({ b: [1] });
+  expect(run("ReplaceField", renames, { a: 1, b: null })).toEqual({ b: 1 });
+});
+
 const nanos = { "unix.precision": "nanoseconds" };
 const asText = { "target.type": "string", format: "yyyy-MM-dd HH:mm:ss.SSS" };
 
