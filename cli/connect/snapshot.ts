@@ -46,8 +46,9 @@ export async function snapshot(
     if (task?.state === "FAILED") {
       throw new ClusterFailure(`${reason}; the backfill continues when the task runs again`);
     }
-    const line = `${running.backfill_rows ?? 0} rows${reason === undefined ? "" : `; ${reason}`}`;
-    if (line !== shown) progress(visible(line));
+    const count = running.backfill_rows ? `${running.backfill_rows} rows so far` : undefined;
+    const line = [count, reason].filter(Boolean).join("; ");
+    if (line !== shown && line !== "") progress(visible(line));
     shown = line;
   }
   report(false, "continues in the worker");
