@@ -9,7 +9,7 @@ import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.
 import { ConfigError, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { readDefinitions } from "./catalog.ts";
-import { readOffset } from "./offsets.ts";
+import { hasSeen, readOffset, shortXid } from "./offsets.ts";
 import { parseLsn, type Tuple } from "./pgoutput.ts";
 import { sqlStateOf } from "./session.ts";
 import { beginSnapshot, lockTables, originAt, queryOf, rowsAfter, type TableQuery } from "./snapshot.ts";
@@ -24,9 +24,6 @@ interface Chunk {
   readonly walEnd: bigint;
   readonly sees: (xid: number) => boolean;
 }
-
-/** The stream has only the low 32 bits of a transaction id. */
-const shortXid = (text: string): number => Number(BigInt.asUintN(32, BigInt(text)));
 
 /** The OIDs of the tables, starting with the one in progress. */
 const queueOf = (offset: SourceOffset): number[] =>
@@ -163,9 +160,7 @@ export class Backfill {
          to_regclass($1)::oid AS oid`,
       [sqlName(table)],
     );
-    const [, xmax = "", running = ""] = now!.snapshot.split(":");
-    const inProgress = new Set(running.match(/\d+/g)?.map(shortXid));
-    const sees = (xid: number): boolean => ((xid - shortXid(xmax)) | 0) < 0 && !inProgress.has(xid);
+    const sees = (xid: number): boolean => hasSeen(now!.snapshot, xid);
     for (const xid of this.#emitted) if (sees(xid)) this.#emitted.delete(xid);
     if (this.#emitted.size > 0) return null;
     const current = (await readDefinitions(session, [table.oid])).get(table.oid);

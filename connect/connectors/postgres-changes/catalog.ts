@@ -3,10 +3,7 @@ import type { PostgresType } from "./column-types.ts";
 import { parseLsn, type RelationColumn, type ReplicaIdentity } from "./pgoutput.ts";
 import type { Session } from "./session.ts";
 import type { TableDetails } from "./table-format.ts";
-import { insertsOnlyName, type Publication, type Published, type Table } from "./table-selection.ts";
-
-/** Marks a pair of publications as created, and to be maintained, by the connector. */
-export const insertsOnlyComment = "Maintained by Ottla, for captured tables without a replica identity";
+import type { Publication, Published, Table } from "./table-selection.ts";
 
 type ByOid<Row> = Map<number, Row>;
 const byOid = <Row extends { oid: number }>(rows: Row[]): ByOid<Row> =>
@@ -28,6 +25,7 @@ export async function readTables(session: Session, oid: number | null = null): P
          SELECT FROM pg_attribute a JOIN pg_attribute s USING (attrelid) WHERE attrelid = c.oid
            AND s.attnum = -1 AND a.attnum > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin) AS "isBornPartition",
        c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE ${isIdentityIndex}) AS "hasIdentity",
+       EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AS "hasKey",
        pg_stat_get_tuples_inserted(c.oid)::float8 AS inserts,
        (pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid))::float8 AS changes
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -42,37 +40,28 @@ export async function readTables(session: Session, oid: number | null = null): P
 }
 
 export async function readPublication(session: Session, name: string): Promise<Publication | null> {
-  const names = [name, insertsOnlyName(name)];
-  const [found] = await session.query<Publication["operations"] & { hasInsertsOnly: boolean }>(
-    `SELECT pubinsert AS insert, pubupdate AS update, pubdelete AS delete, pubtruncate AS truncate,
-       EXISTS (SELECT FROM pg_publication WHERE pubname = $2 AND obj_description(oid, 'pg_publication') = $3)
-         AS "hasInsertsOnly"
+  const [operations] = await session.query<Publication["operations"]>(
+    `SELECT pubinsert AS insert, pubupdate AS update, pubdelete AS delete, pubtruncate AS truncate
      FROM pg_publication WHERE pubname = $1`,
-    [...names, insertsOnlyComment],
+    [name],
   );
-  if (found === undefined) return null;
-  const { hasInsertsOnly, ...operations } = found;
-  if (!hasInsertsOnly) names.pop();
-  const listed = await session.query<{ oid: number; name: string }>(
-    `SELECT prrelid AS oid, pubname AS name FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
-     WHERE pubname = ANY ($1)`,
-    [names],
+  if (operations === undefined) return null;
+  const rows = await session.query<{ oid: number }>(
+    `SELECT prrelid AS oid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
+     WHERE pubname = $1`,
+    [name],
   );
+  const listed = rows.map(({ oid }) => oid);
   // Through JSON, because servers before version 15 have neither column lists nor row filters.
   const tables = await session.query<Published & { oid: number }>(
     `SELECT c.oid, to_jsonb(p) -> 'attnames' AS columns, to_jsonb(p) ->> 'rowfilter' AS "rowFilter",
-       p.pubname <> ($1::name[])[1] AS "isInsertOnly", ${lineage("c.oid")} && $2::oid[] AS "isListed"
+       ${lineage("c.oid")} && $2::oid[] AS "isListed"
      FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
        JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
-     WHERE p.pubname = ANY ($1::name[]) ORDER BY "isInsertOnly" DESC`,
-    [names, listed.map(({ oid }) => oid)],
+     WHERE p.pubname = $1`,
+    [name, listed],
   );
-  return {
-    operations,
-    hasInsertsOnly,
-    tables: byOid(tables),
-    listed: new Map(listed.map((table) => [table.oid, table.name])),
-  };
+  return { operations, tables: byOid(tables), listed: new Set(listed) };
 }
 
 export const walEnd =
@@ -109,7 +98,9 @@ export async function readDefinitions(session: Session, oids: number[]): Promise
   const definitions = await session.query<TableDefinition>(
     `SELECT c.oid, c.relreplident AS identity, ${indexColumns("i.indisprimary")} AS "primaryKey",
        ${indexColumns(identifiesRows)} AS "uniqueKey",
-       ${indexColumns(`${identifiesRows} AND NOT i.indimmediate`)} AS "deferrableKey",
+       (SELECT COALESCE(json_agg(a.attname), '[]') ${live} AND EXISTS (
+          SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND NOT i.indimmediate
+            AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]))) AS "deferrableKey",
        (SELECT COALESCE(json_agg(a.attname), '[]') ${live} AND a.attndims > 1) AS matrices,
        (SELECT COALESCE(json_agg(json_build_object(
           'name', a.attname, 'typeOid', a.atttypid::int8, 'typeModifier', a.atttypmod,

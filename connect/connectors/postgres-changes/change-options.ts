@@ -86,8 +86,8 @@ const replication = {
   ),
   "publication.autocreate.mode": withoutDefault(
     oneOf(
-      "How to create a missing publication: by default, for the captured tables. filtered also adds them " +
-        "to a publication that the connector has not created.",
+      "How to create a missing publication: by default, for the captured tables. filtered also maintains " +
+        "a publication that the connector has not created.",
       ["all_tables", "filtered", "no_tables", "disabled"],
     ),
   ),

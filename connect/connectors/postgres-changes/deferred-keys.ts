@@ -14,13 +14,19 @@ interface Holder {
 }
 
 export class DeferredKeys {
-  /** False if the changes do not tell which rows are left, so that only a snapshot can. */
+  /** False if the transaction has too many keys to tell which rows are left, so that only a snapshot can. */
   isCertain = true;
+  readonly #doubts = new Set<string>();
   readonly #holders = new Map<string, Holder[]>();
   readonly #keyOf: (row: Tuple) => string;
 
   constructor(keyOf: (row: Tuple) => string) {
     this.#keyOf = keyOf;
+  }
+
+  /** Keys that were emitted as deleted, although a row may still have them. */
+  get doubtful(): string[] {
+    return [...this.#doubts].filter((key) => this.#holders.get(key)!.length === 0);
   }
 
   /** Returns the row that still has the key which this change gives up, if there is one. */
@@ -33,7 +39,7 @@ export class DeferredKeys {
     const wasNew = at >= 0 && holders.splice(at, 1)[0]!.isNew;
     const keepsKey = oldKey === key;
     // It is either the row that has just taken the key, or an older one that equals it in every column.
-    if (wasNew && !keepsKey && holders.length === 0) this.isCertain = false;
+    if (wasNew && !keepsKey && holders.length === 0) this.#doubts.add(oldKey!);
     if (this.#holders.size >= keysMax) this.isCertain &&= before === null || keepsKey;
     else if (row && key) {
       this.#holders.set(key, [...(this.#holders.get(key) ?? []), { row, isNew: wasNew || !keepsKey }]);

@@ -5,6 +5,7 @@
 import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import type { ChangeOptions } from "./change-options.ts";
+import { hasSeen } from "./offsets.ts";
 import type { KeyShape, TableFormat } from "./table-format.ts";
 import {
   type CapturedTable,
@@ -14,8 +15,8 @@ import {
   type TableSelection,
 } from "./table-selection.ts";
 
-/** The server's counts of a table's updates and deletes and, unless those are published, its inserts. */
-type Counts = readonly [changes: number, inserts?: number];
+/** The server's counts of a table's updates and deletes, and of its inserts. They include rollbacks. */
+type Counts = readonly [changes: number, inserts: number];
 
 interface Entry {
   readonly oid: number;
@@ -23,7 +24,9 @@ interface Entry {
   members: readonly number[];
   /** Set once a row has been emitted. */
   shape?: KeyShape;
-  /** By member, if the publication does not send all of its changes. */
+  /** As of the last review. */
+  hasKey?: boolean;
+  /** By member, if the publication does not send its changes. */
   unsent?: Readonly<Record<number, Counts>>;
 }
 
@@ -38,6 +41,8 @@ interface State {
   missed: readonly number[];
   /** Members that wait for a snapshot. */
   pending: readonly number[];
+  /** By member without a key, the PostgreSQL snapshot that it was read in. All are older than `lsn`. */
+  seen?: { readonly lsn: string; readonly by: Readonly<Record<number, string>> } | undefined;
 }
 
 const keyText = ({ key }: KeyShape): string => Object.keys(key).join("+") || "none";
@@ -90,7 +95,7 @@ export class KnownTables {
     const shapes = new Map(emitted.map(({ format }) => [format.target.oid, format.shape]));
     for (const [target, members] of Map.groupBy(survey.captured, (each) => each.target)) {
       const shape = members[0]!.publishedAs && shapes.get(target.oid);
-      const entry = { oid: target.oid, ...this.#membership(survey, members), ...(shape && { shape }) };
+      const entry = { oid: target.oid, ...this.#membership(members), ...(shape && { shape }) };
       this.#state.tables[fullName(target)] = entry;
     }
     this.#set({ lastOid: survey.lastOid });
@@ -123,6 +128,28 @@ export class KnownTables {
   /** Notes tables of which changes have not been emitted, so that the next review can ask for a snapshot. */
   noteMissed(oids: readonly number[]): void {
     this.#set({ missed: [...new Set([...this.#state.missed, ...oids])] });
+  }
+
+  /** Call it before publishing tables, because a review could not tell that a member had been removed. */
+  noteUnpublished({ captured }: Survey): void {
+    for (const { table, target, publishedAs } of captured) {
+      const entry = this.#state.tables[fullName(target)];
+      if (publishedAs !== null || !entry?.members.includes(table.oid)) continue;
+      entry.unsent = { [table.oid]: [-1, -1], ...entry.unsent };
+      this.#set();
+    }
+  }
+
+  /** Without a key, a row that is both read and streamed would be a second row downstream. */
+  noteSeen(oids: readonly number[], snapshot: string, lsn: bigint): void {
+    const by = { ...this.#state.seen?.by, ...Object.fromEntries(oids.map((oid) => [oid, snapshot])) };
+    if (oids.length > 0) this.#set({ seen: { lsn: String(lsn), by } });
+  }
+
+  /** Whether the member's snapshot stands for the changes of this transaction. */
+  hasRead(oid: number, xid: number): boolean {
+    const snapshot = this.#state.seen?.by[oid];
+    return snapshot !== undefined && hasSeen(snapshot, xid);
   }
 
   #entryOf(name: string, oid: number): Entry {
@@ -158,42 +185,37 @@ export class KnownTables {
       this.requireAccepted(name, keyText(shape), problem, remedy);
       this.noteMissed(entry.members);
     }
+    if (before === "none" && keyText(shape) !== "none" && commitLsn !== null) this.noteMissed(entry.members);
     if (JSON.stringify(entry.shape) !== JSON.stringify(shape)) this.#set();
     entry.shape = shape;
     return true;
   }
 
-  #membership({ publication }: Survey, members: readonly CapturedTable[]): Pick<Entry, "members" | "unsent"> {
-    const skipsChanges = ["u", "d"].every((code) => this.#options["skipped.operations"].includes(code));
-    const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] => {
-      if (publishedAs === null) return [[table.oid, [table.changes, table.inserts]]];
-      const isInsertOnly = publication?.tables.get(publishedAs.oid)?.isInsertOnly;
-      return isInsertOnly && !skipsChanges ? [[table.oid, [table.changes]]] : [];
-    });
-    return { members: members.map(({ table }) => table.oid), unsent: Object.fromEntries(unsent) };
+  #membership(members: readonly CapturedTable[]): Pick<Entry, "members" | "hasKey" | "unsent"> {
+    const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] =>
+      publishedAs === null ? [[table.oid, [table.changes, table.inserts]]] : [],
+    );
+    const { hasKey } = members[0]!.target;
+    return { members: members.map(({ table }) => table.oid), hasKey, unsent: Object.fromEntries(unsent) };
   }
 
   /** Whether the member has had changes that the publication did not send. Throws unless that is accepted. */
   #hasUnsent(entry: Entry, { table, target, publishedAs }: CapturedTable): boolean {
     const hasLeft = publishedAs === null && entry.members.includes(table.oid);
-    const counts = entry.unsent?.[table.oid] ?? (hasLeft ? [-1] : undefined);
+    const counts = entry.unsent?.[table.oid] ?? (hasLeft ? [-1, -1] : undefined);
     if (counts === undefined) return false;
-    const [changes, inserts = Number.POSITIVE_INFINITY] = counts;
+    const [changes, inserts] = counts;
     if (table.changes <= changes && table.inserts <= inserts) return false;
     // It gets a snapshot even if it is only published again.
     this.noteMissed([table.oid]);
-    const [problem, remedy] =
-      hasLeft || counts.length > 1
-        ? ["has changes that were not captured", "publish or exclude it,"]
-        : ["was updated or deleted from without a replica identity", "set REPLICA IDENTITY FULL on it"];
-    const event = [table.oid, ...counts].join("_");
-    const advice = `${remedy} and delete its rows downstream`;
-    this.requireAccepted(fullName(target), event, `${fullName(table)} ${problem}`, advice);
+    const problem = `${fullName(table)} may have changes that were not captured`;
+    const remedy = "publish or exclude it, and delete its rows downstream";
+    this.requireAccepted(fullName(target), [table.oid, ...counts].join("_"), problem, remedy);
     return true;
   }
 
   /** Call it when the stream has reached the survey's LSN. Throws ConfigError if rows have become stale. */
-  review(survey: Survey, selection: TableSelection): void {
+  review(survey: Survey, selection: TableSelection, isMaintained: boolean): void {
     const state = this.#state;
     const options = this.#options;
     const listed = new NameList("", options["snapshot.include.collection.list"]);
@@ -203,21 +225,26 @@ export class KnownTables {
     const groups = Map.groupBy(survey.captured, ({ target }) => fullName(target));
     for (const [name, members] of groups) {
       const entry = this.#entryOf(name, members[0]!.target.oid);
-      const next = this.#membership(survey, members);
+      const next = this.#membership(members);
+      // Its rows have been emitted without a key.
+      const hasFirstKey =
+        next.hasKey && entry.hasKey === false && entry.shape && keyText(entry.shape) === "none";
       for (const oid of entry.members.filter((each) => !next.members.includes(each))) this.#left(name, oid);
       const wantsRows = readsRows && listed.allows(name);
       const incomplete = members.filter((member) => {
         const { table, target, publishedAs } = member;
         if (this.#hasUnsent(entry, member) || publishedAs === null) return publishedAs !== null && wantsRows;
-        const isMissed = state.missed.includes(table.oid) || entry.unsent?.[table.oid]?.length === 2;
-        if (entry.members.includes(table.oid)) return isMissed && wantsRows;
+        const isMissed = state.missed.includes(table.oid) || entry.unsent?.[table.oid] !== undefined;
+        if (entry.members.includes(table.oid)) return (isMissed || hasFirstKey) && wantsRows;
         if (isMissed || table.oid <= state.lastOid) return wantsRows;
         const isBornPublished =
-          (table.isBornPartition && knownParents.has(table.parent)) ||
+          (table.isBornPartition &&
+            knownParents.has(table.parent) &&
+            !survey.publication?.listed.has(table.oid)) ||
           (!survey.publication?.tables.get(publishedAs.oid)?.isListed &&
             (table === target || table.isBornPartition));
         // All rows of a new table are changes, which the connector's own publication was too late for.
-        return !isBornPublished && (wantsRows || survey.publication?.hasInsertsOnly);
+        return !isBornPublished && (wantsRows || isMaintained);
       });
       Object.assign(entry, next);
       this.#set({ pending: [...state.pending, ...incomplete.map(({ table }) => table.oid)] });
@@ -235,6 +262,7 @@ export class KnownTables {
       entry.members = [];
       if (entry.shape === undefined) delete state.tables[name];
     }
+    if (state.seen && survey.lsn > BigInt(state.seen.lsn)) state.seen = undefined;
     const lastOid = Math.max(state.lastOid, survey.lastOid);
     this.#set({ lastOid, missed: state.missed.filter((oid) => oid > lastOid) });
   }

@@ -103,6 +103,15 @@ export function snapshotOffset(position: Position | null, { table, key }: Snapsh
   };
 }
 
+/** The stream has only the low 32 bits of a transaction id. */
+export const shortXid = (text: string): number => Number(BigInt.asUintN(32, BigInt(text)));
+
+/** Whether a committed transaction is visible in a result of txid_current_snapshot(). */
+export function hasSeen(snapshot: string, xid: number): boolean {
+  const [, xmax, ...running] = snapshot.match(/\d+/g)!.map(shortXid);
+  return ((xid - xmax!) | 0) < 0 && !running.includes(xid);
+}
+
 /** Follows the stream of transactions. */
 export class StreamProgress {
   readonly #walEnd: bigint;

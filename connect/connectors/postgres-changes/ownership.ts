@@ -11,11 +11,16 @@ import { sqlIdentifier } from "./table-selection.ts";
 /** The defaults of Debezium, and of connectors whose offset names no slot. */
 const shared = { slot: "debezium", publication: "dbz_publication" };
 
+/** Starts the comment of a publication that a connector has created. */
+export const createdComment = "Created by Ottla. ";
+
 export interface Ownership {
   readonly slot: string;
   readonly publication: string;
-  /** The connector that reads the publication through another slot, if that is known. */
-  readonly otherReader: string | null;
+  /** Whether the connector adds the captured tables to the publication. */
+  readonly isMaintained: boolean;
+  /** Whether the publication is named after the slot, so that no other reader needs its tables. */
+  readonly isPrivate: boolean;
   /** Why the slot may be another connector's. */
   readonly conflict: ConfigError | null;
   /** The comment that the publication lacks. Null if it has one that must stay. */
@@ -36,7 +41,8 @@ export async function readOwnership(
   const slotNamed = (name: string) => slots.find((each) => each.name === name);
   const publicationNamed = (name: string) => publications.find((each) => each.name === name);
   const claims = publications.flatMap(({ name, comment }) => {
-    const [, slot, reader] = /^Read through the slot (\w+) by (.*)$/s.exec(comment ?? "") ?? [];
+    const [, slot, reader] =
+      /^(?:Created by Ottla\. )?Read through the slot (\w+) by (.*)$/s.exec(comment ?? "") ?? [];
     return slot === undefined ? [] : [{ publication: name, slot, reader: reader! }];
   });
   const me = `the connector ${connector} with topic.prefix=${options["topic.prefix"]}`;
@@ -61,10 +67,16 @@ export async function readOwnership(
     options["publication.name"] ??
     (prefersShared && !publicationNamed(ownPublication) ? shared.publication : ownPublication);
 
+  const markOf = (name: string): string =>
+    !publicationNamed(name) || publicationNamed(name)!.comment?.startsWith(createdComment)
+      ? createdComment
+      : "";
+
   const conflictOf = (): string | null => {
     const [claim] = claimsOn(slot);
     if (claim !== undefined && !isMine(slot)) {
-      const release = `COMMENT ON PUBLICATION ${sqlIdentifier(claim.publication)} IS NULL`;
+      const rest = markOf(claim.publication) ? `'${createdComment}'` : "NULL";
+      const release = `COMMENT ON PUBLICATION ${sqlIdentifier(claim.publication)} IS ${rest}`;
       const remedy = `choose another slot.name or, if that connector is gone for good, run: ${release}`;
       return `the slot ${slot} belongs to ${claim.reader}; ${remedy}`;
     }
@@ -82,13 +94,17 @@ export async function readOwnership(
   const conflict = hasUsedSlot ? null : conflictOf();
   const otherReader = otherOn(publication);
   const comment = publicationNamed(publication)?.comment ?? null;
-  const claim = `Read through the slot ${slot} by ${me}`;
+  const claim = `${markOf(publication)}Read through the slot ${slot} by ${me}`;
   const isFree =
-    comment === null || (claims.some((each) => each.publication === publication) && !otherReader);
+    [null, createdComment].includes(comment) ||
+    (claims.some((each) => each.publication === publication) && !otherReader);
+  const mode = options["publication.autocreate.mode"];
+  const isPrivate = options["publication.name"] === null && publication === ownPublication;
   return {
     slot,
     publication,
-    otherReader,
+    isMaintained: mode === "filtered" || (mode === null && (isPrivate || markOf(publication) !== "")),
+    isPrivate,
     conflict: conflict === null ? null : new ConfigError(conflict, "slot.name"),
     claim: isFree && comment !== claim ? claim : null,
   };

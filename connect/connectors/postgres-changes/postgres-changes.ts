@@ -16,7 +16,7 @@ import { Backfill, requestBackfill } from "./backfill.ts";
 import { Capture } from "./capture.ts";
 import { type ChangeOptions, changeOptions } from "./change-options.ts";
 import { readOffset, type StoredState, streamOffset } from "./offsets.ts";
-import { preparePublication } from "./publication.ts";
+import { preparePublication, reviewPublication } from "./publication.ts";
 import { Session, type SessionContext } from "./session.ts";
 import { createSlot, resumeSlot } from "./slot.ts";
 import { beginLateSnapshot, beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
@@ -100,7 +100,7 @@ async function* readWithSlot(
   if (survey.publication === null && resumed.position !== null) {
     warn(`The slot cannot deliver changes from before the creation of ${ownership.publication}.`);
   }
-  const published = await preparePublication(capture, survey);
+  const published = await preparePublication(capture, survey, needsSnapshot || stored.position === null);
   if (stored.position === null) known.adopt(published, []);
   else known.adopt(survey, targets);
   const position = resumed.position ?? (await createSlot(context, capture, needsSnapshot));
@@ -115,7 +115,8 @@ async function* readWithSlot(
     // With a stored offset, a later start can detect that the slot is missing.
     yield [{ offset: streamOffset(position) }];
   }
-  yield* streamChanges(context, capture, backfill, position);
+  const current = needsSnapshot ? (await reviewPublication(capture)).survey : published;
+  yield* streamChanges(context, capture, backfill, position, current);
 }
 
 async function check(context: SessionContext): Promise<Problems> {

@@ -1,15 +1,14 @@
 // adapter: creates and maintains the publication, and reports tables that it omits or blocks.
 //
-// PostgreSQL rejects the updates and deletes of a table without a replica identity if they are published. The
-// connector therefore keeps such tables in a second publication, for inserts only.
-import { ConfigError, fullMessage } from "../../errors.ts";
+// PostgreSQL rejects the published updates and deletes of a table without a replica identity, so the
+// connector gives such a table REPLICA IDENTITY FULL in the transaction that publishes it.
+import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
-import { insertsOnlyComment, readDefinitions } from "./catalog.ts";
-import { claimPublication } from "./ownership.ts";
+import { readDefinitions } from "./catalog.ts";
+import { claimPublication, createdComment } from "./ownership.ts";
 import { sqlStateOf } from "./session.ts";
 import {
   fullName,
-  insertsOnlyName,
   lineageOf,
   NameList,
   type Survey,
@@ -23,19 +22,43 @@ const insufficientPrivilege = "42501";
 const tableList = (tables: readonly Table[]): string =>
   tables.map((table) => `ONLY ${sqlName(table)}`).join(", ");
 
-/** The highest selected table above each one, so that future partitions are published, too. */
-function rootsOf({ selection }: Capture, { tables }: Survey, members: readonly Table[]): Table[] {
-  const roots = members.map((table) =>
-    lineageOf(table, tables).findLast((each) => selection.isSelected(each)),
+const isLockTimeout = (error: unknown): boolean => sqlStateOf((error as Error).cause ?? error) === "55P03";
+
+/** Long enough for autovacuum to yield. Waiting for a publication's lock holds up no query or write. */
+const patiently = "SET LOCAL lock_timeout = 1500";
+
+/** The application queues behind these statements, so they hardly wait. */
+const identityStatements = (tables: readonly Table[]): string[] =>
+  tables.length === 0
+    ? []
+    : [
+        "SET LOCAL lock_timeout = 100",
+        ...tables.map((table) => `ALTER TABLE ONLY ${sqlName(table)} REPLICA IDENTITY FULL`),
+      ];
+
+/**
+ * The tables to add so that `members` are published. A partitioned table brings its future partitions, which
+ * have a replica identity only if they inherit a key. Without one, partitions are added one by one.
+ */
+function additionsFor({ selection, options }: Capture, survey: Survey, members: readonly Table[]): Table[] {
+  const { tables, publication } = survey;
+  const listed = [...tables.values()].filter(({ oid }) => publication?.listed.has(oid));
+  const begun = new Set(listed.flatMap((table) => lineageOf(table, tables)));
+  const captured = new Set(survey.captured.map(({ table }) => table));
+  const isWhole = (table: Table): boolean =>
+    selection.isSelected(table) &&
+    (options["publish.via.partition.root"] || (table.hasKey && !begun.has(table)));
+  const additions = members.map(
+    (table) => lineageOf(table, tables).findLast(isWhole) ?? (captured.has(table) ? table : undefined),
   );
-  return [...new Set(roots)].filter((table) => table !== undefined);
+  return [...new Set(additions)].filter((table) => table !== undefined);
 }
 
-/** The tables that have no replica identity, or a partition without one. */
-function withoutIdentity({ tables }: Survey): Set<Table> {
-  const parents = new Set([...tables.values()].map(({ parent }) => parent));
-  const lacking = [...tables.values()].filter(({ oid, hasIdentity }) => !hasIdentity && !parents.has(oid));
-  return new Set(lacking.flatMap((table) => lineageOf(table, tables)));
+/** The tables without a replica identity among `roots` and their partitions. */
+function withoutIdentity({ tables }: Survey, roots: readonly Table[]): Table[] {
+  return [...tables.values()].filter(
+    (table) => !table.hasIdentity && lineageOf(table, tables).some((each) => roots.includes(each)),
+  );
 }
 
 function createStatement(capture: Capture, survey: Survey): string {
@@ -49,23 +72,16 @@ function createStatement(capture: Capture, survey: Survey): string {
     (table) => table.parent !== null && capture.selection.isExcluded(table),
   );
   const viaRoot = options["publish.via.partition.root"] || (namesRoots && !excludesSome);
-  const statement = (name: string, scope: string, ...more: readonly string[]): string => {
-    const parameters = [...more, ...(viaRoot ? ["publish_via_partition_root = true"] : [])].join(", ");
-    return `CREATE PUBLICATION ${sqlIdentifier(name)}${scope}${parameters && ` WITH (${parameters})`}`;
-  };
-  if (mode === "all_tables") return statement(ownership.publication, " FOR ALL TABLES");
-  if (mode === "no_tables") return statement(ownership.publication, "");
-  const lacking = withoutIdentity(survey);
-  const roots = rootsOf(capture, survey, [...survey.tables.values()]);
-  const scope = (isLacking: boolean): string => {
-    const tables = roots.filter((table) => lacking.has(table) === isLacking);
-    return tables.length === 0 ? "" : ` FOR TABLE ${tableList(tables)}`;
-  };
-  const insertsOnly = insertsOnlyName(ownership.publication);
+  const name = sqlIdentifier(ownership.publication);
+  const statement = (scope: string): string =>
+    `CREATE PUBLICATION ${name}${scope}${viaRoot ? " WITH (publish_via_partition_root = true)" : ""}`;
+  if (mode === "all_tables") return statement(" FOR ALL TABLES");
+  if (mode === "no_tables") return statement("");
+  const tables = additionsFor(capture, survey, [...survey.tables.values()]);
   return [
-    statement(ownership.publication, scope(false)),
-    statement(insertsOnly, scope(true), "publish = 'insert, truncate'"),
-    `COMMENT ON PUBLICATION ${sqlIdentifier(insertsOnly)} IS '${insertsOnlyComment}'`,
+    statement(tables.length === 0 ? "" : ` FOR TABLE ${tableList(tables)}`),
+    `COMMENT ON PUBLICATION ${name} IS '${createdComment}'`,
+    ...identityStatements(withoutIdentity(survey, tables)),
   ].join("; ");
 }
 
@@ -76,7 +92,9 @@ async function create(capture: Capture, survey: Survey): Promise<void> {
   if (options["publication.autocreate.mode"] === "disabled") {
     throw new Error(`${missing}; have the owner of the tables run: ${statement}`);
   }
-  await session.query(statement).catch((error: unknown) => {
+  await session.query(`${patiently}; ${statement}`).catch((error: unknown) => {
+    if (isLockTimeout(error))
+      throw retriable(`${missing} yet, because a transaction holds one of its tables`);
     if (sqlStateOf(error) !== insufficientPrivilege) throw error;
     const denied = `${options["database.user"]} may not create it (${fullMessage(error)})`;
     throw new Error(`${missing}, and ${denied}; have an administrator run: ${statement}`);
@@ -86,34 +104,77 @@ async function create(capture: Capture, survey: Survey): Promise<void> {
 const alter = (publication: string, action: "ADD" | "DROP", tables: readonly Table[]): string =>
   `ALTER PUBLICATION ${sqlIdentifier(publication)} ${action} TABLE ${tableList(tables)}`;
 
-/** Returns whether the publication has changed. One that the connector has not created only gains tables. */
-async function updateTables(capture: Capture, survey: Survey): Promise<boolean> {
-  const { options, session, ownership } = capture;
-  const { tables, publication } = survey;
-  const mode = options["publication.autocreate.mode"];
-  const isOwn = publication!.hasInsertsOnly && ownership.otherReader === null;
-  if (mode !== "filtered" && !(mode === null && isOwn)) return false;
-  const lacking = withoutIdentity(survey);
-  const roots = new Set(rootsOf(capture, survey, [...tables.values()]));
-  const unpublished = survey.captured
-    .map(({ table }) => table)
-    .filter((table) => !lineageOf(table, tables).some(({ oid }) => publication!.tables.has(oid)));
+/** The statements that the publication needs, as one transaction for each table. */
+function changesOf(capture: Capture, survey: Survey): Map<Table, string[]> {
+  const { publication: name, isMaintained, isPrivate } = capture.ownership;
+  const { tables, captured } = survey;
+  const { listed, operations, tables: published } = survey.publication!;
+  const changes = new Map<Table, string[]>();
+  if (!isMaintained) return changes;
+  const unpublished = [...tables.values()].filter(
+    (table) => !lineageOf(table, tables).some(({ oid }) => published.has(oid) || listed.has(oid)),
+  );
+  // A partitioned table is missing from `published` if its partitions are there under their own names.
+  const covered = new Set(captured.flatMap((it) => (it.publishedAs ? lineageOf(it.table, tables) : [])));
+  const missing = unpublished.filter((table) => !covered.has(table));
+  for (const table of additionsFor(capture, survey, missing)) {
+    changes.set(table, [
+      alter(name, "ADD", [table]),
+      ...identityStatements(withoutIdentity(survey, [table])),
+    ]);
+  }
+  for (const table of captured.flatMap(({ table, publishedAs }) =>
+    publishedAs ? [table, publishedAs] : [],
+  )) {
+    if (table.hasIdentity || !(operations.update || operations.delete)) continue;
+    changes.set(table, identityStatements([table]));
+  }
+  for (const table of isPrivate ? tables.values() : []) {
+    const isWanted = covered.has(table) || capture.selection.isSelected(table);
+    if (listed.has(table.oid) && !isWanted) changes.set(table, [alter(name, "DROP", [table])]);
+  }
+  return changes;
+}
+
+interface Update {
+  /** Has the LSN from before the update, so that a new table is reviewed before any of its changes. */
+  readonly survey: Survey;
+  readonly hasChanged: boolean;
+  /** Tables that a transaction holds. The next update tries them again. */
+  readonly busy: readonly Table[];
+}
+
+async function updateTables(capture: Capture, before: Survey): Promise<Update> {
+  const changes = changesOf(capture, before);
+  if (changes.size === 0) return { survey: before, hasChanged: false, busy: [] };
+  capture.known.noteUnpublished(before);
+  const busy: Table[] = [];
   let hasChanged = false;
-  for (const table of isOwn ? tables.values() : rootsOf(capture, survey, unpublished)) {
-    const from = publication!.listed.get(table.oid);
-    const fitting = lacking.has(table) ? insertsOnlyName(ownership.publication) : ownership.publication;
-    const to = roots.has(table) ? fitting : undefined;
-    if (from === to || (lacking.has(table) && !publication!.hasInsertsOnly)) continue;
+  for (const [table, statements] of changes) {
     try {
-      // Both statements are one transaction.
-      await session.query([from && alter(from, "DROP", [table]), to && alter(to, "ADD", [table])].join(";"));
+      await capture.session.query([patiently, ...statements].join("; "));
       hasChanged = true;
     } catch (error) {
-      // The table may have been dropped meanwhile. Otherwise it is reported as unpublished.
-      if (![insufficientPrivilege, "42P01"].includes(sqlStateOf(error))) throw error;
+      if (isLockTimeout(error)) busy.push(table);
+      // It may have been dropped, or added by another connector. Otherwise it is reported as unpublished.
+      else if (![insufficientPrivilege, "42P01", "42710"].includes(sqlStateOf(error))) throw error;
     }
   }
-  return hasChanged;
+  return { survey: hasChanged ? { ...(await capture.survey()), lsn: before.lsn } : before, hasChanged, busy };
+}
+
+/** Hides the tables that the next update will publish, so that they are still new to the review after it. */
+function withoutPostponed({ ownership }: Capture, before: Survey, { survey, busy }: Update): Survey {
+  const isPostponed = ({ oid }: Table): boolean =>
+    ownership.isMaintained && (!before.tables.has(oid) || busy.some((table) => table.oid === oid));
+  const postponed = survey.captured.filter(
+    ({ table, publishedAs }) => publishedAs === null && lineageOf(table, survey.tables).some(isPostponed),
+  );
+  return {
+    ...survey,
+    captured: survey.captured.filter((each) => !postponed.includes(each)),
+    lastOid: Math.min(survey.lastOid, ...postponed.map(({ table }) => table.oid - 1)),
+  };
 }
 
 function unpublishedMessage(capture: Capture, survey: Survey, missing: readonly Table[]): string {
@@ -123,7 +184,7 @@ function unpublishedMessage(capture: Capture, survey: Survey, missing: readonly 
   );
   const { publication } = capture.ownership;
   const identity = missing.every(({ hasIdentity }) => hasIdentity) ? "" : "give them a replica identity and ";
-  const statement = alter(publication, "ADD", rootsOf(capture, survey, missing));
+  const statement = alter(publication, "ADD", additionsFor(capture, survey, missing));
   const remedy = isViaRoot
     ? "it publishes partitions under the name of their partitioned table, so include that table"
     : `exclude them, or have their owner ${identity}run: ${statement}`;
@@ -139,7 +200,7 @@ function warnAboutGaps(capture: Capture, survey: Survey): void {
     warn(`${pattern} in table.include.list matches no table. Views and unlogged tables cannot be captured.`);
   }
   for (const { table, target, publishedAs } of survey.captured) {
-    if (publishedAs === table && target !== table) {
+    if (publishedAs === table && target !== table && !survey.publication?.listed.has(table.oid)) {
       warn(
         `Changes to a partition of ${fullName(target)} are missed if it is dropped or detached before they ` +
           "are read. Set publish_via_partition_root on the publication.",
@@ -155,9 +216,10 @@ function warnAboutGaps(capture: Capture, survey: Survey): void {
   }
   if (!survey.publication?.operations.update && !survey.publication?.operations.delete) return;
   for (const table of survey.tables.values()) {
-    const published = lineageOf(table, survey.tables).map(({ oid }) => survey.publication!.tables.get(oid));
-    if (table.hasIdentity || table.isPartitioned || !published.some((each) => each?.isInsertOnly === false))
-      continue;
+    const isPublished = lineageOf(table, survey.tables).some(({ oid }) =>
+      survey.publication!.tables.has(oid),
+    );
+    if (table.hasIdentity || table.isPartitioned || !isPublished) continue;
     warn(
       `${fullName(table)} has no replica identity, so PostgreSQL rejects its updates and deletes while ` +
         `it is in the publication ${ownership.publication}. Add a primary key, or set REPLICA IDENTITY FULL.`,
@@ -187,9 +249,13 @@ async function warnAboutIdentities({ session, warn }: Capture, survey: Survey): 
 
 /**
  * Runs before the slot is created, because a slot cannot read changes that predate the publication.
- * Throws if an entry of table.include.list would never produce a change.
+ * Throws if an entry of table.include.list would never produce a change. A snapshot `needsAll` tables.
  */
-export async function preparePublication(capture: Capture, before: Survey): Promise<Survey> {
+export async function preparePublication(
+  capture: Capture,
+  before: Survey,
+  needsAll: boolean,
+): Promise<Survey> {
   const tables = [...before.tables.values()];
   for (const pattern of capture.selection.included.unmatched(tables.map(fullName))) {
     const names = tables.filter(({ name }) => name === pattern).map(fullName);
@@ -198,8 +264,12 @@ export async function preparePublication(capture: Capture, before: Survey): Prom
     throw new ConfigError(message, "table.include.list");
   }
   if (before.publication === null) await create(capture, before);
-  else await updateTables(capture, before);
-  const survey = await capture.survey();
+  const created = before.publication === null ? await capture.survey() : before;
+  const update = await updateTables(capture, created);
+  const survey = withoutPostponed(capture, created, update);
+  if (needsAll && update.busy.length > 0) {
+    throw retriable(`${fullName(update.busy[0]!)} cannot be published while a transaction holds it`);
+  }
   const namesOf = (table: Table): string[] => lineageOf(table, survey.tables).map(fullName);
   const { included } = capture.selection;
   const published = survey.captured.filter(({ publishedAs }) => publishedAs !== null);
@@ -213,19 +283,18 @@ export async function preparePublication(capture: Capture, before: Survey): Prom
     throw new Error(unpublishedMessage(capture, survey, missing));
   }
   await claimPublication(capture.session, capture.ownership);
-  warnAboutGaps(capture, survey);
+  warnAboutGaps(capture, update.survey);
   await warnAboutIdentities(capture, survey);
   return survey;
 }
 
 /** Runs periodically. It only warns, so that one new table does not stop the others. */
 export async function reviewPublication(capture: Capture): Promise<{ survey: Survey; hasChanged: boolean }> {
-  let survey = await capture.survey();
-  if (survey.publication === null) {
+  const before = await capture.survey();
+  if (before.publication === null) {
     throw new Error(`the publication ${capture.ownership.publication} has been dropped`);
   }
-  const hasChanged = await updateTables(capture, survey);
-  if (hasChanged) survey = await capture.survey();
-  warnAboutGaps(capture, survey);
-  return { survey, hasChanged };
+  const update = await updateTables(capture, before);
+  warnAboutGaps(capture, update.survey);
+  return { survey: withoutPostponed(capture, before, update), hasChanged: update.hasChanged };
 }

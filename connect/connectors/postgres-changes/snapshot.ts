@@ -7,7 +7,14 @@ import type { Origin } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
 import { type Session, type Stalls, sqlStateOf } from "./session.ts";
-import { fullName, NameList, type Survey, sqlIdentifier, sqlName } from "./table-selection.ts";
+import {
+  fullName,
+  NameList,
+  type Survey,
+  sqlIdentifier,
+  sqlName,
+  type TableName,
+} from "./table-selection.ts";
 
 export interface TableQuery {
   readonly target: Target;
@@ -217,6 +224,15 @@ export async function* readSnapshot(
     ({ target }) => target.table.oid >= (progress?.table ?? 0),
   );
   await lockTables(capture, queries);
+  if (capture.known.pending.length > 0) {
+    const [now] = await capture.session.tuples("SELECT txid_current_snapshot()");
+    const keyless = queries.flatMap(({ target }) => (target.format.keySchema ? [] : target.members));
+    capture.known.noteSeen(
+      keyless.map(({ table }) => table.oid),
+      now![0]!,
+      survey.lsn,
+    );
+  }
   const origin = originAt(position);
   const eventOf = ({ query, row }: HeldRow, snapshot: Marker, offset: SourceOffset): SourceRecord => ({
     ...capture.events.read(query.target.format, row, { ...origin, snapshot, nowMs: Date.now() }),
@@ -249,6 +265,23 @@ export async function* readSnapshot(
   capture.known.noteSnapshot(null);
   const offset = streamOffset(position);
   yield [held === null ? { offset } : eventOf(held, "last", offset)];
+}
+
+/** Whether the table may have a row with one of these results of `TableFormat.keyText`. */
+export async function mayHaveKeys({ session }: Capture, table: TableName, keys: string[]): Promise<boolean> {
+  const conditions = keys.map((key) =>
+    (JSON.parse(key) as [name: string, value: string | null][])
+      .map(
+        ([name, value]) =>
+          `${sqlIdentifier(name)} ${value === null ? "IS NULL" : `= ${session.client.escapeLiteral(value)}`}`,
+      )
+      .join(" AND "),
+  );
+  const rows = session.query(`SELECT FROM ${sqlName(table)} WHERE ${conditions.join(" OR ")} LIMIT 1`);
+  return await rows.then(
+    ({ length }) => length > 0,
+    () => true,
+  );
 }
 
 /** The first rows of each table. Creates neither a slot nor a publication. */

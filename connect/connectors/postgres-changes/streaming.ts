@@ -12,9 +12,12 @@ import { reviewPublication } from "./publication.ts";
 import { ReplicationStream } from "./replication-stream.ts";
 import { Session } from "./session.ts";
 import { isAhead, readSlot } from "./slot.ts";
-import { beginLateSnapshot, readSnapshot } from "./snapshot.ts";
+import { beginLateSnapshot, mayHaveKeys, readSnapshot } from "./snapshot.ts";
 import type { TableFormat } from "./table-format.ts";
-import { fullName, insertsOnlyName, type Survey } from "./table-selection.ts";
+import { fullName, type Survey } from "./table-selection.ts";
+
+/** With more doubtful keys in a transaction, the table is read again without looking them up. */
+const doubtsMax = 1_000;
 
 class ChangeReader {
   readonly #capture: Capture;
@@ -62,8 +65,7 @@ class ChangeReader {
         this.#relations.set(message.relation.oid, message.relation);
         this.#formats.delete(message.relation.oid);
       } else if (message.tag === "commit") {
-        for (const [oid, { isCertain }] of this.#deferred) if (!isCertain) this.#capture.known.repair(oid);
-        this.#deferred.clear();
+        await this.#checkDeferred();
         progress.commit(message.endLsn);
         records.push({ offset: this.#offset });
       } else if (message.tag === "keepalive") {
@@ -85,9 +87,21 @@ class ChangeReader {
     return [];
   }
 
+  async #checkDeferred(): Promise<void> {
+    for (const [oid, { isCertain, doubtful }] of this.#deferred) {
+      const isRight =
+        isCertain &&
+        doubtful.length <= doubtsMax &&
+        (doubtful.length === 0 || !(await mayHaveKeys(this.#capture, this.#relations.get(oid)!, doubtful)));
+      if (!isRight) this.#capture.known.repair(oid);
+    }
+    this.#deferred.clear();
+  }
+
   #change(given: TableFormat, message: RowMessage, isNew: boolean): SourceRecord[] {
     const { events, known } = this.#capture;
     const { oid, lsn } = message;
+    if (known.hasRead(oid, this.#progress.transaction.xid)) return [];
     const format = given.fitting(message.before, message.after);
     if (format !== given) this.#formats.set(oid, format);
     if (format.isDeferrable && format.hasOldKeys && !this.#deferred.has(oid)) {
@@ -122,6 +136,7 @@ class ChangeReader {
     const { events, known, options } = this.#capture;
     const byTable = new Map<string, TableFormat>();
     for (const oid of oids) {
+      if (known.hasRead(oid, this.#progress.transaction.xid)) continue;
       const format = await this.#formatOf(oid);
       if (format !== null) byTable.set(fullName(format.target), format);
     }
@@ -149,7 +164,7 @@ async function* reviewTables(
   position: Position,
 ): AsyncGenerator<readonly SourceRecord[]> {
   try {
-    capture.known.review(survey, capture.selection);
+    capture.known.review(survey, capture.selection, capture.ownership.isMaintained);
   } catch (error) {
     // What the review has found is stored, even if its cause is gone at the next start.
     yield [{ offset: streamOffset(position) }];
@@ -166,13 +181,12 @@ export async function* streamChanges(
   capture: Capture,
   backfill: Backfill,
   position: Position,
+  first: Survey,
 ): AsyncGenerator<readonly SourceRecord[]> {
   const { slot: name, publication } = capture.ownership;
-  const { hasInsertsOnly } = (await capture.survey()).publication ?? {};
   await using session = await Session.open(context, "replication");
   using stream = new ReplicationStream(session, context);
-  const publications = hasInsertsOnly ? [publication, insertsOnlyName(publication)] : [publication];
-  await stream.start(name, publications, position.lsn);
+  await stream.start(name, publication, position.lsn);
   // The server would silently start at the slot's position. Only now can nobody else move the slot.
   const slot = await readSlot(capture);
   if (slot === null || isAhead(slot, position.lsn))
@@ -181,7 +195,7 @@ export async function* streamChanges(
   const progress = new StreamProgress(position, slot.walEnd);
   const reader = new ChangeReader(capture, progress, backfill);
   // A survey waits for the stream to catch up, so that the changes before a DDL statement come first.
-  const surveys = [await capture.survey()];
+  const surveys = [first];
   let reviewedMs = performance.now();
   for (let messages: readonly Message[] = []; ; ) {
     if (!progress.isResuming && (await backfill.readAhead())) stream.ping();

@@ -49,26 +49,83 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
   afterAll(() => Promise.all([server?.[Symbol.asyncDispose](), cluster?.stop()]));
 
   describe("and the application", () => {
-    it("blocks no table, and stops once a captured one without an identity is updated", async () => {
+    it("blocks no table, and captures the changes to one without a key", async () => {
       await using shop = await shopWith("CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE u AS SELECT 1 AS n");
-      const reader = shop.start(onlyT);
-      await reader.drain();
-      await shop.db.sql("DELETE FROM u; INSERT INTO t VALUES (2)");
-      expect(await reader.summaries()).toEqual(["c t"]);
+      const { offset } = await shop.run(onlyT);
+      await shop.db.sql("BEGIN; DELETE FROM t; ROLLBACK");
+      await shop.db.sql("DELETE FROM u; UPDATE t SET n = 2; DELETE FROM t");
+      expect((await shop.run(onlyT, offset)).summaries).toEqual(["u t", "d t"]);
+      const full = await shop.db.sql("SELECT relname FROM pg_class WHERE relreplident = 'f'");
+      expect(full).toEqual([{ relname: "t" }]);
+    });
+
+    it("does not block a new partition of a table without a key while it is stopped", async () => {
+      await using shop = await shopWith(partitioned.replace("PRIMARY KEY", ""));
+      const { offset } = await shop.run(onlyT);
+      await shop.db.sql(`CREATE TABLE p3 PARTITION OF t FOR VALUES IN (3);
+        INSERT INTO t VALUES (3); UPDATE t SET n = 1`);
+      await using reader = shop.start(onlyT, offset);
+      expect(await untilSeen(reader, "r t")).toEqual(["u t", "u t", "r t"]);
+    });
+
+    it("captures the changes that follow a first key, and reads the rows again with it", async () => {
+      await using shop = await shopWith("CREATE TABLE t AS SELECT generate_series(1, 3) AS id, 0 AS n");
+      const { offset } = await shop.run(admin);
+      await shop.db.sql("ALTER TABLE t ADD PRIMARY KEY (id)");
       {
-        // A session reports its statistics when it ends.
-        await using other = await shop.db.session();
-        await other.sql("DELETE FROM t WHERE n = 1");
+        await using idle = shop.start(admin, offset);
+        await untilSeen(idle, "r t 3");
       }
-      const accepted = await stopOf(
-        reader,
-        /public\.t was updated or deleted from without a replica identity/,
-      );
-      await shop.db.sql("ALTER TABLE t REPLICA IDENTITY FULL");
-      await using again = shop.start({ ...onlyT, ...accepted }, reader.offset);
-      expect(await untilSeen(again, "r t")).toEqual(["r t"]);
-      await shop.db.sql("DELETE FROM t");
-      expect(await again.summaries()).toEqual(["d t"]);
+      await shop.db.sql("UPDATE t SET n = 1 WHERE id = 1; DELETE FROM t WHERE id = 2");
+      await using reader = shop.start(admin, offset);
+      const events = await untilSeen(reader, "r t 3");
+      expect(events.filter((each) => /^[udr] /.test(each))).toEqual(["u t 1", "d t 2", "r t 1", "r t 3"]);
+    });
+
+    it("unblocks a table whose key is dropped, and continues when the key is back", async () => {
+      await using shop = await shopWith(table("t", 1));
+      await using reader = shop.start(admin);
+      await reader.drain();
+      const reading = untilSeen(reader, "u t 1");
+      await shop.db.sql("ALTER TABLE t DROP CONSTRAINT t_pkey");
+      await expect.poll(() => shop.db.sql("SELECT FROM pg_class WHERE relreplident = 'f'")).toHaveLength(1);
+      await shop.db.sql("ALTER TABLE t ADD PRIMARY KEY (id); UPDATE t SET n = 5");
+      expect(await reading).toEqual(["u t 1"]);
+    });
+
+    it("captures the other tables while a new one is being indexed", async () => {
+      await using shop = await shopWith(table("t"));
+      await using other = await shop.db.session();
+      const options = { ...admin, "snapshot.mode": "no_data" };
+      const { offset } = await shop.run(options);
+      await shop.db.sql(`${table("u", 1)} INSERT INTO t VALUES (1)`);
+      await other.sql("BEGIN; CREATE INDEX ON u (n)");
+      await using reader = shop.start(options, offset);
+      expect(await reader.summaries()).toEqual(["c t 1"]);
+      await other.sql("INSERT INTO u VALUES (2); COMMIT");
+      expect(await untilSeen(reader, "r u 2")).toEqual(["r u 1", "r u 2"]);
+    });
+
+    it.each([
+      ["without a key", ""],
+      ["with a key", "PRIMARY KEY"],
+    ])("captures a busy table %s that is created during the first snapshot", async (_name, key) => {
+      await using shop = await shopWith(table("t", 1, 2, 3));
+      await using reader = shop.start({ ...admin, "snapshot.fetch.size": 1 });
+      await reader.take(1);
+      await shop.db.sql(`CREATE TABLE u (id serial ${key})`);
+      let isRead = false;
+      const inserting = (async () => {
+        while (!isRead) await shop.db.sql("INSERT INTO u DEFAULT VALUES");
+      })();
+      const records = await reader
+        .until((taken) => taken.some((record) => summary(record).startsWith("c u")))
+        .finally(() => (isRead = true));
+      await inserting;
+      const ids = [...records, ...(await reader.drain())]
+        .filter((record) => summary(record).includes(" u"))
+        .map((record) => (envelopeOf(record).after as { id: number }).id);
+      expect(key ? new Set(ids).size : ids.length).toBe((await shop.db.sql("TABLE u")).length);
     });
 
     it("names an uncaptured table that an existing publication blocks", async () => {
@@ -102,11 +159,22 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect([reset.summaries, reset.offset.slot]).toEqual([["c t 2"], offset.slot]);
     });
 
+    it("keeps the other's tables in a publication that they share", async () => {
+      await using shop = await shopWith(table("t") + table("u"));
+      const shared = { ...defaults, "publication.name": "cdc", "publication.autocreate.mode": "filtered" };
+      const first = { ...shared, "table.include.list": "public.t" };
+      const second = { ...shared, name: "second", "table.include.list": "public.u" };
+      const offsets = [(await shop.run(first)).offset, (await shop.run(second)).offset];
+      await shop.run(first, offsets[0]);
+      await shop.db.sql("INSERT INTO u VALUES (1)");
+      expect((await shop.run(second, offsets[1])).summaries).toEqual(["c u 1"]);
+    });
+
     it("refuses a named slot that another reads or has claimed", async () => {
       await using shop = await shopWith(table("t"));
       await shop.run(admin);
       const second = { ...admin, name: "second" };
-      await expect(shop.run(second)).rejects.toThrow(/belongs to the connector shop .* IS NULL/);
+      await expect(shop.run(second)).rejects.toThrow(/belongs to the connector shop .* IS 'Created by/);
       await shop.db.sql(`COMMENT ON PUBLICATION ottla_${shop.db.name} IS NULL`);
       await using reader = shop.start({ name: "second" });
       await reader.drain();
@@ -246,11 +314,22 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     ]);
   });
 
-  it("stops if a table is removed from the publication", async () => {
+  it.each([null, "filtered"])("stops if a table is removed from the publication (mode %s)", async (mode) => {
     await using shop = await shopWith(table("t", 1) + table("u"), "FOR TABLE t, u");
-    const { offset } = await shop.run();
+    const options = { ...admin, "publication.autocreate.mode": mode };
+    const { offset } = await shop.run(options);
     await shop.db.sql("ALTER PUBLICATION dbz_publication DROP TABLE t");
-    await stopOf(shop.start({}, offset), /public\.t has changes that were not captured/);
+    await stopOf(shop.start(options, offset), /public\.t may have changes that were not captured/);
+  });
+
+  it("does not read a table with a deferrable key again for a row that is inserted and deleted", async () => {
+    await using shop = await shopWith(table("t", 1).replace("KEY", "KEY DEFERRABLE"));
+    const { offset } = await shop.run(admin);
+    await shop.db.sql("INSERT INTO t VALUES (2); DELETE FROM t WHERE id = 2");
+    await using reader = shop.start(admin, offset);
+    const events = [...(await reader.summaries()), ...(await reader.summaries())];
+    expect(events.filter((each) => /^[cdr] /.test(each))).toEqual(["c t 2", "d t 2"]);
+    expect(reader.offset.known_tables).toContain('"pending":[]');
   });
 
   it("never requires more in a value than its topic's first schema did", async () => {
@@ -260,14 +339,15 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     const first = await shop.run(admin);
     await shop.db.sql("ALTER TABLE t ADD PRIMARY KEY (id); INSERT INTO t VALUES (2)");
     const { records, summaries } = await shop.run(admin, first.offset);
-    expect([summaries, records[0]!.valueSchema]).toEqual([["c t 2"], first.records[0]!.valueSchema]);
+    expect([summaries[0], records[0]!.valueSchema]).toEqual(["c t 2", first.records[0]!.valueSchema]);
   });
 
   it.each([
     ["differ", "n", "c t 4"],
     ["are otherwise equal", "0", "r t 4"],
   ])("loses no row when a deferrable key is shifted, if the rows %s", async (_name, other, last) => {
-    await using shop = await shopWith(`CREATE TABLE t (id int PRIMARY KEY DEFERRABLE, n int);
+    await using shop = await shopWith(`CREATE TABLE t (id int PRIMARY KEY DEFERRABLE, n int NOT NULL);
+      ${other === "n" ? "ALTER TABLE t ADD UNIQUE (n) DEFERRABLE;" : ""}
       ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t SELECT n, ${other} FROM generate_series(1, 3) n`);
     const records: SourceRecord[] = [];
     let offset: SourceOffset = {};

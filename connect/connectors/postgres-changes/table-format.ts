@@ -11,7 +11,7 @@ export interface TableDetails {
   readonly primaryKey: readonly string[];
   /** The columns of the replica identity index, or else of a unique index on NOT NULL columns. */
   readonly uniqueKey: readonly string[];
-  /** The columns of a deferrable primary key or unique constraint. */
+  /** The columns of all deferrable primary keys and unique constraints. */
   readonly deferrableKey: readonly string[];
   /** Columns declared as arrays of several dimensions, for which Connect has no schema. */
   readonly matrices: readonly string[];
@@ -226,7 +226,7 @@ export class TableFormat {
   }
 
   keyText(tuple: Tuple): string {
-    return JSON.stringify(this.#key.map(({ index }) => tuple[index]));
+    return JSON.stringify(this.#key.map(({ name, index }) => [name, tuple[index]]));
   }
 
   row(tuple: Tuple): Row {

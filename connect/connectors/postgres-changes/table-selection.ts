@@ -48,6 +48,8 @@ export interface Table extends TableName {
   readonly isBornPartition: boolean;
   /** Without a replica identity, a table rejects the updates and deletes that are published. */
   readonly hasIdentity: boolean;
+  /** Whether it has a primary key that can be its replica identity. Partitions inherit one. */
+  readonly hasKey: boolean;
   /** The server's statistics: how many rows were inserted, and how many were updated or deleted. */
   readonly inserts: number;
   readonly changes: number;
@@ -59,17 +61,14 @@ export interface Published {
   readonly rowFilter: string | null;
   /** Whether it was added by name, rather than with its schema or with all tables. */
   readonly isListed: boolean;
-  readonly isInsertOnly: boolean;
 }
 
-/** A publication, together with the one that the connector keeps beside it for inserts only. */
 export interface Publication {
   readonly operations: Readonly<Record<"insert" | "update" | "delete" | "truncate", boolean>>;
   /** By OID. Partitions are listed either one by one, or as their partitioned table. */
   readonly tables: ReadonlyMap<number, Published>;
-  readonly hasInsertsOnly: boolean;
-  /** For each table that was added by name, the publication that it is in. */
-  readonly listed: ReadonlyMap<number, string>;
+  /** The tables that were added by name. */
+  readonly listed: ReadonlySet<number>;
 }
 
 export interface Survey {
@@ -97,8 +96,6 @@ export const columnNames = (tables: readonly TableName[], column: string): strin
 export const sqlIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 export const sqlName = ({ schema, name }: TableName): string =>
   `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`;
-
-export const insertsOnlyName = (publication: string): string => `${publication.slice(0, 55)}_inserts`;
 
 /** The table followed by the partitioned tables above it. */
 export function lineageOf(table: Table, tables: ReadonlyMap<number, Table>): Table[] {
