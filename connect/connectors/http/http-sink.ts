@@ -276,7 +276,8 @@ export const httpSink: Sink = sink({
     return records.map((record) => {
       if (record.value === null && options["behavior.on.null.values"] !== "send") return "nothing";
       const { origin, pathname } = new URL(urlOf(record));
-      return `${options["request.method"]} ${origin}${pathname}  ${Buffer.from(bodyOf(record)).toString("utf8")}`;
+      const body = Buffer.from(bodyOf(record)).toString("utf8");
+      return `${options["request.method"]} ${origin}${pathname}  ${body}`;
     });
   },
 });
