@@ -122,6 +122,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "connect restart": ["ottla connect restart orders"],
   "connect pause": ["ottla connect pause orders"],
   "connect resume": ["ottla connect resume orders"],
+  "connect snapshot": ["ottla connect snapshot shop public.orders"],
   "connect stop": ["ottla connect stop orders"],
   "connect delete": ["ottla connect delete orders"],
   "connect plan": ["ottla connect plan connectors/ --check"],
