@@ -5,7 +5,7 @@ import { fromBase64 } from "./bytes.ts";
 import { dayMs } from "./calendar.ts";
 import { jsonForm } from "./json-form.ts";
 import { exactJson, jsonNumber } from "./json-text.ts";
-import { dateOrCount, epochMs, isHeldInDate } from "./logical-types.ts";
+import { asStruct, dateOrCount, epochMs, isHeldInDate } from "./logical-types.ts";
 import { fitFloat, fitInteger, isNumeric, javaDoubleText, toDecimal, typeMismatch } from "./numbers.ts";
 import { quoted } from "./quoted.ts";
 import {
@@ -111,11 +111,12 @@ function convertMembers(
   if (schema.type === "array") {
     return listItems(value).map((item) => convert(schema.items!, item, format, depth + 1));
   }
-  if (!isObject(value)) throw typeMismatch(value, "struct");
+  const members = asStruct(value, schema);
+  if (!isObject(members)) throw typeMismatch(value, "struct");
   const struct: Record<string, unknown> = {};
   for (const { field, schema: own } of schema.fields ?? []) {
     try {
-      setField(struct, field, convert(own, getField(value, field), format, depth + 1));
+      setField(struct, field, convert(own, getField(members, field), format, depth + 1));
     } catch (error) {
       throw errorInField(field, error);
     }

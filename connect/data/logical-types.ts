@@ -101,6 +101,18 @@ export function decimalOf(value: unknown, schema: Schema | null): Decimal | null
   return typeof scale === "number" && bytes instanceof Uint8Array ? Decimal.fromBytes(bytes, scale) : null;
 }
 
+/** A VariableScaleDecimal may be held in a Decimal. This returns its struct, and other values as they are. */
+export function asStruct(value: unknown, { name }: Schema): unknown {
+  const isHeld = value instanceof Decimal && name === debezium.variableScaleDecimal.name;
+  return isHeld ? variableScaleValue(value) : value;
+}
+
+/** Whether the fields of this struct say where a change event comes from. */
+export const isEventSource = ({ name }: Schema): boolean =>
+  name?.startsWith("io.debezium.connector.") === true;
+
+export const isEventEnvelope = ({ name }: Schema): boolean => name?.endsWith(".Envelope") === true;
+
 export interface TemporalType {
   readonly kind: "date" | "time" | "timestamp" | "duration" | "zonedTimestamp" | "zonedTime" | "interval";
   /** Nanoseconds per unit of the value; null for the types that are strings. */

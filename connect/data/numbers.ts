@@ -57,6 +57,12 @@ export function fitFloat(value: unknown, type: SchemaType): number {
   return number;
 }
 
+/** Whether these are the digits of a double, as `19.989999999999998` is a longer print of `19.99`. */
+export function isPrintOfDouble(value: Decimal): boolean {
+  const digits = String(value.stripped().unscaled).replace("-", "").length;
+  return digits <= 100 && Decimal.parse(value.toNumber().toPrecision(digits)).equals(value);
+}
+
 /** Rounds to a float32, and returns the shortest number that denotes it: 0.1, not 0.10000000149. */
 export function roundToFloat32(value: number): number {
   const float = Math.fround(value);

@@ -1,5 +1,6 @@
 // test: runs the recorded cases of Confluent's converters, against a registry that is only a list.
 import { expect, it } from "vitest";
+import { ClientError } from "../../client/errors.ts";
 import type { SchemaSource, WriterRequest } from "../../client/schemas/schema-source.ts";
 import { type Converter, createConverter } from "../../connect/data/converters.ts";
 import type { Data } from "../../connect/data/schema.ts";
@@ -25,6 +26,8 @@ export class ListedSchemas implements SchemaSource {
 
   async writer(request: WriterRequest): Promise<RegisteredSchema> {
     const versions = this.all.filter(({ subject }) => subject === request.subject);
+    if (request.kind === "latest" && versions.length === 0)
+      throw new ClientError("SCHEMA_REFUSED", "no subject");
     if (request.kind === "latest") return versions.at(-1)!;
     if (request.kind === "id") return this.known(request.id)!;
     return (

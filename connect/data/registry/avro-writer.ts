@@ -10,10 +10,10 @@ import {
   isNamed,
   timeOf,
 } from "../../../registry/formats/avro/schema.ts";
-import { DataError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import { jsonForm } from "../json-form.ts";
 import { checkTime, dateCount, fitDecimal, listItems, mapEntries, orDefault } from "../json-payload.ts";
-import { isHeldInDate, temporalType } from "../logical-types.ts";
+import { asStruct, isEventEnvelope, isEventSource, isHeldInDate, temporalType } from "../logical-types.ts";
 import { fitFloat, fitInteger, typeMismatch } from "../numbers.ts";
 import { quoted } from "../quoted.ts";
 import { decimalName, getField, isNull, isObject, type Schema } from "../schema.ts";
@@ -202,7 +202,8 @@ export class AvroWriters {
     });
   }
 
-  #record({ fields = [] }: Schema, type: AvroRecord): Write {
+  #record(schema: Schema, type: AvroRecord): Write {
+    const { fields = [] } = schema;
     const byName = new Map(fields.map((field) => [this.#name(field.field), field]));
     const members = type.fields.map((target) => {
       const own = [target.name, ...target.aliases].map((name) => byName.get(name)).find((one) => one);
@@ -213,8 +214,21 @@ export class AvroWriters {
         throw inField(target.name, error);
       }
     });
-    return (output, value) => {
+    const written = new Set(members.map(({ field }) => field));
+    // The versions of Debezium differ in the metadata of their events.
+    const isMetadata = (field: string): boolean =>
+      isEventSource(schema) || (isEventEnvelope(schema) && /^ts_[mun]s$/.test(field));
+    const unmatched = fields.filter(({ field }) => !written.has(field) && !isMetadata(field));
+    return (output, given) => {
+      const value = asStruct(given, schema);
       if (!isObject(value)) throw typeMismatch(value, "struct");
+      const lost = unmatched.find(({ field }) => !isNull(getField(value, field)));
+      if (lost !== undefined) {
+        throw new ConfigError(
+          `the registered Avro record ${type.name} has no field ${quoted(lost.field)}. Register a version ` +
+            "that has it, or remove the field, for example with the transform ReplaceField",
+        );
+      }
       output.spend(members.length + 1);
       const start = output.at;
       for (const { field, write } of members) {

@@ -15,9 +15,17 @@ import { ConfigError, DataError } from "../../errors.ts";
 import { fromPayload, inField, orDefault, type PayloadFormat } from "../json-payload.ts";
 import { jsonText, parseJson } from "../json-text.ts";
 import { debezium } from "../logical-types.ts";
-import { typeMismatch } from "../numbers.ts";
+import { isPrintOfDouble, typeMismatch } from "../numbers.ts";
 import { quoted } from "../quoted.ts";
-import { decimalName, getField, isObject, type Schema, type SchemaType, setField } from "../schema.ts";
+import {
+  Decimal,
+  decimalName,
+  getField,
+  isObject,
+  type Schema,
+  type SchemaType,
+  setField,
+} from "../schema.ts";
 import { oneOfName } from "./to-json-schema.ts";
 
 /** `read` takes what `parseJson` returned, but never null, and throws DataError. */
@@ -127,7 +135,7 @@ class Mapper {
         return scalar(given === "int8" || given === "int16" || given === "int32" ? given : "int64");
       case "number":
         if (given === "bytes" && node.source.get("title") === decimalName) return scalar("bytes");
-        return scalar(given === "float32" ? given : "float64");
+        return given === "float32" || given === "float64" ? scalar(given) : unrounded(scalar("float64"));
       case "string": {
         if (!isEnum) return scalar(given === "bytes" ? "bytes" : "string");
         const symbols = values
@@ -244,6 +252,21 @@ class Mapper {
       read,
     };
   }
+}
+
+/** JSON Schema's `number` has any precision, but Connect has only a double for it. */
+function unrounded({ schema, read }: Mapped): Mapped {
+  return {
+    schema,
+    read(json) {
+      const number = read(json);
+      if (!(json instanceof Decimal) || isPrintOfDouble(json)) return number;
+      throw new ConfigError(
+        `a record has the number ${quoted(String(json))}, which a double would round. Set the converter's ` +
+          "undeclared.properties=keep, which reads values as plain JSON with all their digits",
+      );
+    },
+  };
 }
 
 /** For an object, how many of its properties a branch declares. -1 if an enum or `required` rules it out. */

@@ -8,7 +8,7 @@ import { defaultOf, type Fields, hasPresence } from "../../../registry/formats/p
 import { ConfigError, DataError } from "../../errors.ts";
 import { jsonFormText } from "../json-form.ts";
 import { inField, scaleOf } from "../json-payload.ts";
-import { nestedJson } from "../logical-types.ts";
+import { debezium, nestedJson } from "../logical-types.ts";
 import { roundToFloat32 } from "../numbers.ts";
 import {
   checkSchemaDepth,
@@ -222,11 +222,12 @@ class Mapper {
     const logical = logicalMessages.find(({ typeName }) => typeName === type.typeName);
     if (logical === undefined) return this.#loose(this.#struct(type));
     let { schema } = logical;
+    if (schema.name === decimalName && meta.scale === undefined) schema = debezium.variableScaleDecimal;
     if (schema.name === decimalName) {
       const precision = meta.precision === undefined ? {} : { [precisionParameter]: meta.precision };
-      schema = { ...schema, parameters: { scale: meta.scale ?? "0", ...precision } };
+      schema = { ...schema, parameters: { scale: meta.scale!, ...precision } };
     }
-    const scale = schema.name === decimalName && meta.scale !== undefined ? scaleOf(schema) : null;
+    const scale = schema.name === decimalName ? scaleOf(schema) : null;
     const parts = (fields: Fields): unknown[] =>
       type.fields.map((part) => fields.get(part) ?? defaultOf(part));
     const { exact } = logical;

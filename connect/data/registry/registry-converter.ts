@@ -6,7 +6,7 @@
 import { limits } from "../../../base/limits.ts";
 import { hasClientCode, type SchemaSource, type WriterRequest } from "../../../client/core.ts";
 import { readFrame, schemaKeyOf, withIdPrefix } from "../../../proto/schemas/framing.ts";
-import type { RegisteredSchema, SchemaKey, SchemaType } from "../../../proto/schemas/types.ts";
+import type { RegisteredSchema, SchemaKey, SchemaText, SchemaType } from "../../../proto/schemas/types.ts";
 import { ConfigError, DataError, fullMessage, SchemaMissingError } from "../../errors.ts";
 import type { OptionsOf, OptionTable } from "../../options.ts";
 import type { PartName } from "../../record.ts";
@@ -92,6 +92,8 @@ class RegistryConverter implements Converter {
   readonly #identity: Identity;
   readonly #options: RegistryOptions;
   readonly #writers = new WeakMap<Schema, Writers>();
+  /** By subject, the schema that was used last, because the source caches its answer for the latest. */
+  readonly #registered = new Map<string, SchemaText>();
   /** By topic, because the version depends on the subject. */
   readonly #readers = new Map<string, Map<SchemaKey, Reader>>();
   #readerCount = 0;
@@ -149,13 +151,51 @@ class RegistryConverter implements Converter {
       this.#writers.set(schema, writers);
       const { mapped, byTopic } = writers;
       const request = this.#request(topic, mapped);
-      return whenKnown(this.#source!.writer(request), (registered) => {
+      const isChecked = request.kind === "register" && mapped.clashWith !== undefined;
+      const answer = isChecked ? this.#register(request, mapped) : this.#source!.writer(request);
+      return whenKnown(answer, (registered) => {
         if (byTopic.size >= limits.schemasCachedMax) byTopic.clear();
         byTopic.set(topic, { id: registered.id, encode: this.#encoder(mapped, request, registered) });
       })?.catch(refuse);
     } catch (error) {
       return refuse(error);
     }
+  }
+
+  /** A schema that clashes with the subject's latest one is used only if it is registered already. */
+  #register(
+    request: Extract<WriterRequest, { schema: SchemaText }>,
+    mapped: MappedWriter,
+  ): Promise<RegisteredSchema> {
+    const { subject } = request;
+    const ask = (wanted: WriterRequest): Promise<RegisteredSchema> =>
+      Promise.resolve().then(() => this.#source!.writer(wanted));
+    const orNull = (error: unknown): null => {
+      if (hasClientCode(error, "SCHEMA_REFUSED")) return null;
+      throw error;
+    };
+    const place = (latest: SchemaText | null): Promise<RegisteredSchema> => {
+      const clash = [this.#registered.get(subject), latest]
+        .map((earlier) => earlier?.type === this.#identity.type && mapped.clashWith!(earlier))
+        .find((one) => one);
+      if (!clash) return ask(request);
+      return ask({ ...request, kind: "lookUp" }).catch((error: unknown) => {
+        orNull(error);
+        throw new Error(
+          `${clash}, so applications built with the earlier schema would misread it. Register a version ` +
+            "that keeps the numbers, and set auto.register.schemas=false and use.latest.version=true. If " +
+            `all consumers get their schemas from the registry, soft-delete the subject ${subject} instead`,
+        );
+      });
+    };
+    return ask({ kind: "latest", subject })
+      .catch(orNull)
+      .then(place)
+      .then((registered) => {
+        if (this.#registered.size >= limits.schemasCachedMax) this.#registered.clear();
+        this.#registered.set(subject, request.schema);
+        return registered;
+      });
   }
 
   #withoutSchema(topic: string): ConfigError {

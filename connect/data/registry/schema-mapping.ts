@@ -17,6 +17,8 @@ export interface MappedWriter {
   readonly encode: Encode;
   /** Writes the same values with another schema, for `use.latest.version` and `use.schema.id`. */
   encoderFor(registered: SchemaText): Encode;
+  /** Why applications built with `earlier` would misread these records, although a registry allows it. */
+  readonly clashWith?: (earlier: SchemaText) => string | null;
 }
 
 export interface MappedReader {

@@ -6,6 +6,7 @@ import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { inField, listItems, mapEntries, orDefault } from "../json-payload.ts";
+import { isEventEnvelope, isEventSource } from "../logical-types.ts";
 import { quoted } from "../quoted.ts";
 import { entrySchema, getField, isObject, kindOf, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
@@ -39,6 +40,9 @@ const nullRemedy =
   "Set the converter's optional.for.nullables=true to keep null, except in arrays and maps, or " +
   "null.as.empty=true to write it as 0, false or empty";
 
+/** What ExtractNewRecordState adds to a row from the metadata that may be null. */
+const addedMetadata = /^__((source_)?(txId|lsn|xmin|sequence)|transaction_\w+)$/;
+
 function toMembers(
   struct: Schema,
   type: DescMessage,
@@ -49,7 +53,9 @@ function toMembers(
     if (isUnion(schema)) return toMembers(schema, type, options);
     const field = byName.get(protobufName(name, options));
     if (field === undefined) throw new DataError(`the message ${type.typeName} has no such field`);
-    const convert = toField(schema, field, options);
+    // An old row usually has only its key, and null in place of the other columns.
+    const isOldRow = isEventEnvelope(struct) && name === "before";
+    const convert = toField(schema, field, isOldRow ? { ...options, "null.as.empty": true } : options);
     return (value, into) => {
       const rival = field.oneof?.fields.find((other) => into.has(other));
       if (rival !== undefined) throw new DataError(`it is in a oneof with ${rival.name}, which is set too`);
@@ -58,12 +64,16 @@ function toMembers(
   };
   const format = nullFormat(options);
   // Each change event has nulls in the metadata about its source.
-  const keepsNull = !options["null.as.empty"] && !struct.name?.startsWith("io.debezium.connector.");
+  const keepsNull = !options["null.as.empty"] && !isEventSource(struct);
   const members = (struct.fields ?? []).map(({ field, schema }) => ({
     name: field,
     schema,
     set: inField(field, () => setter(field, schema)),
-    losesNull: keepsNull && !isUnion(schema) && !hasPresence(byName.get(protobufName(field, options))!),
+    losesNull:
+      keepsNull &&
+      !isUnion(schema) &&
+      !addedMetadata.test(field) &&
+      !hasPresence(byName.get(protobufName(field, options))!),
   }));
   const required = isUnion(struct) ? [] : type.fields.filter(({ proto }) => proto.label === 2);
   return (value, into) => {
@@ -72,7 +82,7 @@ function toMembers(
       inField(name, () => {
         const own = orDefault(getField(value, name), schema, format);
         if (own !== null) set(own, into);
-        else if (losesNull)
+        else if (losesNull && value.__deleted !== "true")
           throw new ConfigError(`the Protobuf field ${quoted(name)} cannot be null. ${nullRemedy}`);
       });
     }

@@ -1,0 +1,127 @@
+// test: the registry converters stop where a schema would drop, round or mislabel a value, and only there.
+import { expect, it } from "vitest";
+import { createConverter } from "../../connect/data/converters.ts";
+import { jsonFormText } from "../../connect/data/json-form.ts";
+import { avroWriter } from "../../connect/data/registry/avro-mapping.ts";
+import { type Data, Decimal, type Schema } from "../../connect/data/schema.ts";
+import { ConfigError } from "../../connect/errors.ts";
+import type { Config } from "../../connect/options.ts";
+import type { SchemaText } from "../../proto/schemas/types.ts";
+import { memorySource } from "../../registry/memory-source.ts";
+import { converterOn, ListedSchemas } from "./converter-cases.ts";
+import { protoText } from "./proto-files.ts";
+
+const text: Schema = { type: "string", optional: true };
+const struct = (name: string, fields: Record<string, Schema>): Schema => ({
+  type: "struct",
+  name,
+  optional: true,
+  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
+});
+const row = (value: Record<string, unknown>, name = "Row"): Data & { schema: Schema } => ({
+  schema: struct(name, Object.fromEntries(Object.keys(value).map((field) => [field, text]))),
+  value,
+});
+const nested = (name: string, parts: Record<string, Data & { schema: Schema }>): Data => ({
+  schema: struct(name, Object.fromEntries(Object.entries(parts).map(([key, own]) => [key, own.schema]))),
+  value: Object.fromEntries(Object.entries(parts).map(([key, own]) => [key, own.value])),
+});
+const latest = { "auto.register.schemas": "false", "use.latest.version": "true" };
+const sourceName = "io.debezium.connector.postgresql.Source";
+
+function read(className: string, schema: SchemaText, payload: Buffer, config: Config = {}): Promise<Data> {
+  const registry = new ListedSchemas();
+  registry.add("t-value", schema);
+  return converterOn(registry, className, config).read(Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]));
+}
+
+it("a value that the registered Avro schema has no field for stops a source", async () => {
+  const registry = new ListedSchemas();
+  const event = (after: Record<string, unknown>, source = {}): Data =>
+    nested("t.Envelope", { after: row(after), source: row({ db: "d", ...source }, sourceName) });
+  await converterOn(registry, "AvroConverter").write(event({ id: "1" }));
+  const write = (data: Data) => converterOn(registry, "AvroConverter", latest).write(data);
+  await write(event({ id: "1", email: null }, { ts_ns: "1" }));
+  const wider = event({ id: "1", email: "a@b" });
+  await expect(write(wider)).rejects.toThrow(ConfigError);
+  await converterOn(registry, "AvroConverter").write(wider);
+  expect(String(await write(wider))).toContain("a@b");
+});
+
+it("a JSON number that a double would round stops a sink", async () => {
+  const through = async (number: string, config: Config = {}, more = {}): Promise<string> => {
+    const schema = JSON.stringify({ type: "object", properties: { n: { type: "number", ...more } } });
+    const json = { type: "JSON", text: schema, imports: [] } as const;
+    const { value } = await read("JsonSchemaConverter", json, Buffer.from(`{"n":${number}}`), config);
+    return jsonFormText(value).slice(5, -1);
+  };
+  for (const number of ["1234567890123456.78", "1.123456789012345678"]) {
+    await expect(through(number)).rejects.toThrow(ConfigError);
+    expect(await through(number, { "undeclared.properties": "keep" })).toBe(number);
+    expect(await through(number, {}, { "connect.type": "float64" })).toBe(String(Number(number)));
+  }
+  for (const print of ["19.989999999999998", "-0.10000000000000001", "1.000000000000000056e-01"]) {
+    expect(await through(print)).toBe(String(Number(print)));
+  }
+});
+
+it("a source registers no Protobuf schema that gives a field another number", async () => {
+  const { registry } = memorySource();
+  const start = (config: Config = {}) => converterOn(memorySource(registry), "ProtobufConverter", config);
+  const event = (after: Record<string, unknown>): Data => nested("t.Envelope", { after: row(after) });
+  const running = start();
+  const first = event({ id: "1", name: "n" });
+  await running.write(first);
+  await running.write(event({ id: "1", alias: "renamed" }));
+  await running.write(event({ id: "1", alias: "n", nick: "ada", iban: "DE01" }));
+  const dropped = event({ id: "2", alias: "n", iban: "DE02" });
+  await expect(running.write(dropped)).rejects.toThrow(/iban.*from 4 to 3/);
+  await expect(start().write(dropped)).rejects.toThrow(ConfigError);
+  await start(latest).write(dropped);
+  registry.call("DELETE", "/subjects/t-value");
+  await start().write(dropped);
+});
+
+it("a Protobuf schema that is registered already stays in use, whatever its numbers", async () => {
+  const registry = new ListedSchemas();
+  const other = new ListedSchemas();
+  const earlier = row({ a: "1", b: "2" });
+  await converterOn(registry, "ProtobufConverter").write(earlier);
+  await converterOn(other, "ProtobufConverter").write(row({ b: "2" }));
+  registry.add("t-value", other.all[0]!);
+  expect((await converterOn(registry, "ProtobufConverter").write(earlier))![4]).toBe(1);
+});
+
+it("Protobuf takes the nulls of a change event that are not a column's value", async () => {
+  const { write } = converterOn(new ListedSchemas(), "ProtobufConverter");
+  const keyOnly = row({ id: "1", name: null });
+  const absent = { ...keyOnly, value: null };
+  const source = row({ txId: null, xmin: null }, sourceName);
+  await write(nested("t.Envelope", { before: keyOnly, after: absent, source }));
+  await expect(write(nested("t.Envelope", { before: absent, after: keyOnly, source }))).rejects.toThrow(
+    ConfigError,
+  );
+  await write(row({ id: "1", name: null, __deleted: "true" }));
+  await write(row({ id: "1", __txId: null, __source_xmin: null }));
+  await expect(write(row({ id: "1", name: null, __deleted: "false" }))).rejects.toThrow(ConfigError);
+});
+
+it("a Protobuf decimal without a declared scale keeps the scale of each value", async () => {
+  const proto = protoText(`syntax = "proto3"; import "confluent/type/decimal.proto";
+    message P { confluent.type.Decimal price = 1; }`);
+  const data = await read("ProtobufConverter", proto, Buffer.of(0, 10, 6, 10, 2, 7, 207, 24, 2));
+  expect(data.value).toEqual({ price: new Decimal(1999n, 2) });
+  const json = createConverter("JsonConverter", {}, "value.converter");
+  const file = avroWriter(data.schema!, {
+    "connect.meta.data": true,
+    "enhanced.avro.schema.support": false,
+    "scrub.invalid.names": false,
+    "ignore.default.for.nullables": true,
+  });
+  const avro = { type: "AVRO", text: file.text, imports: [] } as const;
+  const copies = [
+    json.read(json.write(data)),
+    await read("AvroConverter", avro, Buffer.from(file.encode(data.value))),
+  ];
+  for (const { schema, value } of copies) expect(jsonFormText(value, schema)).toBe('{"price":19.99}');
+});
