@@ -37,6 +37,16 @@ describe("a response", () => {
     expect(server.requests).toHaveLength(1);
   });
 
+  it.each([
+    '{"path":"/hooks/a%20SECRET1?key=SECRET2"}',
+    '{"path":"\\/hooks\\/a SECRET1"}',
+    `${" ".repeat(785)}/hooks/a%20SECRET1`,
+  ])("is quoted without the path and query of the request (%#)", async (body) => {
+    await using server = await startHttp(() => ({ status: 500, body: `${body} failed` }));
+    const sending = send(`${server.url}/hooks/a%20SECRET1?key=SECRET2`, numbered(1));
+    await expect(sending).rejects.toThrow(/^(?!.*SEC).*failed/);
+  });
+
   it("with status 307 is followed with the body, but without credentials for another origin", async () => {
     await using other = await startHttp(() => ({}));
     await using server = await startHttp(() => ({ status: 307, headers: { location: other.url } }));

@@ -82,6 +82,14 @@ export function headersFor(to: URL, from: URL, headers: Headers): Headers {
   return new Headers([...headers].filter(([name]) => harmlessHeaders.includes(name)));
 }
 
+/** Error pages often quote the path and the query. Long parts are also found between escaped separators. */
+function withoutPath(text: string, { pathname, search }: URL): string {
+  const longParts = (pathname + search).split(/[/?&=]/).filter((part) => part.length >= 8);
+  return [search, pathname, ...longParts]
+    .flatMap((part) => (part.length > 1 ? [part, percentDecoded(part)] : []))
+    .reduce((rest, part) => rest.replaceAll(part, "..."), text);
+}
+
 export function failureText({ url, status, headers, body }: HttpResponse): string {
   const summary = `${shownUrl(url)} responded with status ${status}`;
   const target = redirectStatuses.has(status) ? URL.parse(headers.get("location") ?? "", url.href) : null;
@@ -89,8 +97,7 @@ export function failureText({ url, status, headers, body }: HttpResponse): strin
     const remedy = `If it should lead to ${shownUrl(target)}, configure the final URL instead`;
     return `${summary}, a redirect that is not safe to follow. ${remedy}`;
   }
-  const text = body
-    .toString("utf8", 0, 4 * excerptMax)
+  const text = withoutPath(body.toString("utf8", 0, 65_536), url)
     .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ")
     .trim();
   if (text === "") return summary;

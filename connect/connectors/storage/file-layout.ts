@@ -65,7 +65,11 @@ export type Rows = readonly unknown[];
 
 /** A file that is ready to be written. */
 export interface OutputFile {
+  readonly topic: string;
   readonly name: string;
+  /** The parts of the name before and after its offsets. */
+  readonly prefix: string;
+  readonly extension: string;
   readonly contentType: string;
   readonly firstOffset: number;
   readonly lastOffset: number;
@@ -195,7 +199,10 @@ export class FileLayout {
     return this.#parts.flatMap(({ infix, format }, index) => {
       if (file.rows[0]![index] === undefined) return [];
       return {
+        topic,
         name: this.#paths.nameOf({ ...file, topic, partition }, infix + format.extension),
+        prefix: this.#paths.prefixOf({ ...file, topic, partition }),
+        extension: infix + format.extension,
         contentType: format.contentType,
         firstOffset: file.firstOffset,
         lastOffset: file.lastOffset,

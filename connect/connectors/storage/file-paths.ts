@@ -97,17 +97,25 @@ const nanosToMs = (nanos: bigint): number => Number(floorDivide(nanos, 1_000_000
 /** The date of `Sat, 17 Jan 2026 05:30 GMT` or `Sat Jan 17 2026 05:30 GMT`, whose order is beyond doubt. */
 const namedDate = /^(?:[a-z]+,? )?(?:(\d\d?) [a-z]+|[a-z]+ (\d\d?),?) \d{4} /i;
 
+/** 20260117, 202601170830 or 20260117083000. */
+const digitDate = /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(([01]\d|2[0-3])([0-5]\d){1,2})?$/;
+
 /** NaN if the value is not a time. A date, or a text without an offset, is a local time of `zone`. */
 function instantOf({ schema, value }: Data, zone: ZoneOffsets, unit: UnixUnit | null): number {
   const fromCount = (count: number): number => {
+    if (unit === null && digitDate.test(String(count))) {
+      throw new ConfigError(
+        `${count} in timestamp.field may be a date. If it is, parse it with the TimestampConverter ` +
+          "transform, after a Cast to string if it is a number. If it is a Unix time, set timestamp.unit.",
+        "timestamp.unit",
+      );
+    }
     const nanos = Number(unitNanos(count, unit, "timestamp.unit"));
     return Math.floor(nanos > 1e6 ? count * 1e3 : count / (1e6 / nanos));
   };
   const fromLocal = (ms: number): number => (ms >= earliestMs && ms <= latestMs ? zone.instantOf(ms) : ms);
   if (typeof value === "string") {
-    // Eight digits could be a date, such as 20260117.
-    if (/^-?\d+$/.test(value))
-      return value.length === 8 && unit === null ? Number.NaN : fromCount(Number(value));
+    if (/^-?\d+$/.test(value)) return fromCount(Number(value));
     const hasOffset = /:\d\d(?:[.,]\d+)?\s*(?:Z|GMT|UTC|[+-]\d\d)/i.test(value);
     const nanos = tryParseTimestamp(value.replaceAll("/", "-").replace(/ ?(?:GMT|UTC)$/, "Z"));
     if (nanos !== null) return hasOffset ? nanosToMs(nanos) : fromLocal(nanosToMs(nanos));
@@ -219,13 +227,20 @@ export class FilePaths {
     throw new DataError(`The value of ${fields.join(", ")} cannot name a folder: ${problem}.`);
   }
 
-  nameOf({ topic, partition, folder, firstOffset, lastOffset }: FileRange, extension: string): string {
+  /** The part of a name before its offsets. */
+  prefixOf({ topic, partition, folder }: FileRange): string {
     const options = this.#options;
+    const root = options["topics.dir"] === "" ? [] : [options["topics.dir"]];
+    const start = [topic, partition, ""].join(options["file.delim"]);
+    return [...root, topic, folder, start].join(options["directory.delim"]);
+  }
+
+  nameOf(range: FileRange, extension: string): string {
+    const options = this.#options;
+    const { firstOffset, lastOffset } = range;
     const offsets = (this.#rules.hasLastOffset ? [firstOffset, lastOffset] : [firstOffset]).map((offset) =>
       String(offset).padStart(options["filename.offset.zero.pad.width"], "0"),
     );
-    const name = [topic, partition, ...offsets].join(options["file.delim"]) + extension;
-    const root = options["topics.dir"] === "" ? [] : [options["topics.dir"]];
-    return [...root, topic, folder, name].join(options["directory.delim"]);
+    return this.prefixOf(range) + offsets.join(options["file.delim"]) + extension;
   }
 }

@@ -55,6 +55,12 @@ describe("hdfs-sink", { ...skipWhen(missingHdfs), timeout: 120_000 }, () => {
     expect(await namesIn(`${folder}/topics/t/partition=0`)).toHaveLength(1);
   });
 
+  it("stops instead of repeating records in a longer file", async () => {
+    const folder = await server.createFolder();
+    await write(folder, [1]);
+    await expect(write(folder, [1, 2])).rejects.toThrow(`${first} already exists with offsets`);
+  });
+
   it("writes a large compressed file", async () => {
     const folder = await server.createFolder();
     const values = Array.from({ length: 50_000 }, () => crypto.randomUUID());

@@ -27,6 +27,8 @@ export type ObjectOffset = {
   readonly before?: number;
   /** How many objects were listed with a time before `before`. */
   readonly count?: number;
+  /** The topic.regex.list and file.discovery.starting.timestamp that selected those objects. */
+  readonly selected?: { readonly routes: readonly string[]; readonly since: number };
   /** The younger objects that are read: their modification times by `id`. */
   readonly recent?: Readonly<Record<string, number>>;
   readonly uploads?: Watched;
@@ -121,11 +123,12 @@ export function missedCount({ count = Number.POSITIVE_INFINITY, sweep }: ObjectO
   return Math.max(0, (sweep!.counts?.[0] ?? 0) - count);
 }
 
-export function endSweep({ sweep, recent = {}, byName }: ObjectOffset): ObjectOffset {
+export function endSweep({ sweep, recent = {}, byName, selected }: ObjectOffset): ObjectOffset {
   const { horizon, uploads, counts } = sweep!;
   return {
     before: horizon,
     ...(counts && { count: counts[1] }),
+    ...(selected && { selected }),
     recent: Object.fromEntries(Object.entries(recent).filter(([, modifiedMs]) => modifiedMs >= horizon)),
     uploads,
     ...(byName !== undefined && byName.modifiedMs >= horizon ? { byName } : {}),

@@ -67,6 +67,10 @@ export function checkS3Options(options: S3Options): void {
   customerKeyOf(options);
 }
 
+/** The `server` of a Feed. */
+export const bucketAddress = (options: S3Options): string =>
+  `s3://${URL.parse(options["store.url"] ?? "")?.host ?? ""}/${options["s3.bucket.name"]}`;
+
 /** The parameters that every request for an object needs with SSE-C. Throws ConfigError. */
 export function customerKeyOf(options: S3Options): {
   SSECustomerAlgorithm?: string;

@@ -10,6 +10,7 @@ import { restoresTypes } from "./file-formats.ts";
 import { FileLayout, type OutputFile, problemsOf, storageOptions } from "./file-layout.ts";
 import type { NamingRules } from "./file-paths.ts";
 import {
+  bucketAddress,
   checkS3Options,
   customerKeyOf,
   openS3,
@@ -171,7 +172,38 @@ class S3Store implements FileStore {
     }
   }
 
+  async list({ prefix: Prefix, name: StartAfter }: OutputFile): Promise<string[]> {
+    const { sdk, client, request, Bucket } = this.#s3;
+    const names: string[] = [];
+    try {
+      for await (const page of sdk.paginateListObjectsV2({ client }, { Bucket, Prefix, StartAfter }, request))
+        names.push(...(page.Contents ?? []).map(({ Key = "" }) => Key));
+    } catch (error) {
+      // A key may be limited to writing, and directory buckets refuse such a listing.
+      if (![400, 403, 404, 501].includes(statusOf(error))) throw s3Error(`list ${this.root}${Prefix}`, error);
+    }
+    return names;
+  }
+
+  /** Throws if an s3-source would send the file's records back to their topic. */
+  async #checkNotFed({ name, topic }: OutputFile): Promise<void> {
+    const fill = (text: string): string => text.replace(/\$\{table\}$/, topic);
+    const isFed = (await this.#context.feeds()).some(
+      (feed) =>
+        feed.server === bucketAddress(this.#context.options) &&
+        fill(feed.topic) === topic &&
+        name.startsWith(feed.topic === topic ? feed.table : `${fill(feed.table)}/`),
+    );
+    if (!isFed) return;
+    throw new ConfigError(
+      `An s3-source would read ${this.root}${name} back into ${topic}, so its records would repeat without ` +
+        "end. Stop that source or give it another topic, or change topics.dir.",
+      "topics.dir",
+    );
+  }
+
   async write(file: OutputFile, content: Uint8Array, mayReplace: boolean): Promise<boolean> {
+    await this.#checkNotFed(file);
     const { options: given, connector } = this.#context;
     const { name, firstOffset: startOffset, lastOffset: endOffset, recordCount } = file;
     const tags = [...Object.entries({ startOffset, endOffset, recordCount }), ...extraTagsOf(given)];

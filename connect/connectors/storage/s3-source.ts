@@ -1,6 +1,7 @@
 // adapter: s3-source, which turns the lines or Avro records of the objects in S3 into records.
 // read-objects.ts explains its offset, in which an Avro record counts as a line.
 import type { Readable } from "node:stream";
+import { isDeepStrictEqual } from "node:util";
 import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { quoted } from "../../data/quoted.ts";
@@ -24,10 +25,11 @@ import {
   visit,
 } from "./read-objects.ts";
 import { S3Bucket } from "./s3-bucket.ts";
-import { checkS3Options, openS3, s3Error, s3Options } from "./s3-client.ts";
+import { bucketAddress, checkS3Options, openS3, s3Error, s3Options } from "./s3-client.ts";
 
 const anyFolders = ignored("All objects are read, whatever their folders are called.");
 const ownBatches = ignored("One task streams the objects one after the other.");
+const hidesLoop = "If it is set, s3-sink does not check whether this source feeds it.";
 
 const options = {
   ...s3Options,
@@ -40,6 +42,8 @@ const options = {
     "Pairs of TOPIC:REGEX that route objects by their whole key. Others are skipped.",
     [],
   ),
+  transforms: list(`Names of the transforms, in order. ${hidesLoop}`, []),
+  "producer.override.bootstrap.servers": list(`Another cluster to write to. ${hidesLoop}`, []),
   "file.delim": text("s3-sink's file.delim, used to recognize and skip its key and header files.", "+"),
   "format.class": text("JsonFormat or StringFormat for lines, or AvroFormat.", "JsonFormat"),
   "file.encoding": charset("The encoding of objects without a byte order mark. By default, UTF-8."),
@@ -96,6 +100,9 @@ function routesOf(given: Options): ((key: string) => string | null) | null {
   return given.topic ? () => given.topic : null;
 }
 
+/** Where Hadoop, Spark and Hive keep files until they copy them to their final keys. */
+const stagingFolder = /(?:^|\/)(_temporary(?=\/)|\.spark-staging|\.hive-staging)[^/]*\//;
+
 /** Throws ConfigError. */
 function selectionOf(given: Options): Selection {
   checkS3Options(given);
@@ -120,7 +127,12 @@ function selectionOf(given: Options): Selection {
       `${quoted(key)} is not in a folder that can name a topic. Set topic or topic.regex.list.`,
     );
   };
-  const isWanted = (key: string): boolean => !keysOrHeaders.test(key) && routed?.(key) !== null;
+  const isStaged = (key: string): boolean => {
+    const name = stagingFolder.exec(key.slice(prefix.length))?.[1];
+    return name !== undefined && !given["topic.regex.list"].some((route) => route.includes(name));
+  };
+  const isWanted = (key: string): boolean =>
+    !keysOrHeaders.test(key) && !isStaged(key) && routed?.(key) !== null;
   return {
     prefix,
     isJson: format.toLowerCase() === "json",
@@ -227,9 +239,43 @@ async function startingOffset(
   return fromNameOffset(offset.object, offset.lines ?? 0, last, bucket.nowMs);
 }
 
+/** Other settings select other objects, so they are counted anew. Throws if that would skip old ones. */
+async function withSelection(
+  { options: given }: Context,
+  bucket: S3Bucket,
+  { prefix, isWanted }: Selection,
+  offset: ObjectOffset,
+): Promise<ObjectOffset> {
+  const selected = { routes: given["topic.regex.list"], since: given["file.discovery.starting.timestamp"] };
+  if (isDeepStrictEqual(offset.selected, selected)) return offset;
+  const { count: _count, sweep, ...rest } = offset;
+  const passedMs = sweep?.horizon ?? offset.before ?? 0;
+  const oldRoutes = offset.selected?.routes ?? [];
+  const routed = oldRoutes.length > 0 ? routesOf({ ...given, "topic.regex.list": [...oldRoutes] }) : null;
+  for await (const { key, modifiedMs } of routed === null ? [] : bucket.objects(prefix, undefined)) {
+    if (modifiedMs < selected.since || modifiedMs >= passedMs || !isWanted(key) || routed?.(key)) continue;
+    throw new ConfigError(
+      `The changed topic.regex.list selects objects, such as ${quoted(key)}, whose time the connector has ` +
+        "passed. To read them, undo the change and create another connector for them. To skip them, set " +
+        `file.discovery.starting.timestamp=${passedMs}.`,
+      "topic.regex.list",
+    );
+  }
+  if (sweep === undefined) return { ...rest, selected };
+  const { counts: _counts, ...uncounted } = sweep;
+  return { ...rest, selected, sweep: uncounted };
+}
+
 /** What an offset remembers besides its watermark. */
-const listsOf = ({ recent = {}, uploads = {}, sweep, reading, object, count }: ObjectOffset): string =>
-  JSON.stringify([recent, uploads, sweep, reading, object, count]);
+const listsOf = ({
+  recent = {},
+  uploads = {},
+  sweep,
+  reading,
+  object,
+  count,
+  selected,
+}: ObjectOffset): string => JSON.stringify([recent, uploads, sweep, reading, object, count, selected]);
 
 /** Yields the unread objects in the rest of the listing, and returns the offset after them. */
 async function* finishSweep(
@@ -277,11 +323,20 @@ export const s3Source: Source = source({
   partitions: (context) => [
     { bucket: context.options["s3.bucket.name"], folder: context.options["topics.dir"] },
   ],
+  feed(given) {
+    const reroutes = ["transforms", "topic.regex.list", "producer.override.bootstrap.servers"] as const;
+    if (reroutes.some((option) => given[option].length > 0)) return null;
+    const server = bucketAddress(given);
+    const folder = given["topics.dir"];
+    if (given.topic) return { server, table: folder, topic: given.topic };
+    return { server, table: `${folder.replace(/[^/]$/, "$&/")}\${table}`, topic: `\${table}` };
+  },
   async *read(context) {
     const selection = selectionOf(context.options);
     using s3 = await openS3(context.options, context.signal);
     const bucket = new S3Bucket(s3);
-    let offset = yield* readObject(context, bucket, selection, await startingOffset(context, bucket));
+    let offset = await withSelection(context, bucket, selection, await startingOffset(context, bucket));
+    offset = yield* readObject(context, bucket, selection, offset);
     if (offset.sweep !== undefined) offset = yield* finishSweep(context, bucket, selection, offset);
     offset = await withSweep(context, bucket, selection.prefix, offset);
     yield* finishSweep(context, bucket, selection, offset);

@@ -5,8 +5,9 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { missingS3, type S3Server, startS3 } from "../../../test/connect/servers/s3.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
-import type { SourceOffset } from "../../connector.ts";
+import type { Sink, SourceOffset } from "../../connector.ts";
 import { Decimal, decimalSchema } from "../../data/schema.ts";
+import { configTexts, needOptions } from "../../options.ts";
 import { tryOut } from "../../try-out.ts";
 import { s3Sink } from "./s3-sink.ts";
 import { s3Source } from "./s3-source.ts";
@@ -79,6 +80,35 @@ describe("s3-sink", suite, () => {
     expect(await bucket.text(first)).toBe('{"id":1}\n{"id":2}\n');
     await bucket.write([{ id: 3 }], { "behavior.on.existing.files": "overwrite" });
     expect(await bucket.text(first)).toBe('{"id":3}\n');
+  });
+
+  it("stops instead of repeating the records of a later file", async () => {
+    const bucket = await openBucket();
+    await bucket.put("topics/t/partition=0/t+0+0000000001.json", "2\n");
+    await expect(bucket.write([1, 2])).rejects.toThrow("0001.json already exists with offsets");
+  });
+
+  it.for([
+    [{}, true],
+    [{ topic: "t", "topics.dir": "top" }, true],
+    [{ topic: "restored" }, false],
+    [{ "topics.dir": "topics/t" }, false],
+    [{ "s3.bucket.name": "other" }, false],
+    [{ transforms: "rename" }, false],
+  ] as const)("stops if an s3-source with %j feeds its topic: %s", async ([more, isLoop]) => {
+    const config = server.configFor("writer", await server.createBucket());
+    const feed = s3Source.definition.feed!(
+      needOptions(s3Source.options, configTexts({ ...config, ...more })),
+      {},
+    );
+    const { open } = s3Sink.definition;
+    const feeds = async () => (feed === null ? [] : [feed]);
+    const fed: Sink = { ...s3Sink, definition: { open: (context) => open!({ ...context, feeds }) } };
+    const writing = tryOut(fed, {
+      options: { ...config, "flush.size": 1 },
+      records: [{ topic: "t", value: 1 }],
+    });
+    await (isLoop ? expect(writing).rejects.toThrow("repeat without end") : writing);
   });
 
   it("lets only one of two sinks have a name that both want at once", async () => {
@@ -278,6 +308,40 @@ describe("s3-source", suite, () => {
       "file.encoding": "windows-1252",
     });
     expect(records).toMatchObject([{ topic: "logs", value: "Köln" }]);
+  });
+
+  it("stops for a new route that selects old objects, until it is undone or they are skipped", async () => {
+    const bucket = await openBucket();
+    await bucket.put("topics/a/1", "1");
+    await bucket.put("topics/b/1", "2");
+    const one = { ...settled, "topic.regex.list": "a:.*/a/.*" };
+    const two = { ...settled, "topic.regex.list": "a:.*/a/.*,b:.*/b/.*" };
+    const sinceMs = Date.now() + 1_000;
+    await bucket.put("topics/a/2", "3");
+    await expect.poll(() => Date.now(), { timeout: 10_000 }).toBeGreaterThan(sinceMs + 1_000);
+    const { values, offset } = await bucket.poll(one);
+    expect(values).toEqual([1, 3]);
+    await expect(bucket.poll(two)).rejects.toThrow(`file.discovery.starting.timestamp=${offset!.before}`);
+    expect((await bucket.poll(one)).values).toEqual([]);
+    await bucket.put("topics/b/2", "4");
+    const skipping = { ...two, "file.discovery.starting.timestamp": offset!.before };
+    expect((await bucket.poll(skipping)).values).toEqual([4]);
+    expect((await bucket.poll(two)).values).toEqual([]);
+  });
+
+  it("skips the staging folders of Spark, unless they are asked for", async () => {
+    const bucket = await openBucket();
+    await bucket.put("topics/t/_temporary/0/part-0.json", "1");
+    await bucket.put("topics/t/.spark-staging-1/part-0.json", "2");
+    await bucket.put("topics/t/_temporary_workers/part-0.json", "3");
+    expect((await bucket.poll()).values).toEqual([3]);
+    for (const more of [
+      { "topic.regex.list": "t:.*/_temporary/.*" },
+      { "topics.dir": "topics/t/_temporary" },
+    ]) {
+      bucket.resumeAt({});
+      expect((await bucket.poll(more)).values).toEqual([1]);
+    }
   });
 
   it("skips objects before file.discovery.starting.timestamp", async () => {

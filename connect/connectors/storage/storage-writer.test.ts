@@ -56,6 +56,7 @@ class World {
       stat: async (name) =>
         this.files.has(name) ? { size: this.files.get(name)!.length, writer: this.writerOfFiles } : null,
       read: async (name) => Buffer.from(this.files.get(name)!),
+      list: async ({ prefix }) => [...this.files.keys()].filter((name) => name.startsWith(prefix)),
       write: async ({ name }, content, mayReplace) => {
         if (!mayReplace && this.files.has(name)) return false;
         // The worse kind of failure: the file is stored, and the response is lost.
@@ -354,6 +355,27 @@ it("keeps other files after its offset was reset to one above zero, unless told 
   world.start({ "flush.size": 3, "behavior.on.existing.files": "overwrite" });
   await world.write(range(2, 5));
   expect(Object.values(world.ids).flat()).toEqual([0, 1, 2, 3, 4]);
+});
+
+it.for([
+  [false, 1, 2],
+  [true, 0, 4],
+  [true, 3, 1],
+] as const)("repeats no record under a free name after a reset (%#)", async ([hasLast, offset, size]) => {
+  const world = new World();
+  world.start({ "flush.size": 2 }, hasLast);
+  await world.write(range(0, 4));
+  world.committed[0] = { offset, note: "" };
+  for (const _attempt of [1, 2]) {
+    world.start({ "flush.size": size }, hasLast);
+    await expect(world.write(range(offset, 4))).rejects.toThrow("already exists with offsets of");
+    world.commit();
+  }
+  // The same files may be written again.
+  world.committed[0] = { offset: 0, note: "" };
+  world.start({ "flush.size": 2 }, hasLast);
+  await world.write(range(0, 6));
+  expect(Object.values(world.ids).flat()).toEqual([0, 1, 2, 3, 4, 5]);
 });
 
 it("keeps a file that appears between its claim and its upload, also after a restart", async () => {

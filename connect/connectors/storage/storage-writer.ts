@@ -21,18 +21,30 @@ export interface FileStore extends Disposable {
   /** Null if there is no such file. */
   stat(name: string): Promise<StoredFile | null>;
   read(name: string): Promise<Uint8Array>;
+  /** The names that start with the file's prefix, or at least those that sort after its name. */
+  list(file: OutputFile): Promise<string[]>;
   /** Readers never see a part of the file. Returns false if it exists and may not be replaced. */
   write(file: OutputFile, content: Uint8Array, mayReplace: boolean): Promise<boolean>;
+}
+
+/** A file in the store, with the offsets that its name shows. */
+interface ListedFile {
+  readonly name: string;
+  readonly first: number;
+  readonly last: number;
 }
 
 interface Partition {
   readonly topic: string;
   readonly partition: number;
   readonly rounds: FileRounds<Rows>;
+  /** The files that were ahead of the first one written to a folder, by prefix and extension. */
+  readonly ahead: Map<string, ListedFile[]>;
 }
 
 const partitionsAtOnce = 4;
 const filesAtOnce = 4;
+const listingsMax = 1_000;
 
 const keyOf = (topic: string, partition: number): string => `${topic}-${partition}`;
 
@@ -55,7 +67,7 @@ export class StorageWriter implements SinkWriter {
     let found = this.#partitions.get(keyOf(topic, partition));
     if (found === undefined) {
       const rounds = new FileRounds<Rows>(this.#layout.rules, note ?? this.#context.noteOf(topic, partition));
-      found = { topic, partition, rounds };
+      found = { topic, partition, rounds, ahead: new Map() };
       this.#partitions.set(keyOf(topic, partition), found);
     }
     return found;
@@ -157,7 +169,7 @@ export class StorageWriter implements SinkWriter {
     });
   }
 
-  /** Throws if a new round would replace a file that holds other records. */
+  /** Throws if a new round would replace a file that holds other records, or repeat those of a file. */
   async #claim(owner: Partition): Promise<void> {
     const { rounds } = owner;
     const isChecked = this.#context.options["behavior.on.existing.files"] === "fail";
@@ -165,15 +177,37 @@ export class StorageWriter implements SinkWriter {
       let isAnyTaken = false;
       await this.#forEachFile(owner, round, async (file) => {
         const stored = isChecked ? await this.#store.stat(file.name) : null;
+        if (isChecked && !rounds.followsUnnotedFiles) await this.#checkOverlap(owner, file);
         if (stored === null) return;
         isAnyTaken = true;
         // A recreated topic starts at zero.
         if (rounds.followsUnnotedFiles && round.firstOffset > 0) round.isReplay = true;
-        else if (!(await this.#isIdentical(file, stored))) throw this.#conflict(file, stored);
+        else if (!(await this.#isIdentical(file, stored))) throw this.#conflict(file.name);
       });
       round.isClaimed = true;
       rounds.followsUnnotedFiles &&= isAnyTaken && round.firstOffset > 0;
     }
+  }
+
+  /** After a reset, files can begin and end at other offsets, and so repeat records under free names. */
+  async #checkOverlap({ ahead }: Partition, file: OutputFile): Promise<void> {
+    const { prefix, extension, firstOffset, lastOffset } = file;
+    let listed = ahead.get(prefix + extension);
+    if (listed === undefined) {
+      const delimiter = RegExp.escape(this.#context.options["file.delim"]);
+      const pattern = new RegExp(`^(\\d+)(?:${delimiter}(\\d+))?${RegExp.escape(extension)}$`);
+      // Without a delimiter, a name does not show its offsets.
+      listed = (delimiter === "" ? [] : await this.#store.list(file)).flatMap((name) => {
+        const [, first, last = first] = pattern.exec(name.slice(prefix.length)) ?? [];
+        return Number(last) >= firstOffset ? { name, first: Number(first), last: Number(last) } : [];
+      });
+      if (ahead.size >= listingsMax) ahead.clear();
+      ahead.set(prefix + extension, listed);
+    }
+    const other = listed.find(
+      ({ name, first, last }) => first <= lastOffset && last >= firstOffset && name !== file.name,
+    );
+    if (other !== undefined) throw this.#conflict(other.name, `with offsets of ${file.name}`);
   }
 
   /** Another connector may have taken the name since it was claimed. */
@@ -188,7 +222,7 @@ export class StorageWriter implements SinkWriter {
     // Withdraws the note, or the next task would take the file for its own unfinished work.
     round.isClaimed = false;
     await commit();
-    throw this.#conflict(file, stored);
+    throw this.#conflict(file.name, stored === null ? "and the connector may not read it" : undefined);
   }
 
   async #isIdentical(file: OutputFile, { size }: StoredFile): Promise<boolean> {
@@ -196,8 +230,7 @@ export class StorageWriter implements SinkWriter {
     return content.length === size && Buffer.compare(content, await this.#store.read(file.name)) === 0;
   }
 
-  #conflict({ name }: OutputFile, stored: StoredFile | null): ConfigError {
-    const how = stored === null ? "and the connector may not read it" : "with different content";
+  #conflict(name: string, how = "with different content"): ConfigError {
     return new ConfigError(
       `${this.#store.root}${name} already exists ${how}. The topic may have been recreated or the offsets ` +
         "reset, or another connector writes there. Move or delete the old files, or change topics.dir. " +

@@ -121,7 +121,7 @@ describe("S3", { timeout: 30_000 }, () => {
 
   it("is written without conditional writes only if the connector may look for the file", async () => {
     const statuses = [404, 501, 200, 403, 501];
-    await using server = await serve(() => [statuses.shift()!]);
+    await using server = await serve((method) => [method === "GET" ? 403 : statuses.shift()!]);
     await write(server.url);
     await expect(write(server.url)).rejects.toThrow("Grant s3:GetObject");
   });

@@ -136,6 +136,19 @@ export class WebHdfsStore implements FileStore {
     }
   }
 
+  async list({ prefix }: OutputFile): Promise<string[]> {
+    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    try {
+      const { body } = await this.#call("GET", this.#pathOf(folder), { op: "LISTSTATUS" });
+      const found = jsonOf<{ FileStatuses: { FileStatus: { pathSuffix: string }[] } }>(body).FileStatuses;
+      const names = (found?.FileStatus ?? []).map(({ pathSuffix }) => folder + pathSuffix);
+      return names.filter((name) => name.startsWith(prefix));
+    } catch (error) {
+      if (error instanceof HdfsError && error.exception === "FileNotFoundException") return [];
+      throw described(`list ${this.#pathOf(folder)}`, error);
+    }
+  }
+
   async read(name: string): Promise<Uint8Array> {
     const path = this.#pathOf(name);
     try {
