@@ -29,18 +29,18 @@ function numberOf({ value, schema }: Data): number | Decimal {
   if (value instanceof Uint8Array && schema?.name === debezium.bits.name) {
     return new Decimal(BigInt(`0b${bitsText(value, 1)}`), 0);
   }
-  const decimal = decimalOf(value, schema) ?? variableScaleJson(value);
+  const decimal = decimalOf(value, schema) ?? bareVariableScale(value);
   if (decimal === null) throw new DataError(`expected a number, found ${kindOf(value)}`);
   return decimal;
 }
 
-/** Debezium's VariableScaleDecimal, as JSON without a schema has it. */
-function variableScaleJson(json: unknown): Decimal | null {
-  if (!isObject(json) || Object.keys(json).length !== 2) return null;
-  const { scale, value } = json;
-  if (!Number.isInteger(scale) || Math.abs(scale as number) > 16_383 || typeof value !== "string")
-    return null;
-  return Decimal.fromBytes(fromBase64(value), scale as number);
+/** Debezium's VariableScaleDecimal, without its schema, as JSON and Protobuf have it. */
+function bareVariableScale(struct: unknown): Decimal | null {
+  if (!isObject(struct) || Object.keys(struct).length !== 2) return null;
+  const { scale, value } = struct;
+  if (!Number.isInteger(scale) || Math.abs(scale as number) > 16_383) return null;
+  const bytes = typeof value === "string" ? fromBase64(value) : value;
+  return bytes instanceof Uint8Array ? Decimal.fromBytes(bytes, scale as number) : null;
 }
 
 const shown = (number: number | Decimal): string => quoted(String(number)).slice(1, -1);

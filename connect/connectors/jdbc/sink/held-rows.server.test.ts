@@ -68,6 +68,40 @@ function cascades(sink: SinkFixture): void {
     await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
     expect([open.rejected, (await sink.rows()).length]).toEqual([{}, 3]);
   });
+
+  it("stops rather than cascade to the children of a parent that was added again", async () => {
+    await sink.db.sql(filled("ON DELETE CASCADE"));
+    await using open = await sink.open({ ...brief, "insert.mode": "insert" });
+    await open.writer.write(recordsOf([child(1, null), child(3, { p: 1 }), parent(1, null), parent(1)]));
+    await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
+    expect(await sink.rows("SELECT id FROM t ORDER BY 1")).toEqual(["2", "3"]);
+  });
+
+  it("stops rather than cascade while the parent may come back in its paused partition", async () => {
+    await sink.db.sql(filled("ON DELETE CASCADE"));
+    await using open = await sink.open({ ...brief, "constraint.wait.records": 1 });
+    await open.writer.write(recordsOf([child(3, { p: 1 }), parent(1, null)]));
+    await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
+  });
+
+  it("cascades from a parent that was added again if no topic feeds its children", async () => {
+    await sink.db.sql(filled("ON DELETE CASCADE"));
+    await using open = await sink.open({ ...brief, "insert.mode": "insert" });
+    for (const topic of ["p", "other"]) await open.writer.startOf!(topic, 0);
+    await open.writer.write(recordsOf([parent(1, null), parent(1)]));
+    await settled(open);
+    expect(await sink.rows()).toEqual(["2|2|6"]);
+  });
+
+  it.each(["t", "routed"])("stops for a truncation after a restart, with the topic %s", async (topic) => {
+    await sink.db.sql(filled("ON DELETE CASCADE"));
+    await using open = await sink.open({ ...brief, "unwrap.change.events": true, "truncate.enabled": true });
+    await open.writer.startOf?.(topic, 0);
+    const origin = { topic: topic === "t" ? "p" : "parents", partition: 0, offset: 0 };
+    await open.writer.write(recordsOf([{ topic: "p", origin, value: { op: "t", source: {} } }]));
+    await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
+    expect(await sink.rows()).toHaveLength(2);
+  });
 }
 
 function conflicts(sink: SinkFixture): void {

@@ -69,6 +69,8 @@ export function supersede(earlier: Row | null, row: Row, dialect: Dialect): Row 
   return { ...row, cells: new Map([...row.cells, ...defaults]) };
 }
 
+const isWrite = ({ change }: Row): boolean => !["delete", "truncate"].includes(change.operation);
+
 interface Held {
   readonly row: Row;
   readonly lane: string;
@@ -83,6 +85,7 @@ export class HeldRows {
   readonly #held = new Map<SinkRecord, Held>();
   #partitions = new Map<string, SinkRecord[]>();
   #lanes = new Map<string, Conflict>();
+  #lastOfKey: Map<string, Row> | null = null;
 
   get records(): SinkRecord[] {
     return [...this.#held.keys()];
@@ -94,8 +97,14 @@ export class HeldRows {
 
   /** Whether a row waits to be inserted into the table, or updated in it. */
   writesTo(table: string): boolean {
-    const isWrite = ({ change }: Row): boolean => !["delete", "truncate"].includes(change.operation);
     return this.#held.values().some(({ row }) => bareName(row.table.name) === table && isWrite(row));
+  }
+
+  /** Whether the last held row with the key of this delete writes it again. */
+  restores(deletion: Row): boolean {
+    this.#lastOfKey ??= new Map(this.#held.values().map(({ row }) => [keyLane(row), row]));
+    const last = this.#lastOfKey.get(keyLane(deletion));
+    return last !== undefined && isWrite(last);
   }
 
   /** The rows that must queue behind held ones. */
@@ -119,6 +128,7 @@ export class HeldRows {
       if (row === undefined) this.#held.delete(record);
       else this.#held.set(record, { row, lane: laneOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
     }
+    this.#lastOfKey = null;
     this.#partitions = Map.groupBy(this.#held.keys(), ({ origin }) => partitionLane(origin));
     this.#lanes = new Map([...this.#held.values()].map(({ lane, conflict }) => [lane, conflict]));
   }

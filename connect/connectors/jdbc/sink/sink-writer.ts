@@ -43,7 +43,7 @@ export class JdbcSinkWriter implements SinkWriter {
   /** A record that became a dead letter must not be written when its batch is retried. */
   readonly #rejected = new WeakSet<SinkRecord>();
   readonly #held = new HeldRows();
-  /** For each topic, the tables that this task has written its records to. */
+  /** For each assigned topic, the tables that this task has written its records to since it started. */
   readonly #targets = new Map<string, Set<string>>();
   /** Deletes that have waited in vain for their children, and tables that nothing seems to feed. */
   readonly #cascading = new WeakSet<SinkRecord>();
@@ -56,7 +56,6 @@ export class JdbcSinkWriter implements SinkWriter {
   readonly #laneOf: (row: Row) => string;
   #retryAtMs = 0;
   #writer: RowWriter | null = null;
-  readonly startOf?: (topic: string, partition: number) => Promise<number | null>;
 
   constructor(context: SinkContext, settings: SinkSettings, connect: () => Promise<Database>) {
     this.#context = context;
@@ -64,11 +63,13 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#connect = connect;
     this.#keepsOrder = settings["exactly.once"] || settings.mode === "insert" || settings["truncate.enabled"];
     this.#laneOf = this.#keepsOrder ? partitionOf : keyLane;
-    const offsets = settings["exactly.once"] ? new OffsetsTable(context.connector) : null;
-    this.#offsets = offsets;
-    if (offsets === null) return;
-    this.startOf = (topic, partition) =>
-      this.#connected(({ database }) => offsets.startOf(database, topic, partition));
+    this.#offsets = settings["exactly.once"] ? new OffsetsTable(context.connector) : null;
+  }
+
+  async startOf(topic: string, partition: number): Promise<number | null> {
+    if (!this.#targets.has(topic)) this.#targets.set(topic, new Set());
+    const offsets = this.#offsets;
+    return offsets && (await this.#connected(({ database }) => offsets.startOf(database, topic, partition)));
   }
 
   async open(): Promise<this> {
@@ -141,22 +142,30 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context.stalled(this.#held.reason);
   }
 
-  #feeds(table: string): boolean {
-    return this.#targets.values().some((tables) => tables.has(table));
+  /** A topic without records so far counts by its name, unless `sample` shows that records are rerouted. */
+  #mayFeed(table: string, sample: SinkRecord): boolean {
+    return this.#targets.entries().some(([topic, tables]) => {
+      if (tables.size > 0) return tables.has(table);
+      const name = `.${this.#settings.tableOf(topic).replace(/["`]/g, "").toLowerCase()}`;
+      return name.endsWith(`.${table}`) || name.includes("${source.") || sample.topic !== sample.origin.topic;
+    });
   }
 
   readonly #awaitsChildren = (record: SinkRecord, child: string): boolean =>
-    !this.#cascading.has(record) && (!this.#unfed.has(child) || this.#feeds(child));
+    !this.#cascading.has(record) && (!this.#unfed.has(child) || this.#mayFeed(child, record));
 
   /** Children that get no records are not fed from Kafka, or their source does not log its cascades. */
-  readonly #onCascade = ({ change }: Row, { message, awaits }: Cascade): void => {
+  readonly #onCascade = (row: Row, { message, awaits }: Cascade): void => {
+    const { record, operation } = row.change;
     const child = awaits[0]!;
-    // After a truncation, the children of a table that is fed are newer than it.
-    if (this.#held.writesTo(child) || (change.operation === "truncate" && this.#feeds(child))) {
+    // If the parent comes back, the children of a table that is fed may be newer than its deletion.
+    const isPaused = this.isFull(record.origin.topic, record.origin.partition);
+    const mayComeBack = operation === "truncate" || isPaused || this.#held.restores(row);
+    if (this.#held.writesTo(child) || (mayComeBack && this.#mayFeed(child, record))) {
       throw new ConfigError(`${message} that the source may still have. ${withoutKey}`);
     }
     this.#context.warn(`No records came for these rows within constraint.wait.ms, so ${message}.`);
-    this.#cascading.add(change.record);
+    this.#cascading.add(record);
     this.#unfed.add(child);
   };
 
