@@ -124,6 +124,18 @@ function testReplacedTables(create: Create, name: string): void {
     await untilEqual(async () => (await outcome()).includes("has been replaced"), true);
   });
 
+  it("names the offset that continues a table that was rebuilt just after an update", async () => {
+    await using db = await create(`${table}; ${insert("ab")}`);
+    const poller = new Poller(db, byId);
+    await poller.ids();
+    const table_mark = String(poller.offset.table_mark).replace(/^\S+/, "earlier");
+    poller.offset = { ...poller.offset, table_mark };
+    await db.sql(`UPDATE t SET note = 'changed'; ${insert("c")}`);
+    await expect(poller.ids()).rejects.toThrow("2 if the table was only rebuilt");
+    poller.offset = { incrementing: 2 };
+    expect(await poller.ids()).toEqual([3]);
+  });
+
   it("continues after DDL that comes with an update of the newest row, or widens a decimal", async () => {
     await using db = await create(
       `${table}; ALTER TABLE t ADD price DECIMAL(9, 2) DEFAULT 1.5; ${insert("ab")}`,
@@ -265,6 +277,25 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
         for (const more of [{ "table.whitelist": "public.t,old.t" }, { "schema.pattern": "%" }]) {
           expect(await new Poller(db, { ...byId, ...more }).partitions()).toHaveLength(2);
         }
+      });
+
+      it.for([
+        ["America/Lima", "TIMESTAMPTZ", "TIMESTAMP"],
+        ["Asia/Tokyo", "TIMESTAMP", "TIMESTAMPTZ"],
+      ] as const)("asks for db.timezone in %s when a %s becomes a %s", async ([zone, from, to]) => {
+        const inZone = (sql: string): string => `SET timezone = '${zone}'; ${sql}`;
+        await using db = await create(inZone(timed(from, ["2020-01-17 09:00"])));
+        await db.sql(`ALTER DATABASE ${db.name} SET timezone = '${zone}'`);
+        const guessing = new Poller(db, { ...byTime, "db.timezone": null });
+        const told = new Poller(db, { ...byTime, "db.timezone": zone });
+        expect([await guessing.ids(), await told.ids()]).toEqual([[1], [1]]);
+        await db.sql(
+          inZone(`ALTER TABLE t ALTER at TYPE ${to}; INSERT INTO t VALUES (2, '2020-01-17 09:01')`),
+        );
+        await expect(guessing.ids()).rejects.toThrow("Set db.timezone");
+        expect(await told.ids()).toEqual([2]);
+        told.offset = guessing.offset;
+        expect([await told.ids(), await told.ids()]).toEqual([[2], []]);
       });
 
       it("waits while the server's clocks are set back, unless db.timezone is set", async () => {

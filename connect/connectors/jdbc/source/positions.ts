@@ -19,6 +19,8 @@ export type TableOffset = {
   readonly timestamp_nanos?: number | null;
   /** Added to the instant, these give the column's wall-clock time. The Java connectors ignore them. */
   readonly zone_offset_seconds?: number | null;
+  /** Whether the column held instants. Stored only without `db.timezone`. The Java connectors ignore it. */
+  readonly has_zone?: boolean;
   /** See table-mark.ts. The Java connectors ignore it. */
   readonly table_mark?: string;
 };

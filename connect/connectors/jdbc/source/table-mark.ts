@@ -1,7 +1,7 @@
 // adapter: notices that a table's ids have restarted, so that an incrementing offset would skip rows.
 //
 // The offset carries a mark of the table's storage and its two newest rows. New storage alone proves nothing,
-// as after ALTER TABLE or a restore, and neither do changed rows. Both together mean another table.
+// as after ALTER TABLE or a restore, and neither do changed rows. Both together look like another table.
 import { crc32 } from "node:zlib";
 import { ConfigError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
@@ -48,8 +48,9 @@ export async function markOf(
       );
     if (stored === restartedMark || (storage !== origin.storage && (await isReplaced()))) {
       throw new ConfigError(
-        `${plan.name} has been replaced, or its ids have restarted, so the offset ${last} would skip rows. ` +
-          'Stop the connector, and set the offset to {"incrementing": ID}, with the id after which to read.',
+        `It seems that ${plan.name} has been replaced, or its ids have restarted, so the offset ${last} ` +
+          'would skip rows. Stop the connector, and set the offset to {"incrementing": ID}, with the id ' +
+          `after which to read: ${last} if the table was only rebuilt after its newest rows changed.`,
       );
     }
     const isBelow = highest === null || highest < last;

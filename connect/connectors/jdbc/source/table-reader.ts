@@ -110,10 +110,13 @@ export class TableReader {
   /** `isDerived`: working it out again later could give another position, so it must be stored. */
   async #start(time: DatabaseTime | null): Promise<{ start: Position; isDerived: boolean }> {
     const { offset, options } = this.#context;
-    const [earlier, later] = positionsOf(offset, this.#zone);
+    // The stored instant needs no zone if the column has become one of instants.
+    const stored = this.#holdsInstants ? { ...offset, zone_offset_seconds: null } : offset;
+    const [earlier, later] = positionsOf(stored, this.#zone);
     if (time === null) {
       return { start: { time: null, id: earlier.id ?? options["incrementing.initial"] }, isDerived: false };
     }
+    if (offset.has_zone === !this.#holdsInstants) return { start: this.#converted(time), isDerived: true };
     if (later !== undefined) {
       // The offset was that of a row. When in doubt, prefer duplicates to skipped rows.
       const hasRow = async (at: Position): Promise<boolean> =>
@@ -129,6 +132,21 @@ export class TableReader {
     // As in the Java connectors, rows at exactly that time are read only if there is an incrementing column.
     const instant = BigInt(initial) * 1_000n - (this.#plan.idColumn === null ? 0n : 1n);
     return { start: { time: this.#zone?.toWallClock(instant) ?? instant, id: null }, isDerived: false };
+  }
+
+  /** The offset's position after the column has gained or lost its zone. Throws ConfigError. */
+  #converted({ zoneOffset }: DatabaseTime): Position {
+    const [{ time, id }] = positionsOf(this.#context.offset, null);
+    const zone = this.#context.options["db.timezone"];
+    if (time === null) return { time, id };
+    if (zone !== null)
+      return { time: this.#holdsInstants ? zone.toInstant(time) : zone.toWallClock(time), id };
+    if (this.#holdsInstants ? zoneOffset <= 0n : zoneOffset >= 0n) return { time, id };
+    throw new ConfigError(
+      `The timestamp column of ${this.#plan.name} has ${this.#holdsInstants ? "gained" : "lost"} its time ` +
+        "zone, so the offset may skip rows. Set db.timezone to the zone in which its times were converted.",
+      "db.timezone",
+    );
   }
 
   /** Many writers leave out the fraction of a second, whatever the column could hold. */
@@ -197,7 +215,12 @@ export class TableReader {
   }
 
   #offsetAt(position: Position): TableOffset {
-    return { ...offsetOf(position, this.#zone), ...(this.#mark && { table_mark: this.#mark }) };
+    const notesZone = position.time !== null && this.#context.options["db.timezone"] === null;
+    return {
+      ...offsetOf(position, this.#zone),
+      ...(notesZone && { has_zone: this.#holdsInstants }),
+      ...(this.#mark && { table_mark: this.#mark }),
+    };
   }
 
   /** With `looksAhead`, each page is first read with uncommitted rows, and ends before the first of those. */
