@@ -26,24 +26,55 @@ export interface Operation {
   readonly versionSource: "offset" | "header" | "timestamp";
   /** A document with the same version is not replaced. */
   readonly isStrict?: boolean;
+  /** A field for which the record has only a placeholder, so that the document must exist already. */
+  readonly lacks: string | undefined;
 }
 
 export function ignoresKey({ topic }: SinkRecord, options: ElasticsearchOptions): boolean {
   return options["key.ignore"] || options["topic.key.ignore"].includes(topic);
 }
 
-/** Throws DataError. */
-export function operationOf(record: SinkRecord, options: ElasticsearchOptions): Operation {
+export function lackingError({ record, lacks }: Pick<Operation, "record" | "lacks">, remedy: string): Error {
+  return new ConfigError(
+    `the record ${record.id} has only the placeholder of an unchanged TOAST value for ${quoted(lacks!)}. ` +
+      `To continue, ${remedy}, or set unavailable.value.on.insert=omit. REPLICA IDENTITY FULL on the ` +
+      "source table prevents this",
+  );
+}
+
+/** Throws DataError or ConfigError. */
+export function operationOf(
+  record: SinkRecord,
+  options: ElasticsearchOptions,
+  isPlaceholder: (value: unknown) => boolean,
+): Operation {
   const { value, origin } = record;
   const usesKey = record.key !== null && !ignoresKey(record, options);
   const id = usesKey ? idOf(record) : `${origin.topic}+${origin.partition}+${origin.offset}`;
   const index = options["index.name"].replaceAll("${topic}", () => record.topic.toLowerCase());
   const action = value === null ? "delete" : options["write.method"] === "upsert" ? "update" : "index";
-  const document = value === null ? null : jsonFormText(value, record.valueSchema);
+  // A document without a key is a copy of one record, and replaces no value.
+  const fields = usesKey && isObject(value) ? Object.entries(value) : [];
+  const unavailable = fields.find(([, item]) => isPlaceholder(item))?.[0];
+  const lacks = options["unavailable.value.on.insert"] === "fail" ? unavailable : undefined;
+  if (lacks !== undefined && action === "index")
+    throw lackingError({ record, lacks }, "set write.method=upsert");
+  const known =
+    unavailable === undefined ? value : Object.fromEntries(fields.filter(([, item]) => !isPlaceholder(item)));
+  const document = value === null ? null : jsonFormText(known, record.valueSchema);
   if (document?.startsWith("{") === false)
     throw new DataError(`a document must be an object, not ${kindOf(value)}`);
   if (action === "update") refuseLongDecimals(parseJson(document!), "");
-  const operation = { record, action, index, id, document, version: null, versionSource: "offset" } as const;
+  const operation = {
+    record,
+    action,
+    index,
+    id,
+    document,
+    lacks,
+    version: null,
+    versionSource: "offset",
+  } as const;
   if (!usesKey) {
     // It falls with time, so a replay passes, but a later record at the same offset is refused.
     const msLeft = BigInt(Math.max(1, timestampMaxMs - Math.max(0, record.timestamp ?? 0)));
@@ -83,12 +114,13 @@ function refuseLongDecimals(json: unknown, path: string): void {
     refuseLongDecimals(item, path === "" ? name : `${path}.${name}`);
 }
 
-export function bulkLines({ action, index, id, document, version, isStrict }: Operation): string {
+export function bulkLines({ action, index, id, document, version, isStrict, lacks }: Operation): string {
   const type = isStrict ? "external" : "external_gte";
   const versioning = version === null || action === "update" ? {} : { version, version_type: type };
   const head = `${jsonFormText({ [action]: { _index: index, _id: id, ...versioning } })}\n`;
   if (document === null) return action === "update" ? `${head}{"doc":{}}\n` : head;
-  return action === "update" ? `${head}{"doc":${document},"doc_as_upsert":true}\n` : `${head}${document}\n`;
+  if (action !== "update") return `${head}${document}\n`;
+  return `${head}{"doc":${document},"doc_as_upsert":${lacks === undefined}}\n`;
 }
 
 export interface BulkError {
@@ -135,7 +167,7 @@ function checkSameRecord({ id, version, versionSource }: Operation, current: num
 
 /** Throws ConfigError. */
 export function outcomeOf(operation: Operation, { status, error, _version }: BulkItem): Outcome {
-  if (error?.type === "document_missing_exception" && operation.document === null) return { kind: "missing" };
+  if (error?.type === "document_missing_exception") return { kind: "missing" };
   checkSameRecord(operation, _version ?? 0);
   const isGone =
     operation.action === "delete" && (error === undefined || error.type === "index_not_found_exception");

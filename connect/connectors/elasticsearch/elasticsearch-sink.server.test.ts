@@ -84,6 +84,25 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     expect(await documents("merged")).toEqual({ 1: { a: 1, b: 2 } });
   });
 
+  it("never replaces a value with the placeholder of an unchanged TOAST value", async () => {
+    const update = { key: "1", value: { n: 1, text: "__debezium_unavailable_value" } };
+    const upsert = { ...lenient, "write.method": "upsert" };
+    await write("toast", [{ key: "1", value: { n: 0, text: "long" } }]);
+    await expect(write("toast", [update], lenient)).rejects.toThrow(/"text".*write.method=upsert/);
+    const fields = [
+      { field: "n", schema: { type: "int32" } },
+      { field: "text", schema: { type: "string", default: "" } },
+    ] as const;
+    await write("toast", [update, { ...update, valueSchema: { type: "struct", fields } }], upsert);
+    const orphan = { ...update, key: "2" };
+    await write("toast", [orphan, { key: "2", value: null }], upsert);
+    await expect(write("toast", [orphan], upsert)).rejects.toThrow("unavailable.value.on.insert=omit");
+    await write("toast", [orphan], { ...upsert, "unavailable.value.on.insert": "omit" });
+    expect(await documents("toast")).toEqual({ 1: { n: 1, text: "long" }, 2: { n: 1 } });
+    await write("toast-log", [update], { "key.ignore": true });
+    expect(Object.values(await documents("toast-log"))).toEqual([update.value]);
+  });
+
   it("applies a tombstone between two upserts again when they are replayed", async () => {
     const records = [{ old: 1 }, null, { new: 2 }].map((value) => ({ key: "1", value }));
     for (let pass = 0; pass < 2; pass++) {

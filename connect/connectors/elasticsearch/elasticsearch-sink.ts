@@ -4,7 +4,7 @@
 // task has taken over the partition, or the offsets have restarted (a replay, a recreated topic, a key
 // that moved to another partition). Only the partition's owner can commit, so a commit tells the two apart.
 // The owner then writes the document under the version that it already has.
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { ConfigError, DataError, fullMessage, retriable } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
@@ -16,10 +16,12 @@ import {
   send,
   shownUrl,
 } from "../http/request.ts";
+import { placeholderTest } from "../jdbc/sink/toast-placeholder.ts";
 import {
   type BulkItem,
   bulkLines,
   ignoresKey,
+  lackingError,
   type Operation,
   type Outcome,
   operationOf,
@@ -62,12 +64,18 @@ function* inBulks(operations: readonly Operation[], options: ElasticsearchOption
   if (bulk.length > 0) yield bulk;
 }
 
+const placeholderTestOf = (options: ElasticsearchOptions): ((value: unknown) => boolean) =>
+  placeholderTest(options["unavailable.value.placeholder"], (bytes) =>
+    createHash("md5").update(bytes).digest(),
+  );
+
 const partitionName = ({ topic, partition }: { topic: string; partition: number }): string =>
   `${topic}-${partition}`;
 
 class ElasticsearchWriter implements SinkWriter {
   readonly #context: SinkContext<ElasticsearchOptions>;
   readonly #servers: readonly HttpRequest[];
+  readonly #isPlaceholder: (value: unknown) => boolean;
   #server = 0;
   /** Where each partition continues in the write that is in progress, also if the write is retried. */
   readonly #writing = new Map<string, number>();
@@ -79,6 +87,7 @@ class ElasticsearchWriter implements SinkWriter {
   constructor(context: SinkContext<ElasticsearchOptions>) {
     this.#context = context;
     this.#servers = serversOf(context.options, context.signal);
+    this.#isPlaceholder = placeholderTestOf(context.options);
   }
 
   startOf(topic: string): null {
@@ -172,7 +181,7 @@ class ElasticsearchWriter implements SinkWriter {
       }
     }
     try {
-      return operationOf(record, options);
+      return operationOf(record, options, this.#isPlaceholder);
     } catch (error) {
       if (!(error instanceof DataError)) throw error;
       if (options["drop.invalid.message"]) warn(`dropped a record of ${record.topic}: ${error.message}`);
@@ -188,16 +197,21 @@ class ElasticsearchWriter implements SinkWriter {
     const { options, reject, warn } = this.#context;
     const outcomes = await this.#outcomesOf(bulk);
     const outdated = new Map<string, Operation>();
+    // A replayed update finds no document if the deletion that follows it was written too.
+    const missing = new Map<string, Operation>();
     for (const [at, outcome] of outcomes.entries()) {
       const operation = bulk[at]!;
       const name = `${operation.index}/${operation.id}`;
-      if (outcome.kind === "stored" || outcome.kind === "missing") outdated.delete(name);
+      if (outcome.kind === "stored") for (const unsettled of [outdated, missing]) unsettled.delete(name);
+      else if (outcome.kind === "missing") missing.set(name, operation);
       else if (outcome.kind === "outdated") outdated.set(name, { ...operation, version: outcome.current });
       else if (options["behavior.on.malformed.documents"] === "fail")
         await reject(operation.record, outcome.reason);
       else if (options["behavior.on.malformed.documents"] === "warn")
         warn(`skipped ${operation.record.id}: ${outcome.reason}`);
     }
+    const [lacking] = missing.values();
+    if (lacking !== undefined) throw lackingError(lacking, `add the document ${lacking.index}/${lacking.id}`);
     return [...outdated.values()];
   }
 
@@ -263,7 +277,7 @@ export const elasticsearchSink: Sink = sink({
     records.map((record) => {
       if (record.value === null && options["behavior.on.null.values"] !== "delete") return "nothing";
       try {
-        const { action, index, id, document } = operationOf(record, options);
+        const { action, index, id, document } = operationOf(record, options, placeholderTestOf(options));
         return `${action} ${index}/${id}  ${document ?? ""}`.trimEnd();
       } catch (error) {
         return `nothing: ${fullMessage(error)}`;

@@ -47,6 +47,16 @@ export const elasticsearchOptions = {
     "fail",
   ),
   "drop.invalid.message": flag("Skip records that cannot become a document, such as plain text.", false),
+  "unavailable.value.placeholder": text(
+    "Debezium's marker for an unchanged TOAST value. Upserts leave such a field alone.",
+    "__debezium_unavailable_value",
+    { importance: "LOW" },
+  ),
+  "unavailable.value.on.insert": oneOf(
+    "If a new or replaced document has that marker: fail the task, or omit the field.",
+    ["fail", "omit"],
+    "fail",
+  ),
   "external.version.header": text(
     "A header that holds the document's version. Older versions are skipped.",
     null,
