@@ -223,7 +223,7 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     async (reply) => {
       await using other = await startHttp(() => reply);
       const more = { ...lenient, "connection.url": other.url };
-      await expect(write("a", [{ key: "1", value: { a: 1 } }], more)).rejects.toThrow(`${other.url}/_bulk`);
+      await expect(write("a", [{ key: "1", value: { a: 1 } }], more)).rejects.toThrow(`${other.url}/...`);
     },
   );
 });
