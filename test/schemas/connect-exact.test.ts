@@ -1,4 +1,4 @@
-// test: the registry converters stop where a schema would drop, round or mislabel a value, and only there.
+// test: the registry converters neither drop, round nor mislabel a value, and stop only if they must.
 import { expect, it } from "vitest";
 import { createConverter } from "../../connect/data/converters.ts";
 import { jsonFormText } from "../../connect/data/json-form.ts";
@@ -65,7 +65,7 @@ it("a JSON number that a double would round stops a sink", async () => {
   }
 });
 
-it("a source registers no Protobuf schema that gives a field another number", async () => {
+it("a Protobuf field keeps its number when an earlier one is dropped", async () => {
   const { registry } = memorySource();
   const start = (config: Config = {}) => converterOn(memorySource(registry), "ProtobufConverter", config);
   const event = (after: Record<string, unknown>): Data => nested("t.Envelope", { after: row(after) });
@@ -75,11 +75,12 @@ it("a source registers no Protobuf schema that gives a field another number", as
   await running.write(event({ id: "1", alias: "renamed" }));
   await running.write(event({ id: "1", alias: "n", nick: "ada", iban: "DE01" }));
   const dropped = event({ id: "2", alias: "n", iban: "DE02" });
-  await expect(running.write(dropped)).rejects.toThrow(/iban.*from 4 to 3/);
-  await expect(start().write(dropped)).rejects.toThrow(ConfigError);
-  await start(latest).write(dropped);
-  registry.call("DELETE", "/subjects/t-value");
-  await start().write(dropped);
+  const bytes = Buffer.from((await running.write(dropped))!);
+  expect(bytes.subarray(-6)).toEqual(Buffer.from([(4 << 3) | 2, 4, ...Buffer.from("DE02")]));
+  expect(Buffer.from((await start().write(dropped))!)).toEqual(bytes);
+  const added = await start().write(event({ id: "3", alias: "n", iban: "DE03", city: "X" }));
+  expect([...added!.subarray(-3)]).toEqual([(5 << 3) | 2, 1, 88]);
+  expect((await start().read(added!)).value).toMatchObject({ after: { iban: "DE03", city: "X" } });
 });
 
 it("a Protobuf schema that is registered already stays in use, whatever its numbers", async () => {

@@ -1,5 +1,4 @@
 // core: converts between Connect's data and Protobuf records.
-import type { DescMessage } from "@bufbuild/protobuf";
 import { protobufFormat } from "../../../registry/formats/protobuf/protobuf-format.ts";
 import { ProtobufSchema } from "../../../registry/formats/protobuf/protobuf-schema.ts";
 import { readFields, writeFields } from "../../../registry/formats/protobuf/wire.ts";
@@ -9,20 +8,6 @@ import type { ProtobufOptions } from "./protobuf-options.ts";
 import type { Encode, SchemaMapping } from "./schema-mapping.ts";
 import { toProtobufSchema } from "./to-protobuf-schema.ts";
 import { toMessage } from "./to-protobuf-value.ts";
-
-/** Describes the first field that has another number than before. `type` must not be recursive. */
-function movedField(type: DescMessage, earlier: DescMessage): string | null {
-  const byName = new Map(earlier.fields.map((field) => [field.name, field]));
-  for (const { name, number, message } of type.fields) {
-    const old = byName.get(name);
-    if (old === undefined) continue;
-    if (old.number !== number)
-      return `the number of the field ${name} would change from ${old.number} to ${number}`;
-    const inner = message && old.message && movedField(message, old.message);
-    if (inner) return inner;
-  }
-  return null;
-}
 
 export function protobufMapping(options: ProtobufOptions): SchemaMapping {
   return {
@@ -42,9 +27,9 @@ export function protobufMapping(options: ProtobufOptions): SchemaMapping {
         name: own.name,
         encode: encoder(own),
         encoderFor: (registered) => encoder(new ProtobufSchema(registered, false)),
-        clashWith(earlier) {
+        following(earlier) {
           const old = new ProtobufSchema(earlier, false).registry().getMessage(own.name!);
-          return old === undefined ? null : movedField(own.message(own.name!), old);
+          return { ...text, text: toProtobufSchema(schema, options, old) };
         },
       };
     },

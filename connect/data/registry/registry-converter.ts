@@ -151,7 +151,7 @@ class RegistryConverter implements Converter {
       this.#writers.set(schema, writers);
       const { mapped, byTopic } = writers;
       const request = this.#request(topic, mapped);
-      const isChecked = request.kind === "register" && mapped.clashWith !== undefined;
+      const isChecked = request.kind === "register" && mapped.following !== undefined;
       const answer = isChecked ? this.#register(request, mapped) : this.#source!.writer(request);
       return whenKnown(answer, (registered) => {
         if (byTopic.size >= limits.schemasCachedMax) byTopic.clear();
@@ -162,7 +162,7 @@ class RegistryConverter implements Converter {
     }
   }
 
-  /** A schema that clashes with the subject's latest one is used only if it is registered already. */
+  /** Unless the schema is registered as it is, it is adapted to the subject's latest one. */
   #register(
     request: Extract<WriterRequest, { schema: SchemaText }>,
     mapped: MappedWriter,
@@ -175,25 +175,19 @@ class RegistryConverter implements Converter {
       throw error;
     };
     const place = (latest: SchemaText | null): Promise<RegisteredSchema> => {
-      const clash = [this.#registered.get(subject), latest]
-        .map((earlier) => earlier?.type === this.#identity.type && mapped.clashWith!(earlier))
-        .find((one) => one);
-      if (!clash) return ask(request);
-      return ask({ ...request, kind: "lookUp" }).catch((error: unknown) => {
-        orNull(error);
-        throw new Error(
-          `${clash}, so applications built with the earlier schema would misread it. Register a version ` +
-            "that keeps the numbers, and set auto.register.schemas=false and use.latest.version=true. If " +
-            `all consumers get their schemas from the registry, soft-delete the subject ${subject} instead`,
-        );
-      });
+      const earlier = this.#registered.get(subject) ?? latest;
+      const schema = earlier?.type === this.#identity.type ? mapped.following!(earlier) : request.schema;
+      if (schema.text === request.schema.text) return ask(request);
+      return ask({ ...request, kind: "lookUp" })
+        .catch(orNull)
+        .then((found) => found ?? ask({ ...request, schema }));
     };
     return ask({ kind: "latest", subject })
       .catch(orNull)
       .then(place)
       .then((registered) => {
         if (this.#registered.size >= limits.schemasCachedMax) this.#registered.clear();
-        this.#registered.set(subject, request.schema);
+        this.#registered.set(subject, registered);
         return registered;
       });
   }
@@ -220,6 +214,7 @@ class RegistryConverter implements Converter {
   }
 
   #encoder(mapped: MappedWriter, { kind }: WriterRequest, registered: RegisteredSchema): Encode {
+    if (kind === "register" && mapped.following !== undefined) return mapped.encoderFor(registered);
     if (kind === "register" || kind === "lookUp") return mapped.encode;
     const { id, type } = registered;
     if (type !== this.#identity.type) throw new Error(`schema ${id} needs ${classNames[type]}`);

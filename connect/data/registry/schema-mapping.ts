@@ -17,8 +17,8 @@ export interface MappedWriter {
   readonly encode: Encode;
   /** Writes the same values with another schema, for `use.latest.version` and `use.schema.id`. */
   encoderFor(registered: SchemaText): Encode;
-  /** Why applications built with `earlier` would misread these records, although a registry allows it. */
-  readonly clashWith?: (earlier: SchemaText) => string | null;
+  /** `schema`, changed if necessary so that applications built with `earlier` do not misread the records. */
+  readonly following?: (earlier: SchemaText) => SchemaText;
 }
 
 export interface MappedReader {

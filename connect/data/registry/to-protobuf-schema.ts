@@ -1,4 +1,5 @@
 // core: the .proto text for a Connect schema, as Confluent's converter generates it.
+import type { DescMessage } from "@bufbuild/protobuf";
 import { limits } from "../../../base/limits.ts";
 import { printProto } from "../../../registry/formats/protobuf/print.ts";
 import {
@@ -54,8 +55,26 @@ export const isUnion = ({ type, name }: Schema): boolean =>
   type === "struct" && name?.startsWith(unionPrefix) === true;
 
 /** The first message is the record's. Throws DataError and SchemaError. */
-export function toProtobufSchema(schema: Schema, options: ProtobufOptions): string {
-  return new Generator(options).file(schema);
+export function toProtobufSchema(schema: Schema, options: ProtobufOptions, earlier?: DescMessage): string {
+  return new Generator(options).file(schema, earlier);
+}
+
+/** Numbers go by position, unless that gives a field the number of another, as after a column is dropped. */
+function keepNumbers(message: ProtoMessage, earlier: DescMessage): void {
+  const numbers = new Map(earlier.fields.map(({ name, number }) => [name, number]));
+  let last = Math.max(0, ...numbers.values());
+  const lists = [message.fields, ...message.oneofs.map(({ fields }) => fields)];
+  const hasMoved = lists.flat().some(({ name, number }) => (numbers.get(name) ?? number) !== number);
+  if (hasMoved || last > numbers.size) {
+    for (const list of lists) {
+      for (const [at, field] of list.entries())
+        list[at] = { ...field, number: numbers.get(field.name) ?? ++last };
+    }
+  }
+  for (const nested of message.messages) {
+    const old = earlier.nestedMessages.find(({ name }) => name === nested.name);
+    if (old !== undefined) keepNumbers(nested, old);
+  }
 }
 
 /** The order of `key` and `value` differs between the uses, and is part of the schema's identity. */
@@ -84,12 +103,14 @@ class Generator {
   readonly #imports = new Set<string>();
   #unnamed = 0;
   #fields = 0;
+  /** Whether the records came from Protobuf, and have numbers of their own. */
+  #hasTags = false;
 
   constructor(options: ProtobufOptions) {
     this.#options = options;
   }
 
-  file(schema: Schema): string {
+  file(schema: Schema, earlier?: DescMessage): string {
     const file = emptyFile();
     file.syntax = "proto3";
     const scalar = logicalMessageFor(schema) === undefined ? scalars.get(schema.type) : undefined;
@@ -100,6 +121,7 @@ class Generator {
       const parts = (schema.name ?? "").split(".").slice(0, -1);
       if (parts.length > 0) file.package = parts.map((part) => protobufName(part, this.#options)).join(".");
       file.messages.push(this.#message(this.#nameOf(schema), schema, 1));
+      if (earlier !== undefined && !this.#hasTags) keepNumbers(file.messages[0]!, earlier);
     } else {
       const remedy = "Wrap it in a struct with the transform HoistField";
       throw new DataError(`a Protobuf record cannot be of the type ${schema.name ?? schema.type}. ${remedy}`);
@@ -119,6 +141,7 @@ class Generator {
     let position = 0;
     const next = ({ field, schema }: { field: string; schema: Schema }): ProtoField => {
       position++;
+      this.#hasTags ||= schema.parameters?.[tagParameter] !== undefined;
       const number = Number(schema.parameters?.[tagParameter] ?? position);
       return this.#field(message, field, schema, number, depth);
     };
