@@ -10,7 +10,7 @@ import { askWorker, connectorPath, type UrlOptions, workerOf } from "./worker-cl
 const pollMs = 500;
 
 interface Offsets {
-  readonly offsets: readonly { readonly offset: { backfill?: unknown; backfill_rows?: unknown } }[];
+  readonly offsets: readonly { readonly offset: Readonly<Record<string, unknown>> }[];
 }
 
 interface Status {
@@ -40,7 +40,11 @@ export async function snapshot(
   for (let shown = ""; !ending.signal.aborted; await pause(pollMs, ending.signal)) {
     const { offsets } = await askWorker<Offsets>(worker, "GET", `${path}/offsets`);
     const running = offsets.find(({ offset }) => offset.backfill !== undefined)?.offset;
-    if (running === undefined) return report(true, "has finished");
+    if (running === undefined) {
+      if (offsets.some(({ offset }) => !offset.backfill_cancelled)) return report(true, "has finished");
+      const cause = offsets.length === 0 ? "its offsets were reset" : "the table is no longer captured";
+      throw new ClusterFailure(`a backfill of ${name} was cancelled, because ${cause}`);
+    }
     const [task] = (await status()).tasks;
     const reason = task?.trace?.split("\n")[0];
     if (task?.state === "FAILED") {

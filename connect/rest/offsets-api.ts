@@ -198,7 +198,7 @@ export class OffsetsApi {
   backfill = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
     const { state } = this.#deps.herder;
     const entry = needEntry(this.#deps, params.name!);
-    const { name, target } = entry;
+    const { name } = entry;
     const table = isObject(body) ? body.table : undefined;
     if (typeof table !== "string") throw new ApiError(400, 'the body should be {"table": "SCHEMA.TABLE"}');
     const settings = this.#settings(entry);
@@ -216,6 +216,9 @@ export class OffsetsApi {
     };
     // A request that cannot work leaves the connector alone.
     await requested();
+    // A pause or resume does not wait for this request.
+    await state.readConfigs();
+    const { target } = needEntry(this.#deps, name);
     await state.writeConfigs([configRecords.target(name, "STOPPED")]);
     try {
       await this.#needStopped(name);
@@ -223,7 +226,8 @@ export class OffsetsApi {
       const change = await requested();
       await this.#changeSource(name, settings, () => [change]);
     } finally {
-      await state.writeConfigs([configRecords.target(name, target)]);
+      if (needEntry(this.#deps, name).target === "STOPPED")
+        await state.writeConfigs([configRecords.target(name, target)]);
     }
     return { status: 202 };
   };

@@ -114,6 +114,57 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
     expect((await reader.take(1)).map(summary)).toEqual(["r t 1"]);
   });
 
+  it.each([
+    ["x.citext", "k"],
+    ["x.citext", "id, k"],
+    ["x.citext", "k, id"],
+    ["x.mail", "k"],
+    ["x.grade", "k, id"],
+  ])("reads every row of a type %s outside the search path, with the key (%s)", async (type, key) => {
+    await using shop = await ChangeFixture.create(
+      server,
+      `CREATE SCHEMA x; CREATE EXTENSION citext SCHEMA x; CREATE DOMAIN x.mail AS x.citext;
+       CREATE TYPE x.e AS ENUM ('a', 'B', 'c', 'D'); CREATE DOMAIN x.grade AS x.e;
+       CREATE TABLE t (id int, k ${type}, PRIMARY KEY (${key}));
+       INSERT INTO t VALUES (1, 'a'), (1, 'B'), (1, 'c'), (2, 'D')`,
+    );
+    const options = { ...chunksOf(1), "database.user": "admin" };
+    await using reader = shop.start(options, await started(shop, options));
+    const records = await reader.until((taken) => taken.length > 4 || !("backfill" in reader.offset));
+    expect(records.map((record) => envelopeOf(record).after!.k)).toEqual(["a", "B", "c", "D"]);
+  });
+
+  it("reads a table whose key has a composite type", async () => {
+    const setup = `CREATE TYPE pair AS (a int, b int); CREATE TABLE t (p pair PRIMARY KEY);
+      INSERT INTO t VALUES ('(1,2)'), ('(1,10)')`;
+    await using shop = await ChangeFixture.create(server, setup);
+    await using reader = shop.start(chunksOf(1), await started(shop, chunksOf(1)));
+    expect((await reader.take(2)).map(({ key }) => key)).toEqual([{ p: "(1,2)" }, { p: "(1,10)" }]);
+  });
+
+  it("emits a row after the commits that it has seen but that are not flushed yet", async () => {
+    await using own = await startPostgres({ settings: ["wal_writer_delay=1500"] });
+    await using shop = await ChangeFixture.create(own, tables(1));
+    const offset = await started(shop, chunksOf(5));
+    await using writer = await shop.db.session("writer");
+    await writer.sql("SET synchronous_commit = off");
+    for (const n of [1, 2, 3]) await writer.sql(`UPDATE t SET n = ${n}`);
+    await using reader = shop.start(chunksOf(5), offset);
+    expect((await reader.take(4)).map((record) => envelopeOf(record).after!.n)).toEqual([1, 2, 3, 3]);
+  });
+
+  it("says that it uses a custom query, and that it was cancelled", async () => {
+    await using shop = await ChangeFixture.create(server, tables(2));
+    const option = "snapshot.select.statement.overrides";
+    const options = { ...chunksOf(5), [option]: "public.t", [`${option}.public.t`]: "TABLE t LIMIT 1" };
+    const requested = await started(shop, options);
+    const { offset } = await shop.run({ ...options, "table.exclude.list": "public.t" }, requested);
+    expect([offset.backfill, offset.backfill_cancelled]).toEqual([undefined, true]);
+    const again = await request(shop, "t", offset, options);
+    expect(again).not.toHaveProperty("backfill_cancelled");
+    expect((await shop.run(options, again)).warnings).toContain("reads only the rows of");
+  });
+
   it("keeps a masked key out of its offsets", async () => {
     const setup =
       "CREATE TABLE t (mail text NOT NULL UNIQUE); INSERT INTO t VALUES ('ada@x'), ('bob@x'), ('cy@x')";
@@ -128,6 +179,7 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
 
   it("is refused if the table is unclear, not captured, or has no key", async () => {
     const setup = `${tables(1)}; CREATE SCHEMA s; CREATE TABLE s.t (id int PRIMARY KEY);
+      CREATE SCHEMA x; CREATE EXTENSION citext SCHEMA x; CREATE TABLE mails (k x.citext PRIMARY KEY);
       CREATE TABLE notes (text text); ALTER TABLE notes REPLICA IDENTITY FULL`;
     await using shop = await ChangeFixture.create(server, setup);
     await expect(request(shop, "other", {})).rejects.toThrow("not streaming yet");
@@ -135,6 +187,38 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
     await expect(request(shop, "t", offset)).rejects.toThrow("several tables; name one of public.t, s.t");
     await expect(request(shop, "public.u", offset)).rejects.toThrow("is not a captured table");
     await expect(request(shop, "notes", offset)).rejects.toThrow("has no key");
+    await shop.db.sql("REVOKE ALL ON SCHEMA x FROM PUBLIC");
+    await shop.db.sql(`REVOKE ALL ON SCHEMA x FROM ${shop.options["database.user"]}`);
+    await expect(request(shop, "mails", offset)).rejects.toThrow(/in chunks .* denied for schema x/);
+  });
+
+  it("keeps a pause that overtakes its request, and fails the command if it is cancelled", async () => {
+    await using shop = await ChangeFixture.create(server, tables(1));
+    await using cluster = await Cluster.start({ brokers: 1 });
+    await using worker = await TestWorker.start(cluster, {});
+    const option = "snapshot.select.statement.overrides";
+    const held = "SELECT t.* FROM t, pg_advisory_xact_lock_shared(1)";
+    const options = { ...shop.options, ...chunksOf(5), [option]: "public.t", [`${option}.public.t`]: held };
+    const config = { ...configTexts(options), "connector.class": "postgres-changes" };
+    await worker.put("shop", config);
+    await expect.poll(() => worker.offsets("shop")).toHaveLength(1);
+    const url = worker.worker.localUrl;
+    const run = (...words: string[]) => runMain(["connect", "snapshot", "shop", ...words, "--url", url]);
+    await using admin = await shop.db.session("admin");
+    await admin.sql("SELECT pg_advisory_lock(1); BEGIN; LOCK other");
+    const requested = run("other", "--no-wait");
+    await expect.poll(() => shop.db.sql("SELECT FROM pg_locks WHERE NOT granted")).toHaveLength(1);
+    await worker.ask("PUT", "/connectors/shop/pause");
+    await admin.sql("COMMIT");
+    await requested;
+    const status = () => worker.ask("GET", "/connectors/shop/status");
+    await expect.poll(status).toMatchObject({ connector: { state: "PAUSED" } });
+    await worker.ask("PUT", "/connectors/shop/resume");
+    await expect.poll(async () => JSON.stringify(await worker.offsets("shop"))).not.toContain("backfill");
+    const waiting = run("t");
+    await expect.poll(async () => JSON.stringify(await status())).toContain("the backfill waits");
+    await worker.put("shop", { ...config, "table.exclude.list": "public.t" });
+    expect((await waiting).err).toContain("was cancelled, because the table is no longer captured");
   });
 
   it.each([false, true])("runs from the command line (exactly once: %s)", async (isExactlyOnce) => {

@@ -4,9 +4,10 @@
 // transaction's snapshot: after the changes that it has seen, and before the first one that it has not. So
 // a row never replaces a newer one, and the database needs neither a signal table nor a write privilege.
 //
-// Until it ends, every offset has {backfill, backfill_key, backfill_rows}.
+// Until it ends, every offset has {backfill, backfill_key, backfill_rows}. If one is cancelled, they have
+// {backfill_cancelled} until the next request.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
-import { ConfigError, retriable } from "../../errors.ts";
+import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { readDefinitions } from "./catalog.ts";
 import { hasSeen, readOffset, shortXid } from "./offsets.ts";
@@ -66,11 +67,17 @@ export async function requestBackfill(
     throw new ConfigError(`${name} is not in the publication, so its later changes would be missing; add it`);
   }
   await lockTables(capture, [query]);
+  const { continuation } = await rowsAfter(capture, query, null);
+  const nulls = query.order.map(() => null);
+  await capture.session.query(`${continuation} LIMIT 0`, nulls).catch((error: unknown) => {
+    if (!/^(42|0A)/.test(sqlStateOf(error))) throw error;
+    throw new ConfigError(`${name} cannot be read in chunks of its key: ${fullMessage(error)}`);
+  });
   // A table that is in progress starts again, because the request is for all of its rows.
   const queue = queueOf(offset);
-  const { backfill_key: _key, backfill_rows: _rows, ...rest } = offset;
+  const { backfill_key: _key, backfill_rows: _rows, backfill_cancelled: _cancelled, ...rest } = offset;
   return {
-    ...(queue[0] === table.oid ? rest : offset),
+    ...(queue.length === 0 || queue[0] === table.oid ? rest : offset),
     backfill: [...new Set([...queue, table.oid])].join(),
   };
 }
@@ -83,6 +90,7 @@ export class Backfill {
   readonly #emitted = new Set<number>();
   #key: string | null;
   #rows: number;
+  #isCancelled: boolean;
   #query: TableQuery | null = null;
   #chunk: Chunk | null = null;
   /** To be added to every offset. */
@@ -95,13 +103,16 @@ export class Backfill {
     this.#queue = queueOf(offset);
     this.#key = typeof offset.backfill_key === "string" ? offset.backfill_key : null;
     this.#rows = this.#key === null ? 0 : Number(offset.backfill_rows ?? 0);
+    this.#isCancelled = offset.backfill_cancelled === true;
     this.#updateFields(true);
   }
 
   #updateFields(isResumable: boolean): void {
     const key = isResumable && this.#key !== null && { backfill_key: this.#key };
-    this.fields =
-      this.#queue.length === 0 ? {} : { backfill: this.#queue.join(), ...key, backfill_rows: this.#rows };
+    this.fields = {
+      ...(this.#queue.length > 0 && { backfill: this.#queue.join(), ...key, backfill_rows: this.#rows }),
+      ...(this.#isCancelled && { backfill_cancelled: true }),
+    };
   }
 
   /** Returns whether it has read a chunk, which `take` hands out when the stream gets there. */
@@ -118,6 +129,11 @@ export class Backfill {
       return null;
     });
     await session.query("ROLLBACK");
+    if (this.#chunk !== null) {
+      // The stream ends at the flushed WAL. An empty commit makes an idle server flush the rest.
+      const flush = "SELECT txid_current() WHERE pg_current_wal_flush_lsn() - '0/0' < $1";
+      await session.query(flush, [String(this.#chunk.walEnd)]);
+    }
     const waiting = `the backfill waits for a transaction that uses ${fullName(query.target.table)}`;
     this.#context.stalled(this.#chunk === null ? waiting : null);
     return this.#chunk !== null;
@@ -130,6 +146,7 @@ export class Backfill {
     const target = (await capture.targets(survey)).find(({ table }) => table.oid === this.#queue[0]);
     if (target === undefined) {
       capture.warn(`A backfill was cancelled, because its table (OID ${this.#queue[0]}) is not captured.`);
+      this.#isCancelled = true;
       this.#nextTable();
       return null;
     }
@@ -137,6 +154,12 @@ export class Backfill {
     if (query.order.length === 0) {
       throw new ConfigError(
         `the backfill of ${fullName(target.table)} needs its key; restore it, or exclude the table`,
+      );
+    }
+    if (query.isCustom) {
+      const name = fullName(target.table);
+      capture.warn(
+        `The backfill of ${name} reads only the rows of snapshot.select.statement.overrides.${name}.`,
       );
     }
     // A commit is streamed before it becomes visible, so an earlier task may have emitted one of these.
@@ -156,7 +179,7 @@ export class Backfill {
     const { session, options } = this.#capture;
     const { table, definition } = query.target;
     const [now] = await session.query<{ snapshot: string; walEnd: string; oid: number | null }>(
-      `SELECT txid_current_snapshot()::text AS snapshot, pg_current_wal_flush_lsn() AS "walEnd",
+      `SELECT txid_current_snapshot()::text AS snapshot, pg_current_wal_insert_lsn() AS "walEnd",
          to_regclass($1)::oid AS oid`,
       [sqlName(table)],
     );

@@ -59,6 +59,8 @@ export class Capture {
   readonly selection: TableSelection;
   readonly events: ChangeEvents;
   readonly protectedColumns: ProtectedColumns;
+  /** Tables that wait to be published. They get their snapshot afterwards. */
+  postponed: ReadonlySet<number> = new Set();
   readonly #rules: ColumnRules;
   /** Dropped tables stay, because the stream may still have their changes. */
   readonly #tables = new Map<number, Table>();

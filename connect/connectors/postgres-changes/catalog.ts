@@ -26,6 +26,11 @@ export async function readTables(session: Session, oid: number | null = null): P
            AND s.attnum = -1 AND a.attnum > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin) AS "isBornPartition",
        c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE ${isIdentityIndex}) AS "hasIdentity",
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AS "hasKey",
+       EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND ${identifiesRows}) AS "hasUniqueRows",
+       (SELECT COALESCE(json_object_agg(a.attname, concat(a.attnum, t.typcategory)), '{}')
+        FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = ANY (i.indkey)
+          JOIN pg_type t ON t.oid = a.atttypid WHERE i.indrelid = c.oid AND i.indisunique) AS "keyColumns",
+       pg_stat_get_tuples_deleted(c.oid) > 0 AS "hasDeletes",
        pg_stat_get_tuples_inserted(c.oid)::float8 AS inserts,
        (pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid))::float8 AS changes
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -113,6 +118,32 @@ export async function readDefinitions(session: Session, oids: number[]): Promise
     [oids],
   );
   return byOid(definitions);
+}
+
+export interface ColumnOrder {
+  readonly name: string;
+  /** The type and collation that decide the order. */
+  readonly sorting: string;
+  /** The operators of enums accept no domain, and those of composite types no untyped parameter. */
+  readonly cast: string;
+  /** The schema of the type's operators and a dot, if the search path would find others or none. */
+  readonly prefix: string;
+}
+
+export function readColumnOrders(session: Session, oid: number): Promise<ColumnOrder[]> {
+  return session.query(
+    `WITH RECURSIVE typed (attrelid, attnum, oid) AS (
+       SELECT attrelid, attnum, atttypid FROM pg_attribute WHERE attrelid = $1::oid
+       UNION SELECT attrelid, attnum, typbasetype FROM typed JOIN pg_type USING (oid))
+     SELECT attname AS name, concat_ws('/', atttypid, atttypmod, attcollation) AS sorting,
+       CASE WHEN typtype = 'c' OR typtype = 'e' AND t.oid <> atttypid THEN '::' || t.oid::regtype
+         ELSE '' END AS cast,
+       COALESCE((SELECT oprnamespace::regnamespace || '.' FROM pg_operator o JOIN pg_amop ON amopopr = o.oid
+         WHERE oprname = '>' AND oprleft = t.oid AND oprright = t.oid AND NOT pg_operator_is_visible(o.oid)
+         LIMIT 1), '') AS prefix
+     FROM typed JOIN pg_attribute USING (attrelid, attnum) JOIN pg_type t USING (oid) WHERE typbasetype = 0`,
+    [oid],
+  );
 }
 
 /** Includes the base types of domains and the element types of arrays. */

@@ -12,6 +12,7 @@ import {
   fullName,
   NameList,
   type Survey,
+  type Table,
   type TableSelection,
 } from "./table-selection.ts";
 
@@ -26,6 +27,7 @@ interface Entry {
   shape?: KeyShape;
   /** As of the last review. */
   hasKey?: boolean;
+  keyColumns?: Table["keyColumns"];
   /** By member, if the publication does not send its changes. */
   unsent?: Readonly<Record<number, Counts>>;
 }
@@ -33,6 +35,8 @@ interface Entry {
 interface State {
   /** A table with a higher OID has been created since the last review. */
   lastOid: number;
+  /** The highest OID of a table at the first start. */
+  firstOid?: number;
   /** The last complete snapshot has everything that committed before this LSN. */
   snapshotLsn: string;
   /** By name. A dropped table stays, so that its successor is noticed. */
@@ -98,7 +102,7 @@ export class KnownTables {
       const entry = { oid: target.oid, ...this.#membership(members), ...(shape && { shape }) };
       this.#state.tables[fullName(target)] = entry;
     }
-    this.#set({ lastOid: survey.lastOid });
+    this.#set({ lastOid: survey.lastOid, firstOid: [...survey.tables.keys()].at(-1) ?? 0 });
   }
 
   /** Call it when a snapshot of all tables begins, with an LSN, and when any snapshot ends. */
@@ -108,13 +112,20 @@ export class KnownTables {
 
   /** Throws ConfigError, unless the table has no records or accept.stale.rows has it or this `event`. */
   requireAccepted(name: string, event: string | number, problem: string, remedy: string): void {
+    if (this.shapeOf(name) === undefined) return;
+    this.#stopUnlessAccepted(
+      name,
+      event,
+      `${problem}, so consumers keep rows that ${name} no longer has; ${remedy}`,
+    );
+  }
+
+  #stopUnlessAccepted(name: string, event: string | number, text: string): void {
     const option = "accept.stale.rows";
     const entry = `${name}@${event}`;
-    const isAccepted = [name, entry].some((each) => this.#options[option].includes(each));
-    if (isAccepted || this.shapeOf(name) === undefined) return;
+    if ([name, entry].some((each) => this.#options[option].includes(each))) return;
     throw new ConfigError(
-      `${problem}, so consumers keep rows that ${name} no longer has; ${remedy}, then add ${entry} to ` +
-        `${option} (or ${name}, to accept this every time)`,
+      `${text}, then add ${entry} to ${option} (or ${name}, to accept this every time)`,
       option,
     );
   }
@@ -170,7 +181,7 @@ export class KnownTables {
    * Call it before emitting a row. Returns false for a change to a former table or with a former key, which a
    * snapshot has superseded. Throws ConfigError if earlier records would become stale.
    */
-  admit({ target, shape }: TableFormat, commitLsn: bigint | null): boolean {
+  admit({ target, shape, rowSchema }: TableFormat, commitLsn: bigint | null): boolean {
     const name = fullName(target);
     const known = this.#state.tables[name];
     if (known?.shape === shape) return true;
@@ -181,7 +192,11 @@ export class KnownTables {
     const entry = this.#entryOf(name, target.oid);
     if (hasOtherKey) {
       const problem = `the key of ${name} has changed from ${before} to ${keyText(shape)}`;
-      const remedy = "keep the old key with message.key.columns, or delete the table's rows downstream";
+      const canKeep = Object.keys(known!.shape!.key).every((column) =>
+        rowSchema.fields?.some(({ field }) => field === column),
+      );
+      const alternative = canKeep ? "keep the old key with message.key.columns, or " : "";
+      const remedy = `${alternative}delete its rows downstream`;
       this.requireAccepted(name, keyText(shape), problem, remedy);
       this.noteMissed(entry.members);
     }
@@ -191,12 +206,29 @@ export class KnownTables {
     return true;
   }
 
-  #membership(members: readonly CapturedTable[]): Pick<Entry, "members" | "hasKey" | "unsent"> {
+  #membership(
+    members: readonly CapturedTable[],
+  ): Pick<Entry, "members" | "hasKey" | "keyColumns" | "unsent"> {
     const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] =>
       publishedAs === null ? [[table.oid, [table.changes, table.inserts]]] : [],
     );
-    const { hasKey } = members[0]!.target;
-    return { members: members.map(({ table }) => table.oid), hasKey, unsent: Object.fromEntries(unsent) };
+    const { hasUniqueRows: hasKey, keyColumns } = members[0]!.target;
+    const oids = members.map(({ table }) => table.oid);
+    return { members: oids, hasKey, keyColumns, unsent: Object.fromEntries(unsent) };
+  }
+
+  /** Whether a key column is another than before, or of another kind. Throws unless that is accepted. */
+  #isRekeyed({ shape, keyColumns: before = {} }: Entry, target: Table): boolean {
+    const now = target.keyColumns;
+    const columns = Object.keys(shape?.key ?? {}).filter(
+      (it) => before[it] && now[it] && before[it] !== now[it],
+    );
+    if (columns.length === 0) return false;
+    const name = fullName(target);
+    const problem = `the key column ${columns[0]} of ${name} has been replaced or converted`;
+    const remedy = "delete its rows downstream unless the values are the same";
+    this.requireAccepted(name, columns.map((column) => now[column]).join("+"), problem, remedy);
+    return true;
   }
 
   /** Whether the member has had changes that the publication did not send. Throws unless that is accepted. */
@@ -226,16 +258,16 @@ export class KnownTables {
     for (const [name, members] of groups) {
       const entry = this.#entryOf(name, members[0]!.target.oid);
       const next = this.#membership(members);
-      // Its rows have been emitted without a key.
-      const hasFirstKey =
-        next.hasKey && entry.hasKey === false && entry.shape && keyText(entry.shape) === "none";
+      // Before a first key, rows have been emitted without a key, or with one that was not unique yet.
+      const hasNewKey =
+        this.#isRekeyed(entry, members[0]!.target) || (next.hasKey && entry.hasKey === false && entry.shape);
       for (const oid of entry.members.filter((each) => !next.members.includes(each))) this.#left(name, oid);
       const wantsRows = readsRows && listed.allows(name);
       const incomplete = members.filter((member) => {
         const { table, target, publishedAs } = member;
         if (this.#hasUnsent(entry, member) || publishedAs === null) return publishedAs !== null && wantsRows;
         const isMissed = state.missed.includes(table.oid) || entry.unsent?.[table.oid] !== undefined;
-        if (entry.members.includes(table.oid)) return (isMissed || hasFirstKey) && wantsRows;
+        if (entry.members.includes(table.oid)) return (isMissed || hasNewKey) && wantsRows;
         if (isMissed || table.oid <= state.lastOid) return wantsRows;
         const isBornPublished =
           (table.isBornPartition &&
@@ -244,9 +276,17 @@ export class KnownTables {
           (!survey.publication?.tables.get(publishedAs.oid)?.isListed &&
             (table === target || table.isBornPartition));
         // All rows of a new table are changes, which the connector's own publication was too late for.
+        if (!isBornPublished && isMaintained && table.hasDeletes && table.oid > (state.firstOid ?? 0)) {
+          const text =
+            `rows of the new table ${fullName(table)} were deleted before it was published, so their ` +
+            "events are missing (a publication created with publication.autocreate.mode=all_tables has " +
+            "no such gap); send them again if consumers need them";
+          this.#stopUnlessAccepted(name, table.oid, text);
+        }
         return !isBornPublished && (wantsRows || isMaintained);
       });
-      Object.assign(entry, next);
+      // A key's index can be missing for a while.
+      Object.assign(entry, next, { keyColumns: { ...entry.keyColumns, ...next.keyColumns } });
       this.#set({ pending: [...state.pending, ...incomplete.map(({ table }) => table.oid)] });
     }
     for (const [name, entry] of Object.entries(state.tables)) {

@@ -100,7 +100,7 @@ async function* readWithSlot(
   if (survey.publication === null && resumed.position !== null) {
     warn(`The slot cannot deliver changes from before the creation of ${ownership.publication}.`);
   }
-  const published = await preparePublication(capture, survey, needsSnapshot || stored.position === null);
+  const published = await preparePublication(capture, survey);
   if (stored.position === null) known.adopt(published, []);
   else known.adopt(survey, targets);
   const position = resumed.position ?? (await createSlot(context, capture, needsSnapshot));

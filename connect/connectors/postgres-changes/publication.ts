@@ -27,12 +27,12 @@ const isLockTimeout = (error: unknown): boolean => sqlStateOf((error as Error).c
 /** Long enough for autovacuum to yield. Waiting for a publication's lock holds up no query or write. */
 const patiently = "SET LOCAL lock_timeout = 1500";
 
-/** The application queues behind these statements, so they hardly wait. */
+/** The application queues behind these statements, so together they wait 100 ms at most. */
 const identityStatements = (tables: readonly Table[]): string[] =>
   tables.length === 0
     ? []
     : [
-        "SET LOCAL lock_timeout = 100",
+        `SET LOCAL lock_timeout = ${Math.ceil(100 / tables.length)}`,
         ...tables.map((table) => `ALTER TABLE ONLY ${sqlName(table)} REPLICA IDENTITY FULL`),
       ];
 
@@ -61,7 +61,7 @@ function withoutIdentity({ tables }: Survey, roots: readonly Table[]): Table[] {
   );
 }
 
-function createStatement(capture: Capture, survey: Survey): string {
+function createStatement(capture: Capture, survey: Survey, tables: readonly Table[]): string {
   const { options, ownership } = capture;
   const mode = options["publication.autocreate.mode"];
   // If only partitioned tables are selected, changes should be published under their names: a partition may
@@ -77,7 +77,6 @@ function createStatement(capture: Capture, survey: Survey): string {
     `CREATE PUBLICATION ${name}${scope}${viaRoot ? " WITH (publish_via_partition_root = true)" : ""}`;
   if (mode === "all_tables") return statement(" FOR ALL TABLES");
   if (mode === "no_tables") return statement("");
-  const tables = additionsFor(capture, survey, [...survey.tables.values()]);
   return [
     statement(tables.length === 0 ? "" : ` FOR TABLE ${tableList(tables)}`),
     `COMMENT ON PUBLICATION ${name} IS '${createdComment}'`,
@@ -87,12 +86,15 @@ function createStatement(capture: Capture, survey: Survey): string {
 
 async function create(capture: Capture, survey: Survey): Promise<void> {
   const { options, session, ownership } = capture;
-  const statement = createStatement(capture, survey);
+  const tables = additionsFor(capture, survey, [...survey.tables.values()]);
+  const statement = createStatement(capture, survey, tables);
   const missing = `the publication ${ownership.publication} does not exist`;
   if (options["publication.autocreate.mode"] === "disabled") {
     throw new Error(`${missing}; have the owner of the tables run: ${statement}`);
   }
-  await session.query(`${patiently}; ${statement}`).catch((error: unknown) => {
+  // The others need an exclusive lock, so `updateTables` adds them one by one.
+  const ready = tables.filter((table) => withoutIdentity(survey, [table]).length === 0);
+  await session.query(`${patiently}; ${createStatement(capture, survey, ready)}`).catch((error: unknown) => {
     if (isLockTimeout(error))
       throw retriable(`${missing} yet, because a transaction holds one of its tables`);
     if (sqlStateOf(error) !== insufficientPrivilege) throw error;
@@ -164,12 +166,13 @@ async function updateTables(capture: Capture, before: Survey): Promise<Update> {
 }
 
 /** Hides the tables that the next update will publish, so that they are still new to the review after it. */
-function withoutPostponed({ ownership }: Capture, before: Survey, { survey, busy }: Update): Survey {
+function withoutPostponed(capture: Capture, before: Survey, { survey, busy }: Update): Survey {
   const isPostponed = ({ oid }: Table): boolean =>
-    ownership.isMaintained && (!before.tables.has(oid) || busy.some((table) => table.oid === oid));
+    capture.ownership.isMaintained && (!before.tables.has(oid) || busy.some((table) => table.oid === oid));
   const postponed = survey.captured.filter(
     ({ table, publishedAs }) => publishedAs === null && lineageOf(table, survey.tables).some(isPostponed),
   );
+  capture.postponed = new Set(postponed.map(({ table }) => table.oid));
   return {
     ...survey,
     captured: survey.captured.filter((each) => !postponed.includes(each)),
@@ -191,9 +194,18 @@ function unpublishedMessage(capture: Capture, survey: Survey, missing: readonly 
   return `the publication ${publication} does not send the changes to ${names}; ${remedy}`;
 }
 
-function warnAboutGaps(capture: Capture, survey: Survey): void {
+function warnAboutGaps(capture: Capture, { survey, busy }: Update): void {
   const { options, selection, warn, ownership } = capture;
-  const missing = survey.captured.filter(({ publishedAs }) => publishedAs === null).map(({ table }) => table);
+  for (const table of busy.filter(({ oid }) => !survey.publication?.listed.has(oid))) {
+    const statements = identityStatements(withoutIdentity(survey, [table])).slice(1);
+    warn(
+      `${fullName(table)} was too busy to be published. It is tried again at each heartbeat, and gets a ` +
+        `snapshot then.${statements.length === 0 ? "" : ` If it stays busy, run: ${statements.join("; ")}`}`,
+    );
+  }
+  const missing = survey.captured
+    .filter(({ table, publishedAs }) => publishedAs === null && !capture.postponed.has(table.oid))
+    .map(({ table }) => table);
   if (missing.length > 0)
     warn(`Some tables are not streamed: ${unpublishedMessage(capture, survey, missing)}`);
   for (const pattern of selection.included.unmatched([...survey.tables.values()].map(fullName))) {
@@ -249,13 +261,9 @@ async function warnAboutIdentities({ session, warn }: Capture, survey: Survey): 
 
 /**
  * Runs before the slot is created, because a slot cannot read changes that predate the publication.
- * Throws if an entry of table.include.list would never produce a change. A snapshot `needsAll` tables.
+ * Throws if an entry of table.include.list would never produce a change.
  */
-export async function preparePublication(
-  capture: Capture,
-  before: Survey,
-  needsAll: boolean,
-): Promise<Survey> {
+export async function preparePublication(capture: Capture, before: Survey): Promise<Survey> {
   const tables = [...before.tables.values()];
   for (const pattern of capture.selection.included.unmatched(tables.map(fullName))) {
     const names = tables.filter(({ name }) => name === pattern).map(fullName);
@@ -267,9 +275,6 @@ export async function preparePublication(
   const created = before.publication === null ? await capture.survey() : before;
   const update = await updateTables(capture, created);
   const survey = withoutPostponed(capture, created, update);
-  if (needsAll && update.busy.length > 0) {
-    throw retriable(`${fullName(update.busy[0]!)} cannot be published while a transaction holds it`);
-  }
   const namesOf = (table: Table): string[] => lineageOf(table, survey.tables).map(fullName);
   const { included } = capture.selection;
   const published = survey.captured.filter(({ publishedAs }) => publishedAs !== null);
@@ -283,7 +288,7 @@ export async function preparePublication(
     throw new Error(unpublishedMessage(capture, survey, missing));
   }
   await claimPublication(capture.session, capture.ownership);
-  warnAboutGaps(capture, update.survey);
+  warnAboutGaps(capture, update);
   await warnAboutIdentities(capture, survey);
   return survey;
 }
@@ -295,6 +300,7 @@ export async function reviewPublication(capture: Capture): Promise<{ survey: Sur
     throw new Error(`the publication ${capture.ownership.publication} has been dropped`);
   }
   const update = await updateTables(capture, before);
-  warnAboutGaps(capture, update.survey);
-  return { survey: withoutPostponed(capture, before, update), hasChanged: update.hasChanged };
+  const survey = withoutPostponed(capture, before, update);
+  warnAboutGaps(capture, update);
+  return { survey, hasChanged: update.hasChanged };
 }

@@ -27,7 +27,7 @@ describe("an interrupted snapshot", { ...skipWhen(missingPostgres), timeout: 60_
       offset = reader.offset;
     }
     await shop.db.sql(`ALTER TABLE t ALTER id TYPE ${after}`);
-    const { summaries, warnings } = await shop.run({}, offset);
+    const { summaries, warnings } = await shop.run({ "accept.stale.rows": "public.t" }, offset);
     expect(summaries.join()).toBe(expected);
     expect(warnings).toContain("The primary key of public.t has changed");
   });

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture, Target } from "./capture.ts";
+import { type ColumnOrder, readColumnOrders } from "./catalog.ts";
 import type { Origin } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
@@ -23,6 +24,7 @@ export interface TableQuery {
   readonly order: readonly number[];
   /** Whether an offset may have the key. A masked value must not appear there. */
   readonly isResumable: boolean;
+  readonly isCustom: boolean;
 }
 
 function overrideOf({ options }: Capture, table: string): string | null {
@@ -64,6 +66,7 @@ export function queryOf(capture: Capture, survey: Survey, target: Target): Table
     select: `SELECT ${columns.join(", ")} FROM ${from}`,
     order: order.every((index) => format.uses(index)) ? order : [],
     isResumable: override === null && order.every((index) => format.reveals(index)),
+    isCustom: override !== null,
   };
 }
 
@@ -151,8 +154,23 @@ export async function lockTables(capture: Capture, queries: readonly TableQuery[
 interface OrderedRead {
   readonly statement: string;
   readonly values: string[];
+  /** The statement for the rows after a key, which has one parameter for each column. */
+  readonly continuation: string;
   /** The `after` that continues from this row, or null if the table has no key. */
   readonly keyOf: (row: Tuple) => string | null;
+}
+
+/** The condition that a key is greater than the parameters from `first` on, in the order of ORDER BY. */
+function follows(columns: readonly ColumnOrder[], first: number): string {
+  const { prefix } = columns[0]!;
+  // A row comparison takes the operators of all its columns from one schema.
+  const head = columns.every((column) => column.prefix === prefix) ? columns : columns.slice(0, 1);
+  const key = head.map(({ name, cast }) => sqlIdentifier(name) + cast);
+  const values = head.map(({ cast }, at) => `$${first + at}${cast}`);
+  const is = (operator: string): string => `(${key}) OPERATOR(${prefix}${operator}) (${values})`;
+  return head === columns
+    ? is(">")
+    : `${is(">=")} AND (${is(">")} OR ${follows(columns.slice(1), first + 1)})`;
 }
 
 /** The rows that follow the key `after`. A key includes the types and collations that decide its order. */
@@ -161,13 +179,12 @@ export async function rowsAfter(
   { target, select, order }: TableQuery,
   after: string | null,
 ): Promise<OrderedRead> {
-  const columns = await session.query<{ name: string; sorting: string }>(
-    `SELECT attname AS name, concat_ws('/', atttypid, atttypmod, attcollation) AS sorting
-     FROM pg_attribute WHERE attrelid = $1::oid`,
-    [target.table.oid],
-  );
+  const all = await readColumnOrders(session, target.table.oid);
   const names = order.map((index) => target.relation.columns[index]!.name);
-  const sorting = names.map((name) => columns.find((column) => column.name === name)?.sorting ?? "");
+  const columns = names.flatMap((name) => all.filter((column) => column.name === name));
+  if (columns.length < names.length)
+    throw retriable(`${fullName(target.table)} was altered while it was read`);
+  const sorting = columns.map((column) => column.sorting);
   const stored: [name: string, value: string, sorting?: string][] = JSON.parse(after ?? "[]");
   const resumes =
     names.length > 0 &&
@@ -176,9 +193,10 @@ export async function rowsAfter(
   if (!resumes && stored.length > 0)
     warn(`The primary key of ${fullName(target.table)} has changed, so its snapshot starts again.`);
   const key = names.map(sqlIdentifier).join(", ");
-  const condition = resumes ? ` AND (${key}) > (${names.map((_name, at) => `$${at + 1}`).join(", ")})` : "";
+  const continuation = key && `${select} AND ${follows(columns, 1)} ORDER BY ${key}`;
   return {
-    statement: `${select}${condition}${key && ` ORDER BY ${key}`}`,
+    statement: resumes ? continuation : `${select}${key && ` ORDER BY ${key}`}`,
+    continuation,
     values: resumes ? stored.map(([, value]) => value) : [],
     keyOf: (row) =>
       key === "" ? null : JSON.stringify(order.map((index, at) => [names[at], row[index], sorting[at]])),
@@ -220,7 +238,8 @@ export async function* readSnapshot(
   log: (message: string) => void,
 ): AsyncGenerator<readonly SourceRecord[]> {
   const survey = await capture.survey();
-  const queries = queriesOf(capture, survey, await capture.targets(survey)).filter(
+  const captured = survey.captured.filter(({ table }) => !capture.postponed.has(table.oid));
+  const queries = queriesOf(capture, survey, await capture.targets({ ...survey, captured })).filter(
     ({ target }) => target.table.oid >= (progress?.table ?? 0),
   );
   await lockTables(capture, queries);

@@ -128,6 +128,48 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect(key ? new Set(ids).size : ids.length).toBe((await shop.db.sql("TABLE u")).length);
     });
 
+    it.each(["initial", "no_data"])("starts while a table without a key is busy (%s)", async (mode) => {
+      await using shop = await shopWith(`CREATE TABLE u AS SELECT generate_series(1, 2) AS n; ${table("t")}`);
+      await shop.db.sql("DELETE FROM u WHERE n = 2; SELECT pg_stat_force_next_flush()");
+      await using other = await shop.db.session();
+      await other.sql("BEGIN; TABLE u");
+      const options = { ...admin, "snapshot.mode": mode };
+      const { offset, summaries, warnings } = await shop.run(options);
+      expect(summaries).toEqual([]);
+      expect(warnings).toMatch(/public\.u was too busy .* REPLICA IDENTITY FULL/);
+      await other.sql("INSERT INTO u VALUES (3); COMMIT");
+      await using reader = shop.start(options, offset);
+      expect((await reader.take(2)).map(summary)).toEqual(["r u", "r u"]);
+    });
+
+    it.each(["PRIMARY KEY", "UNIQUE"])("keeps a row whose duplicate goes before ADD %s", async (key) => {
+      await using shop = await shopWith("CREATE TABLE t (id int NOT NULL, n int)");
+      const { offset } = await shop.run(admin);
+      await shop.db.sql(`INSERT INTO t VALUES (1, 1), (1, 2); DELETE FROM t WHERE n = 2;
+        ALTER TABLE t ADD ${key} (id)`);
+      await using reader = shop.start(admin, offset);
+      expect((await untilSeen(reader, "r t 1")).at(-1)).toBe("r t 1");
+    });
+
+    it("stops if rows of a new table are deleted before it is published", async () => {
+      await using shop = await shopWith(table("t"));
+      const { offset } = await shop.run(admin);
+      await shop.db.sql(`${table("u", 1, 2)} DELETE FROM u WHERE id = 1; SELECT pg_stat_force_next_flush()`);
+      const problem = /rows of the new table public\.u were deleted/;
+      let reader = shop.start(admin, offset);
+      await stopOf(reader, problem);
+      reader = shop.start(admin, reader.offset);
+      await using again = shop.start({ ...admin, ...(await stopOf(reader, problem)) }, reader.offset);
+      expect(await untilSeen(again, "r u 2")).toEqual(["r u 2"]);
+    });
+
+    it("continues when a key is widened", async () => {
+      await using shop = await shopWith(table("t", 1));
+      const { offset } = await shop.run(admin);
+      await shop.db.sql("ALTER TABLE t ALTER id TYPE bigint; INSERT INTO t VALUES (2)");
+      expect((await shop.run(admin, offset)).summaries).toEqual(["c t 2"]);
+    });
+
     it("names an uncaptured table that an existing publication blocks", async () => {
       await using shop = await shopWith(`${table("t")} CREATE TABLE u (n int)`, "FOR ALL TABLES");
       expect((await shop.run(onlyT)).warnings).toMatch(/public\.u has no replica identity/);
@@ -209,6 +251,30 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
         "ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n); INSERT INTO t VALUES (2, 7)",
         /key of public\.t has changed from id to n/,
         "r t 7",
+      ],
+      [
+        "gets another key column of the same name",
+        false,
+        table("t", 1),
+        "ALTER TABLE t DROP id; ALTER TABLE t ADD id int PRIMARY KEY DEFAULT 7",
+        /key column id of public\.t has been replaced/,
+        "r t 7",
+      ],
+      [
+        "has its key converted",
+        true,
+        table("t", 1),
+        "ALTER TABLE t ALTER id TYPE text USING id || '0'",
+        /converted/,
+        "r t 10",
+      ],
+      [
+        "has its key renamed",
+        true,
+        table("t", 1),
+        "ALTER TABLE t RENAME id TO k; INSERT INTO t VALUES (2)",
+        /from id to k, [^;]*; delete its rows/,
+        "r t 2",
       ],
     ])("stops if a table %s, and reads it again", async (_how, isRunning, setup, change, problem, row) => {
       await using shop = await shopWith(setup, publication);

@@ -50,6 +50,11 @@ export interface Table extends TableName {
   readonly hasIdentity: boolean;
   /** Whether it has a primary key that can be its replica identity. Partitions inherit one. */
   readonly hasKey: boolean;
+  /** Whether any unique index could be the key of its events. */
+  readonly hasUniqueRows: boolean;
+  /** The number and type category of each column of a unique index. Widening a column changes neither. */
+  readonly keyColumns: Readonly<Record<string, string>>;
+  readonly hasDeletes: boolean;
   /** The server's statistics: how many rows were inserted, and how many were updated or deleted. */
   readonly inserts: number;
   readonly changes: number;
