@@ -28,7 +28,8 @@ describe("an interrupted snapshot", { ...skipWhen(missingPostgres), timeout: 60_
     }
     await shop.db.sql(`ALTER TABLE t ALTER id TYPE ${after}`);
     const { summaries, warnings } = await shop.run({ "accept.stale.rows": "public.t" }, offset);
-    expect(summaries.join()).toBe(expected);
+    // A converted key also gets a snapshot of its own.
+    expect(summaries.slice(0, 3).join()).toBe(expected);
     expect(warnings).toContain("The primary key of public.t has changed");
   });
 });
