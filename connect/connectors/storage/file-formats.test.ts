@@ -13,7 +13,7 @@ import {
 } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
 import { configTexts, needOptions } from "../../options.ts";
-import { findFormat, formatOptions } from "./file-formats.ts";
+import { findFormat, formatOptions, restoresTypes } from "./file-formats.ts";
 
 const formatOf = (name: string, config: object = {}) =>
   findFormat(name, "format.class", needOptions(formatOptions, configTexts({ ...config })), null);
@@ -158,4 +158,10 @@ describe("Parquet", () => {
   it("keeps records without fields", async () => {
     expect((await readBack([{}, {}], null)).rows).toHaveLength(2);
   });
+});
+
+it("JSON files get the types of a source if a field's time names their folder", () => {
+  const options = needOptions(formatOptions, { "format.class": "JsonFormat" });
+  const restores = (name: string): boolean => restoresTypes({ ...options, "timestamp.extractor": name });
+  expect(["RecordField", "Record"].map(restores)).toEqual([true, false]);
 });

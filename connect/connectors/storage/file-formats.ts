@@ -152,9 +152,14 @@ function plainFormat(name: string, options: FormatOptions): FileFormat | null {
   return lineFormat(options["format.bytearray.extension"], "application/octet-stream", separator, rawOf);
 }
 
-/** Formats with typed columns need the schema that the default converter keeps in a header. */
-export function restoresTypes(options: FormatOptions): boolean {
-  return ["ParquetFormat", "AvroFormat", "CsvFormat"].includes(simpleName(options["format.class"]));
+/** Typed columns, and folders by a field's time, need the schema that the default converter keeps. */
+export function restoresTypes(
+  options: FormatOptions & { readonly "timestamp.extractor": string; readonly "store.kafka.keys"?: boolean },
+): boolean {
+  const format = simpleName(options["format.class"]);
+  if (format !== "JsonFormat") return ["ParquetFormat", "AvroFormat", "CsvFormat"].includes(format);
+  // Values are written the same with their types, but keys are not.
+  return options["timestamp.extractor"].includes("RecordField") && options["store.kafka.keys"] !== true;
 }
 
 const compress = promisify(gzip);

@@ -99,11 +99,14 @@ describe("the time in a field", () => {
     expect(folderOf({ ...config, "timestamp.unit": unit }, record)).toBe("year=2026_month=01_day=17_hour=00");
   });
 
-  it.each([20260117, "20260117", 202601170830, "20260117083000"])("stops for the digits %j", (value) => {
-    const record = withField(value, null);
-    expect(() => folderOf(config, record)).toThrow(expect.objectContaining({ option: "timestamp.unit" }));
-    expect(folderOf({ ...config, "timestamp.unit": "milliseconds" }, record)).toMatch(/^year=/);
-  });
+  it.each([20470, 20260117, "20260117", 202601170830, "20260117083000"])(
+    "stops for the digits %j",
+    (value) => {
+      const record = withField(value, null);
+      expect(() => folderOf(config, record)).toThrow(expect.objectContaining({ option: "timestamp.unit" }));
+      expect(folderOf({ ...config, "timestamp.unit": "milliseconds" }, record)).toMatch(/^year=/);
+    },
+  );
 
   const doubtful = ["01/02/2026", "01/02/2026 10:00 GMT", "2026-02-31T00:00Z", "31 Feb 2026 10:00 GMT"];
 

@@ -103,10 +103,11 @@ const digitDate = /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(([01]\d|2[0-
 /** NaN if the value is not a time. A date, or a text without an offset, is a local time of `zone`. */
 function instantOf({ schema, value }: Data, zone: ZoneOffsets, unit: UnixUnit | null): number {
   const fromCount = (count: number): number => {
-    if (unit === null && digitDate.test(String(count))) {
+    // A small number may count days.
+    if (unit === null && (digitDate.test(String(count)) || (count !== 0 && Math.abs(count) < 1e8))) {
       throw new ConfigError(
-        `${count} in timestamp.field may be a date. If it is, parse it with the TimestampConverter ` +
-          "transform, after a Cast to string if it is a number. If it is a Unix time, set timestamp.unit.",
+        `${count} in timestamp.field may be a date. If it is, convert it with the TimestampConverter ` +
+          "transform, after a Cast to string for yyyyMMdd. If it is a Unix time, set timestamp.unit.",
         "timestamp.unit",
       );
     }
