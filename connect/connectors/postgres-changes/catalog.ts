@@ -30,7 +30,7 @@ export async function readTables(session: Session, oid: number | null = null): P
        (SELECT COALESCE(json_object_agg(a.attname, concat(a.attnum, t.typcategory)), '{}')
         FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = ANY (i.indkey)
           JOIN pg_type t ON t.oid = a.atttypid WHERE i.indrelid = c.oid AND i.indisunique) AS "keyColumns",
-       pg_stat_get_tuples_deleted(c.oid) > 0 AS "hasDeletes",
+       pg_stat_get_tuples_deleted(c.oid)::float8 AS deletes,
        pg_stat_get_tuples_inserted(c.oid)::float8 AS inserts,
        (pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid))::float8 AS changes
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace

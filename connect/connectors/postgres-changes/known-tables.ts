@@ -247,7 +247,12 @@ export class KnownTables {
   }
 
   /** Call it when the stream has reached the survey's LSN. Throws ConfigError if rows have become stale. */
-  review(survey: Survey, selection: TableSelection, isMaintained: boolean): void {
+  review(
+    survey: Survey,
+    selection: TableSelection,
+    isMaintained: boolean,
+    warn: (text: string) => void,
+  ): void {
     const state = this.#state;
     const options = this.#options;
     const listed = new NameList("", options["snapshot.include.collection.list"]);
@@ -276,12 +281,14 @@ export class KnownTables {
           (!survey.publication?.tables.get(publishedAs.oid)?.isListed &&
             (table === target || table.isBornPartition));
         // All rows of a new table are changes, which the connector's own publication was too late for.
-        if (!isBornPublished && isMaintained && table.hasDeletes && table.oid > (state.firstOid ?? 0)) {
+        if (!isBornPublished && isMaintained && table.deletes > 0 && table.oid > (state.firstOid ?? 0)) {
           const text =
-            `rows of the new table ${fullName(table)} were deleted before it was published, so their ` +
-            "events are missing (a publication created with publication.autocreate.mode=all_tables has " +
-            "no such gap); send them again if consumers need them";
-          this.#stopUnlessAccepted(name, table.oid, text);
+            `rows of the new table ${fullName(table)} seem to have been deleted before it was ` +
+            "published, so their events are missing (a publication created with " +
+            "publication.autocreate.mode=all_tables has no such gap); send them again if they are needed";
+          // The snapshot makes a copy whole, but not the events of a queue, whose rows do not stay.
+          if (table.deletes * 2 > table.inserts) this.#stopUnlessAccepted(name, table.oid, text);
+          else warn(`${text}.`);
         }
         return !isBornPublished && (wantsRows || isMaintained);
       });

@@ -164,7 +164,7 @@ async function* reviewTables(
   position: Position,
 ): AsyncGenerator<readonly SourceRecord[]> {
   try {
-    capture.known.review(survey, capture.selection, capture.ownership.isMaintained);
+    capture.known.review(survey, capture.selection, capture.ownership.isMaintained, capture.warn);
   } catch (error) {
     // What the review has found is stored, even if its cause is gone at the next start.
     yield [{ offset: streamOffset(position) }];

@@ -151,11 +151,22 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect((await untilSeen(reader, "r t 1")).at(-1)).toBe("r t 1");
     });
 
-    it("stops if rows of a new table are deleted before it is published", async () => {
+    it("only warns if a few rows of a new table are deleted before it is published", async () => {
       await using shop = await shopWith(table("t"));
       const { offset } = await shop.run(admin);
       await shop.db.sql(`${table("u", 1, 2)} DELETE FROM u WHERE id = 1; SELECT pg_stat_force_next_flush()`);
-      const problem = /rows of the new table public\.u were deleted/;
+      await using reader = shop.start(admin, offset);
+      expect(await untilSeen(reader, "r u 2")).toEqual(["r u 2"]);
+      expect(reader.hasWarned(/rows of the new table public\.u/)).toBe(true);
+    });
+
+    it("stops if most rows of a new table are deleted before it is published", async () => {
+      await using shop = await shopWith(table("t"));
+      const { offset } = await shop.run(admin);
+      await shop.db.sql(
+        `${table("u", 0, 1, 2)} DELETE FROM u WHERE id < 2; SELECT pg_stat_force_next_flush()`,
+      );
+      const problem = /rows of the new table public\.u seem to have been deleted/;
       let reader = shop.start(admin, offset);
       await stopOf(reader, problem);
       reader = shop.start(admin, reader.offset);

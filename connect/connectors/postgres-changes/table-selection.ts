@@ -54,7 +54,7 @@ export interface Table extends TableName {
   readonly hasUniqueRows: boolean;
   /** The number and type category of each column of a unique index. Widening a column changes neither. */
   readonly keyColumns: Readonly<Record<string, string>>;
-  readonly hasDeletes: boolean;
+  readonly deletes: number;
   /** The server's statistics: how many rows were inserted, and how many were updated or deleted. */
   readonly inserts: number;
   readonly changes: number;
