@@ -4,12 +4,13 @@ import { idPrefixBytes } from "../../proto/schemas/framing.ts";
 import { fromUtf8 } from "../data/bytes.ts";
 import type { Converter } from "../data/converter.ts";
 import { stringClass } from "../data/converters.ts";
+import { temporalType } from "../data/logical-types.ts";
 import { type Data, isObject, kindOf, type Schema } from "../data/schema.ts";
-import { keyPrefixHeader, keySchemaHeader } from "../data/schema-header.ts";
+import { keyPrefixHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import type { ReadBytes } from "./record-path.ts";
 
-export type Keyed = Pick<ReadBytes, "topic" | "headers"> & { readonly key: Uint8Array };
+export type Keyed = Pick<ReadBytes, "topic" | "headers" | "value"> & { readonly key: Uint8Array };
 
 export interface KeyForm {
   /** What kind of converter wrote the key. */
@@ -22,6 +23,8 @@ export interface KeyForm {
   readonly frame: string;
   /** The fields of a plain JSON key. */
   readonly fields: readonly (readonly [string, unknown])[];
+  /** The key as the converter reads it. */
+  readonly data: Data | null;
   /** With a registry: equal if equal keys have the same bytes after the schema id. */
   readonly layout: string | null;
   /** With a registry: the schema id with which the key was hashed to its partition. */
@@ -84,6 +87,7 @@ export function keyFormOf(record: Keyed, converter: Converter): KeyForm {
     type: data === null ? null : ((data.schema?.type === "struct" ? data.schema.name : null) ?? shape),
     frame: hasId ? id.toString("hex") : envelope,
     fields: Object.entries(json ?? {}),
+    data,
     layout: hasId && data?.schema ? JSON.stringify(layoutOf(data.schema)) : null,
     prefix: header(keyPrefixHeader) ?? id,
   };
@@ -120,6 +124,49 @@ export function earlierForm(form: KeyForm, earlier: readonly KeyForm[]): KeyForm
     // A topic that has keys of this converter as well as others is mixed on purpose.
     (earlier.every((one) => isForeign(one, form)) ? earlier[0] : undefined)
   );
+}
+
+const structName = (schema: Schema | null | undefined): string | undefined =>
+  schema?.type === "struct" ? schema.name : undefined;
+
+/** Keys belong to one table if their schemas, or else those of their values, have the same name. */
+export const tableOf = (key: Schema | null | undefined, value?: Schema | null): string | undefined =>
+  structName(key) ?? structName(value);
+
+/** Does not ask a registry. */
+export function valueSchemaOf(record: Keyed, converter: Converter): Schema | null {
+  if (converter.registry !== undefined) return null;
+  const header = record.headers.findLast(({ key }) => key === valueSchemaHeader)?.value;
+  return attempt(() => converter.read(record.value, header, record).schema);
+}
+
+/** The scales and time units of a key's columns, which its JSON does not show. */
+function unitsOf(schema: Schema | null | undefined, path = ""): [string, string][] {
+  if (!schema) return [];
+  if (schema.fields) return schema.fields.flatMap((one) => unitsOf(one.schema, `${path}.${one.field}`));
+  const unit = temporalType(schema)?.unit;
+  if (unit) return [[`${path} unit`, String(unit)]];
+  const scale = schema.type.startsWith("int") ? "0" : schema.parameters?.scale;
+  return scale === undefined ? [] : [[`${path} scale`, scale]];
+}
+
+/**
+ * Whether a column of one table's key has changed its type. "unseen": text has followed numbers, but this
+ * text was never a number. It proves nothing, because a column of SQLite can hold both.
+ */
+export function columnChange(earlier: KeyForm, form: KeyForm): "changed" | "unseen" | null {
+  const units = new Map(unitsOf(earlier.data?.schema));
+  if (unitsOf(form.data?.schema).some(([name, unit]) => (units.get(name) ?? unit) !== unit)) return "changed";
+  const showsType = earlier.encoding !== form.encoding || earlier.frame !== form.frame;
+  const before = new Map(earlier.fields);
+  const pairs = form.fields.map(([name, value]) => [before.get(name), value]);
+  if (showsType) pairs.push([earlier.data?.value, form.data?.value]);
+  const isNumber = (value: unknown): boolean => kindOf(value) === "a number";
+  const isDigits = (value: unknown): boolean => typeof value === "string" && /^-?\d+(\.\d+)?$/.test(value);
+  if (pairs.some((pair) => pair.some(isNumber) && pair.some(isDigits))) return "changed";
+  return pairs.some(([old, own]) => isNumber(old) && typeof own === "string" && !isUuid(own))
+    ? "unseen"
+    : null;
 }
 
 export function differenceOf(form: KeyForm, earlier: KeyForm): string {

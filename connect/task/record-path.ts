@@ -27,6 +27,7 @@ export interface ConvertedRecord {
   readonly value: Uint8Array | null;
   readonly headers: RawHeader[] | undefined;
   readonly keySchema?: Schema | null;
+  readonly valueSchema?: Schema | null;
 }
 
 /** A record as it was consumed. */
@@ -207,6 +208,7 @@ export class RecordPath {
       value: writePart(value, "value", { schema: record.valueSchema, value: record.value }, topic, headers),
       headers: headers.length === 0 ? undefined : headers,
       keySchema: record.keySchema,
+      valueSchema: record.valueSchema,
     };
   }
 

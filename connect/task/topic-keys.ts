@@ -9,7 +9,17 @@ import type { Schema } from "../data/schema.ts";
 import { keyPrefixHeader } from "../data/schema-header.ts";
 import { ConfigError } from "../errors.ts";
 import type { ErrorPolicy } from "./error-policy.ts";
-import { differenceOf, earlierForm, isSameForm, type Keyed, type KeyForm, keyFormOf } from "./key-forms.ts";
+import {
+  columnChange,
+  differenceOf,
+  earlierForm,
+  isSameForm,
+  type Keyed,
+  type KeyForm,
+  keyFormOf,
+  tableOf,
+  valueSchemaOf,
+} from "./key-forms.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import type { SchemaWaits } from "./schema-waits.ts";
 import type { TaskDeps } from "./task.ts";
@@ -34,6 +44,10 @@ export class TopicKeys {
   readonly #forms: KeyForm[] = [];
   /** For each key schema that has been checked: the schema id to hash its keys with, or null for its own. */
   readonly #prefixes = new WeakMap<Schema | typeof noSchema, Uint8Array | null>();
+  /** For each table: the form of its last key, or those that the topic had at the start. */
+  readonly #tables = new Map<string | undefined, readonly KeyForm[]>();
+  /** The schemas that have been compared with `#tables`: a key's, or the value's if the key has none. */
+  readonly #compared = new WeakSet<Schema>();
   #unread: readonly Keyed[];
 
   private constructor(deps: TopicDeps, isCompacted: boolean, partitions: number, last: readonly Keyed[]) {
@@ -57,8 +71,12 @@ export class TopicKeys {
     const readLast = async (): Promise<void> => {
       for (const { partition, offset } of filled) {
         const from = { offset: Math.max(offset - sample.offsets, starts[partition]!.offset) };
-        for await (const { key, headers } of consumer.range({ topic, partitions: [partition], from })) {
-          if (key !== null) last.unshift({ topic, key, headers });
+        for await (const { key, value, headers } of consumer.range({
+          topic,
+          partitions: [partition],
+          from,
+        })) {
+          if (key !== null) last.unshift({ topic, key, value, headers });
         }
       }
     };
@@ -74,37 +92,69 @@ export class TopicKeys {
 
   /** Returns the record to send, or null if `check` has to be called first. */
   place(record: ConvertedRecord): ConvertedRecord | null {
-    const { key, keySchema, partition, headers = [] } = record;
+    const { key, keySchema, valueSchema, partition } = record;
     if (key === null || (partition !== undefined && !this.#isCompacted)) return record;
+    const isNew = valueSchema?.name !== undefined && !this.#compared.has(keySchema ?? valueSchema);
+    return isNew ? null : this.#placed(record);
+  }
+
+  #placed(record: ConvertedRecord): ConvertedRecord | null {
+    const { key, keySchema, partition, headers = [] } = record;
     const prefix = this.#prefixes.get(keySchema ?? noSchema);
     if (prefix === undefined) return null;
     if (prefix === null || partition !== undefined) return record;
-    const hash = murmur2(Buffer.concat([prefix, key.subarray(prefix.length)])) & 0x7fffffff;
+    const hash = murmur2(Buffer.concat([prefix, key!.subarray(prefix.length)])) & 0x7fffffff;
     const marked = [...headers, { key: keyPrefixHeader, value: prefix }];
     return { ...record, partition: hash % this.#partitions, headers: marked };
   }
 
   /** Like `place`. Rejects with ConfigError if the record would leave older records of its key behind. */
   async check(record: ConvertedRecord): Promise<ConvertedRecord> {
-    const { topic, key, keySchema, headers = [] } = record;
-    for (const one of this.#unread) this.#remember(await this.#formOf(one));
+    const { topic, key, keySchema, valueSchema, headers = [] } = record;
+    for (const one of this.#unread) await this.#learn(one);
     this.#unread = [];
-    const form = { ...(await this.#formOf({ topic, key: key!, headers })), source: keySchema?.name };
+    const read = await this.#formOf({ topic, key: key!, value: null, headers });
+    // With a registry, the bytes follow the registered schema.
+    const schema = read.layout === null ? keySchema : null;
+    const data = read.data && { ...read.data, schema: schema ?? read.data.schema };
+    const form = { ...read, data, source: keySchema?.name };
+    if (!this.#prefixes.has(keySchema ?? noSchema)) this.#checkForm(record, form);
+    const table = tableOf(keySchema, valueSchema);
+    const changes = this.#tables.get(table)?.map((one) => columnChange(one, form)) ?? [];
+    if (changes.length > 0 && !changes.includes(null)) {
+      if (changes.includes("changed"))
+        throw this.#refusal(topic, `a key column of ${table} has another type`);
+      return this.#placed(record)!;
+    }
+    if (table !== undefined) this.#tables.set(table, [form]);
+    if (valueSchema?.name !== undefined) this.#compared.add(keySchema ?? valueSchema);
+    return this.#placed(record)!;
+  }
+
+  #checkForm({ topic, keySchema }: ConvertedRecord, form: KeyForm): void {
     const earlier = earlierForm(form, this.#forms) ?? form;
     const canStay = !this.#isCompacted && form.layout !== null && form.layout === earlier.layout;
-    if (!canStay && !isSameForm(earlier, form)) {
-      const harm = this.#isCompacted ? "compaction would keep their old records" : "move to other partitions";
-      throw new ConfigError(
-        `cannot write to ${topic}: ${differenceOf(form, earlier)}, so equal keys would get other bytes, ` +
-          `and ${harm}. Restore the key's format, or write to a new or emptied topic, and restart the ` +
-          `task. If no consumer needs the latest record of each key, add the topic to ${option}`,
-        option,
-      );
-    }
+    if (!canStay && !isSameForm(earlier, form)) throw this.#refusal(topic, differenceOf(form, earlier));
     const isMoved = form.layout !== null && Buffer.compare(earlier.prefix, form.prefix) !== 0;
     this.#prefixes.set(keySchema ?? noSchema, isMoved ? earlier.prefix : null);
     this.#remember({ ...form, isOwn: true, prefix: earlier.prefix });
-    return this.place(record)!;
+  }
+
+  #refusal(topic: string, difference: string): ConfigError {
+    const harm = this.#isCompacted ? "compaction would keep their old records" : "move to other partitions";
+    return new ConfigError(
+      `cannot write to ${topic}: ${difference}, so equal keys would get other bytes, ` +
+        `and ${harm}. Restore the key's format, or write to a new or emptied topic, and restart the ` +
+        `task. If no consumer needs the latest record of each key, add the topic to ${option}`,
+      option,
+    );
+  }
+
+  async #learn(record: Keyed): Promise<void> {
+    const form = await this.#formOf(record);
+    this.#remember(form);
+    const table = tableOf(form.data?.schema, valueSchemaOf(record, this.#deps.task.steps.value));
+    if (table !== undefined) this.#tables.set(table, [...(this.#tables.get(table) ?? []), form]);
   }
 
   #remember(form: KeyForm): void {

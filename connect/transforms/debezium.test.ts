@@ -111,6 +111,26 @@ describe("ExtractNewRecordState", () => {
     expect(() => unwrap({ "route.by.field": "regio" }, event("c"))).toThrow(/no column "regio"/);
   });
 
+  it("stops at a delete that lacks the column to route by, unless deletes are dropped", () => {
+    const config = { "route.by.field": "region" };
+    const keyOnly = event("d", { region: null });
+    expect(() => unwrap(config, keyOnly)).toThrow(/REPLICA IDENTITY FULL/);
+    expect(unwrap({ ...config, "delete.tombstone.handling.mode": "drop" }, keyOnly)).toBeNull();
+    expect(unwrap(config, event("d", { region: null, name: "Ann" }))!.topic).toBe("shop.t");
+  });
+
+  it("passes on the rows of an audit table, and stops at an event whose row is text", () => {
+    for (const value of [
+      { op: "c", before: null, after: "{}" },
+      { op: "d", before: "{}", after: null },
+      { op: "LOGIN", before: null, after: null },
+    ]) {
+      const record = { ...event("c"), value, valueSchema: null };
+      expect(unwrap({}, record)).toBe(record);
+    }
+    expect(() => unwrap({}, { ...event("c"), value: { op: "c", after: "{}" } })).toThrow(/row is text/);
+  });
+
   it("fills in defaults only when it rewrites", () => {
     const rewrite = { "delete.tombstone.handling.mode": "rewrite" };
     const values = [{}, { ...rewrite, "replace.null.with.default": "true" }, rewrite].map(

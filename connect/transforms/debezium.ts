@@ -24,8 +24,11 @@ import { type TransformType, transform } from "./transform-type.ts";
 /** Debezium goes by the schema's name. Without one, a column named `op` is not enough. */
 export function envelopeOf({ value, valueSchema }: ConnectRecord): Fields | null {
   if (!isObject(value) || typeof value.op !== "string") return null;
-  if (valueSchema?.name?.endsWith(".Envelope")) return value;
-  return "before" in value || "after" in value || isObject(value.source) ? value : null;
+  const { op, before, after, source } = value;
+  if (valueSchema?.name?.endsWith(".Envelope") || [before, after, source].some(isObject)) return value;
+  // An audit table has such columns too, but they hold text.
+  const isEmpty = (before === null || after === null) && (before ?? after ?? null) === null;
+  return isEmpty && /^[dtm]$/.test(op) ? value : null;
 }
 
 function fieldSchema(schema: Schema | null, name: string): Schema | null {
@@ -166,6 +169,12 @@ function topicIn(row: Fields, field: string): string {
   return value === null ? "" : String(value);
 }
 
+/** Without REPLICA IDENTITY FULL, the other columns of a deleted row are null. */
+function hasOnlyKey(row: unknown, key: unknown): boolean {
+  const known = Object.values(isObject(row) ? row : {}).filter((value) => value !== null);
+  return key !== null && known.length <= (isObject(key) ? Object.keys(key).length : 1);
+}
+
 const extractNewRecordState = transform(unwrapOptions, (options) => {
   const { deletes, keepsTombstones } = deleteHandling(options);
   const fields = options["add.fields"].map((item) => referenceOf(item, options, "add.fields"));
@@ -186,8 +195,24 @@ const extractNewRecordState = transform(unwrapOptions, (options) => {
       const remedy = "empty the table's copies, and set drop.truncates=true on ExtractNewRecordState";
       throw new ConfigError(`${record.topic} has a truncate, which no row can express; ${remedy}`);
     }
+    if (typeof (envelope.after ?? envelope.before) === "string") {
+      const remedy = "exclude these records from ExtractNewRecordState with a predicate";
+      throw new ConfigError(`${record.topic} has an event whose row is text instead of a struct; ${remedy}`);
+    }
     if (!isObject(row) && envelope.op !== "d") return null;
     if (isDelete && deletes === "drop") return null;
+    if (
+      isDelete &&
+      routeField &&
+      entryOf(null, row, routeField)?.value == null &&
+      hasOnlyKey(row, record.key)
+    ) {
+      throw new ConfigError(
+        `a delete in ${record.topic} has only the row's key, so route.by.field cannot find its topic. Set ` +
+          "REPLICA IDENTITY FULL on the table. To skip the deletes that are already logged, set " +
+          "delete.tombstone.handling.mode=drop on ExtractNewRecordState until they have passed",
+      );
+    }
     const topic =
       routeField && isObject(row) ? topicIn(row, routeField).trim() || record.topic : record.topic;
     const routed = withHeaders({ ...record, topic }, referenced(headers, envelope, valueSchema));

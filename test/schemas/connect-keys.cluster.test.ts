@@ -1,7 +1,9 @@
 // test: a source's keys stay on their partitions when their format changes, or the task stops. Timestamps
 // that a topic does not keep are reported.
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { Decimal } from "../../base/decimal.ts";
 import { type SourceRecord, source } from "../../connect/connector.ts";
+import { debezium } from "../../connect/data/logical-types.ts";
 import type { Schema } from "../../connect/data/schema.ts";
 import { text } from "../../connect/options.ts";
 import { Cluster } from "../../testing/index.ts";
@@ -100,6 +102,56 @@ it("two tables share a topic although their plain JSON keys differ only in a fie
   await create("uuids", 3);
   await write("uuids", rows("int32", "orders.Key"));
   await write("uuids", rows("string", "users.Key", { key: { id: crypto.randomUUID() } }));
+});
+
+/** A row of a table, with the key {id} if `isStruct`. */
+function rowOf(table: string, id: unknown, schema: Schema | null, isStruct: boolean): Given {
+  const valueSchema: Schema = { type: "struct", name: table, fields: [] };
+  const struct: Schema | null = schema && { type: "struct", name: "Key", fields: [{ field: "id", schema }] };
+  return { key: isStruct ? { id } : id, keySchema: isStruct ? struct : schema, value: {}, valueSchema };
+}
+
+const plain = { ...envelope, "key.converter.schemas.enable": "false" };
+const cents: Schema = {
+  type: "bytes",
+  name: "org.apache.kafka.connect.data.Decimal",
+  parameters: { scale: "2" },
+};
+const int: Schema = { type: "int32" };
+
+it.each<[string, Config, Given, Given]>([
+  ["scale", {}, rowOf("t", 1, int, true), rowOf("t", new Decimal(100n, 2), cents, true)],
+  ["unit", {}, rowOf("t", 1, debezium.timestamp, true), rowOf("t", 1_000, debezium.microTimestamp, true)],
+  ["schemaless", {}, rowOf("t", 1, null, true), rowOf("t", "1", null, true)],
+  ["extracted", plain, rowOf("t", 1, int, false), rowOf("t", "1", { type: "string" }, false)],
+  ["enveloped", envelope, rowOf("t", 1, int, false), rowOf("t", "1", { type: "string" }, false)],
+])(
+  "a key column that changes its type stops the task, and its restart: %s",
+  async (topic, config, old, next) => {
+    await create(topic, 3);
+    for (const records of [[old, next], []]) {
+      await start(topic, records, config);
+      await expect
+        .poll(() => worker.state(topic))
+        .toMatch(/^FAILED: cannot write to .*key.format.change.topics/);
+    }
+    expect(new Set((await recordsOf(cluster, topic)).map(({ key }) => String(key))).size).toBe(1);
+    await write(topic, [], { ...config, "key.format.change.topics": topic });
+  },
+);
+
+it("keys of two tables, and of a column that holds both numbers and text, share a topic", async () => {
+  await create("loose", 3);
+  const keys = [
+    ["a", 1],
+    ["b", "1"],
+    ["a", "x"],
+    ["a", 2],
+  ] as const;
+  await write(
+    "loose",
+    keys.map(([table, id]) => rowOf(table, id, null, true)),
+  );
 });
 
 it("a topic that has been emptied takes keys of another format", async () => {

@@ -368,6 +368,21 @@ describe("rotation", () => {
     expect([await source.poll(), await source.poll()]).toEqual([["2500", "3"], []]);
   });
 
+  test.each(["lines", "nothing"])("an empty log is rotated to xz with %s in it", async (content) => {
+    const { file, source } = follow("");
+    utimesSync(file, 1_000, 1_000);
+    await source.poll();
+    source.restart();
+    renameSync(file, `${file}.1`);
+    writeFileSync(file, "3\n");
+    writeFileSync(`${file}.1.xz`, "packed");
+    rmSync(`${file}.1`);
+    if (content === "nothing") utimesSync(`${file}.1.xz`, 1_000, 1_000);
+    else await expect(source.poll()).rejects.toThrow(/1\.xz cannot be read/);
+    const options = content === "nothing" ? {} : skipping;
+    expect(await new PolledSource(fileSource, { file, ...options }, source.offset).poll()).toEqual(["3"]);
+  });
+
   test("neither xz while the log is open nor a truncation after it was read loses a line", async () => {
     const { file, source } = follow("1\n");
     await source.poll();

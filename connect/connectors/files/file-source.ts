@@ -355,6 +355,16 @@ class Poll {
       if (rotated === first?.rotated || !rotated.isCertain || !mayHaveChanged(rotated, modifiedMs)) continue;
       if (position === 0 && rotated.modifiedMs === modifiedMs) continue;
       const copy = await this.#openRotated(rotated);
+      // Every file contains position 0, so none that follows shows that this one was passed over.
+      const isRotated = current?.inode !== offset.inode || listed.length > (offset.older ?? listed.length);
+      if (
+        copy === null &&
+        position === 0 &&
+        renamed === null &&
+        isRotated &&
+        rotated.modifiedMs > modifiedMs!
+      )
+        this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
       if (copy === null || !(await copy.contains(offset))) continue;
       if (previous !== undefined && previous.position > position && (await copy.contains(previous))) continue;
       if (await this.#isCopy(rotated, [renamed ?? current])) continue;

@@ -56,6 +56,8 @@ export interface DatabaseTime {
 interface TableOrigin {
   /** Changes when the table is replaced, and may change for harmless reasons too. It has no spaces. */
   readonly storage: string;
+  /** That of a SQLite file. */
+  readonly inode?: string;
   /** The id that the database would give a new row, if that is known. */
   readonly nextId: bigint | null;
 }

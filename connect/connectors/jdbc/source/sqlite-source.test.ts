@@ -1,8 +1,10 @@
-// test: jdbc-source warns when a long read blocks the writers of a SQLite file.
+// test: jdbc-source with SQLite: blocked writers, a replaced file and an edited query.
+import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
-import { temporaryFolder } from "../../../../test/connect/file-tasks.ts";
+import { PolledSource, temporaryFolder } from "../../../../test/connect/file-tasks.ts";
+import type { SourceOffset } from "../../../connector.ts";
 import { tryOut } from "../../../try-out.ts";
 import { jdbcSource } from "./jdbc-source.ts";
 
@@ -18,4 +20,50 @@ test.each([
   const options = { "connection.url": `jdbc:sqlite:${file}`, mode: "bulk", "topic.prefix": "db." };
   const { records, warnings } = await tryOut(jdbcSource, { options });
   expect([records.length, warnings]).toEqual([1_500, expected]);
+});
+
+/** Puts a new file in the place of `file`. */
+function publish(file: string, notes: string): void {
+  {
+    using db = new DatabaseSync(`${file}.new`);
+    db.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, note TEXT)");
+    for (const note of notes) db.prepare("INSERT INTO t (note) VALUES (?)").run(note);
+  }
+  renameSync(`${file}.new`, file);
+}
+
+async function poll(file: string, more: object, offset: SourceOffset = {}) {
+  const options = { "connection.url": `jdbc:sqlite:${file}`, mode: "incrementing", ...more };
+  const partition = "query" in more ? { query: "query" } : { protocol: "1", table: "t" };
+  const read: typeof jdbcSource.definition.read = (context) =>
+    jdbcSource.definition.read({ ...context, partition });
+  const polled = new PolledSource(
+    { ...jdbcSource, options: jdbcSource.options, definition: { ...jdbcSource.definition, read } },
+    { "topic.prefix": "db", ...options },
+    offset,
+  );
+  return { count: (await polled.poll()).length, offset: polled.offset, warnings: [...polled.warnings] };
+}
+
+test("a file with other rows stops the task, but a later copy does not", async () => {
+  const file = join(temporaryFolder(), "a.db");
+  publish(file, "abc");
+  const first = await poll(file, {});
+  publish(file, "aBCd");
+  const { count, offset } = await poll(file, {}, first.offset);
+  expect(count).toBe(1);
+  publish(file, "vwxyz");
+  await expect(poll(file, {}, offset)).rejects.toThrow("has been replaced");
+});
+
+test("an edited query continues with a warning", async () => {
+  const file = join(temporaryFolder(), "a.db");
+  publish(file, "abc");
+  const by = (query: string) => ({ query, "incrementing.column.name": "id" });
+  const { offset } = await poll(file, by("SELECT * FROM t"));
+  expect((await poll(file, by("SELECT * FROM t"), offset)).warnings).toEqual([]);
+  expect(await poll(file, by("SELECT id FROM t"), offset)).toMatchObject({
+    count: 0,
+    warnings: [expect.stringContaining("query has changed")],
+  });
 });

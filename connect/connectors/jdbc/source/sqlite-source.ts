@@ -1,4 +1,5 @@
 // shell: SQLite's catalog, and its single writer.
+import { stat } from "node:fs/promises";
 import { DataError } from "../../../errors.ts";
 import { quoteName } from "../sql.ts";
 import type { SqliteDatabase } from "../sqlite-database.ts";
@@ -79,7 +80,8 @@ export const sqliteSource = (connection: SqliteDatabase): SourceDatabase => ({
   /** Without AUTOINCREMENT, an INTEGER PRIMARY KEY continues after the highest id that is left. */
   async origin({ table }, column) {
     const [row] = await connection.query(
-      `SELECT schema_version AS version, CASE WHEN sql NOT LIKE '%AUTOINCREMENT%'
+      `SELECT schema_version AS version, (SELECT file FROM pragma_database_list WHERE name = 'main') AS file,
+         CASE WHEN sql NOT LIKE '%AUTOINCREMENT%'
            AND sql NOT LIKE '%WITHOUT ROWID%' AND $2 || ' INTEGER' =
            (SELECT group_concat(name || ' ' || upper(type)) FROM pragma_table_info($1) WHERE pk > 0)
          THEN (SELECT max(${quoteName("sqlite", column)}) FROM ${quoteName("sqlite", table)}) END AS highest
@@ -87,8 +89,10 @@ export const sqliteSource = (connection: SqliteDatabase): SourceDatabase => ({
       [table, column],
     );
     if (row === undefined) return null;
+    const status = await stat(String(row.file), { bigint: true }).catch(() => null);
     return {
       storage: String(row.version),
+      ...(status && { inode: String(status.ino) }),
       nextId: row.highest === null ? null : BigInt(String(row.highest)) + 1n,
     };
   },

@@ -2,6 +2,7 @@
 //
 // The offset carries a mark of the table's storage and its two newest rows. New storage alone proves nothing,
 // as after ALTER TABLE or a restore, and neither do changed rows. Both together look like another table.
+// A SQLite file is often replaced by a later copy, so it counts as new only if its oldest row differs too.
 import { crc32 } from "node:zlib";
 import { ConfigError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
@@ -38,15 +39,20 @@ export async function markOf(
     database.connection.rawRows(plan.page({ time: null, id: after }, { time: null, id: upTo }, size));
   const [top] = await database.connection.rawRows(plan.top({ time: null, id: null }, null));
   const { id: highest } = plan.positionOf(top!);
+  const [oldest] = origin.inode === undefined || highest === null ? [] : await rows(null, highest, 1);
+  const file = oldest === undefined ? [] : [origin.inode!, hashesOf(oldest).join(".")];
   if (incrementing != null) {
     const last = BigInt(incrementing);
-    const [storage = origin.storage, id = "", ...marked] = stored?.split(" ") ?? [];
+    const [place = origin.storage, id = "", ...marked] = stored?.split(" ") ?? [];
+    const [storage, ...earlierFile] = place.split("@");
+    const isOtherFile =
+      file.length > 0 && earlierFile.length > 0 && file.every((part, at) => part !== earlierFile[at]);
     const isReplaced = async (): Promise<boolean> =>
       (await rows(null, last, 1)).length > 0 &&
       !(await rows(BigInt(id) - 2n, BigInt(id), Math.max(plan.pageSize, 2))).some((row) =>
         marked.some((hashes) => isSameRow(hashesOf(row), hashes.split("."))),
       );
-    if (stored === restartedMark || (storage !== origin.storage && (await isReplaced()))) {
+    if (stored === restartedMark || ((storage !== origin.storage || isOtherFile) && (await isReplaced()))) {
       throw new ConfigError(
         `It seems that ${plan.name} has been replaced, or its ids have restarted, so the offset ${last} ` +
           'would skip rows. Stop the connector, and set the offset to {"incrementing": ID}, with the id ' +
@@ -58,5 +64,5 @@ export async function markOf(
   }
   const newest = highest === null ? [] : await rows(highest - 2n, highest, 2);
   const marks = newest.map((row) => hashesOf(row).join("."));
-  return marks.length === 0 ? stored : [origin.storage, highest, ...marks].join(" ");
+  return marks.length === 0 ? stored : [[origin.storage, ...file].join("@"), highest, ...marks].join(" ");
 }

@@ -3,6 +3,7 @@
 // A row gets its id or timestamp when it is written, but becomes visible when it is committed, so rows can
 // appear out of order. A poll therefore notes the last position that it can see, waits for the transactions
 // that are open at that moment, and only then reads up to that position.
+import { crc32 } from "node:zlib";
 import type { SourceContext, SourceRecord } from "../../../connector.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
@@ -48,6 +49,7 @@ export class TableReader {
   readonly #holdsInstants: boolean;
   /** The zone of the timestamp column's wall-clock times, if it is known and not UTC. */
   readonly #zone: TimeZone | null;
+  readonly #queryMark: number | undefined;
   #mark: string | undefined;
 
   constructor(database: SourceDatabase, plan: ReadPlan, context: Context, waiter: CommitWaiter) {
@@ -55,6 +57,8 @@ export class TableReader {
     this.#plan = plan;
     this.#context = context;
     this.#waiter = waiter;
+    // 16 bits are too few to reveal a masked query.
+    this.#queryMark = plan.relation.table === null ? crc32(plan.relation.from) & 0xffff : undefined;
     this.#holdsInstants = plan.timeColumns.every(({ type }) => type.kind === "instant");
     const zone = context.options["db.timezone"];
     this.#zone = this.#holdsInstants || zone === null || zone.isUtc ? null : zone;
@@ -83,6 +87,12 @@ export class TableReader {
     const { offset, warn } = this.#context;
     if (time?.isSetBack && this.#isZoneUnknown(time)) {
       return warn(`${plan.name} is not read while the server's clocks are set back. Set db.timezone.`);
+    }
+    if ((offset.query_mark ?? this.#queryMark) !== this.#queryMark) {
+      warn(
+        "The query has changed, but continues from the offset of the earlier one. If it selects other " +
+          "rows, stop the connector and reset its offset to read those before it.",
+      );
     }
     await this.#checkPositions();
     if (time === null) this.#mark = await markOf(this.#database, plan, offset);
@@ -219,6 +229,7 @@ export class TableReader {
     return {
       ...offsetOf(position, this.#zone),
       ...(notesZone && { has_zone: this.#holdsInstants }),
+      ...(this.#queryMark !== undefined && { query_mark: this.#queryMark }),
       ...(this.#mark && { table_mark: this.#mark }),
     };
   }
