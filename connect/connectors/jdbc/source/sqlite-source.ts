@@ -1,4 +1,4 @@
-// shell: SQLite's catalog, and its single writer.
+// adapter: SQLite's catalog, and its single writer.
 import { stat } from "node:fs/promises";
 import { DataError } from "../../../errors.ts";
 import { quoteName } from "../sql.ts";

@@ -22,6 +22,10 @@ function textOf(raw: unknown): string {
 /** 16 bits for each value: enough to tell rows apart, and too few to reveal them. */
 const hashesOf = (row: RawRow): string[] => row.map((raw) => (crc32(textOf(raw)) & 0xffff).toString(36));
 
+/** Undefined for a table. */
+export const queryMarkOf = ({ relation }: ReadPlan): number | undefined =>
+  relation.table === null ? crc32(relation.from) & 0xffff : undefined;
+
 /** Columns may have been added or dropped. */
 const isSameRow = (one: readonly string[], other: readonly string[]): boolean =>
   one.every((hash) => other.includes(hash)) || other.every((hash) => one.includes(hash));

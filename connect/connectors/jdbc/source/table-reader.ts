@@ -3,7 +3,6 @@
 // A row gets its id or timestamp when it is written, but becomes visible when it is committed, so rows can
 // appear out of order. A poll therefore notes the last position that it can see, waits for the transactions
 // that are open at that moment, and only then reads up to that position.
-import { crc32 } from "node:zlib";
 import type { SourceContext, SourceRecord } from "../../../connector.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
@@ -23,7 +22,7 @@ import {
 import type { ReadPlan, TimeLimits } from "./read-plan.ts";
 import type { DatabaseTime, Scope, SourceDatabase } from "./source-database.ts";
 import type { SourceOptions } from "./source-options.ts";
-import { markOf, restartedMark } from "./table-mark.ts";
+import { markOf, queryMarkOf, restartedMark } from "./table-mark.ts";
 
 type Records = readonly SourceRecord<TableOffset>[];
 type Context = Pick<SourceContext<SourceOptions, TableOffset>, "options" | "offset" | "warn" | "reject">;
@@ -57,8 +56,7 @@ export class TableReader {
     this.#plan = plan;
     this.#context = context;
     this.#waiter = waiter;
-    // 16 bits are too few to reveal a masked query.
-    this.#queryMark = plan.relation.table === null ? crc32(plan.relation.from) & 0xffff : undefined;
+    this.#queryMark = queryMarkOf(plan);
     this.#holdsInstants = plan.timeColumns.every(({ type }) => type.kind === "instant");
     const zone = context.options["db.timezone"];
     this.#zone = this.#holdsInstants || zone === null || zone.isUtc ? null : zone;
