@@ -185,6 +185,12 @@ export class OffsetsApi {
       const set = changes.flatMap(({ offset, ...place }) => (offset === null ? [] : [{ ...place, offset }]));
       const deleted = changes.filter(({ offset }) => offset === null);
       await this.#withGroup(entry.name, settings, async (admin, group) => {
+        // 0 means the beginning. The task would stop at an offset whose records are deleted.
+        for (const topic of new Set(set.filter(({ offset }) => offset === 0).map(({ topic }) => topic))) {
+          const starts = await admin.listOffsets({ topic, at: "earliest" }).catch(() => []);
+          for (const change of set.filter((it) => it.topic === topic && it.offset === 0))
+            change.offset = starts.find(({ partition }) => partition === change.partition)?.offset ?? 0;
+        }
         if (set.length > 0) await admin.alterGroupOffsets(group, set);
         if (deleted.length > 0) await admin.deleteGroupOffsets(group, deleted);
       });

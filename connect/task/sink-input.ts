@@ -1,10 +1,11 @@
 // shell: the consumer of a sink task. It polls all the time and pauses its partitions when the backlog is
 // full, so that a rebalance never waits for a sink that is paused or retrying.
 import { sleep } from "../../base/with-timeout.ts";
-import { asError, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
+import { asError, hasClientCode, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import { adminOptions, sinkGroupOf, sinkSessionTimeoutMs } from "../config/client-settings.ts";
 import type { CaughtUp } from "../connector.ts";
+import { ConfigError, isTransient } from "../errors.ts";
 import type { ReadBytes } from "./record-path.ts";
 import { patienceMs, type Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
@@ -12,6 +13,7 @@ import type { TaskDeps } from "./task.ts";
 /** The backlog ends with the fetched batch that exceeds one of these. */
 const backlogMax = { records: 5_000, bytes: 16 * 1024 * 1024 };
 const topicCheckMs = 1_500;
+export const resetSetting = "consumer.override.auto.offset.reset=earliest";
 
 /** Committed with an offset that held records keep back: how far the task has read, or `held:full`. */
 export const heldNote = ({ isFull, finished }: OwnedPartition): string =>
@@ -29,6 +31,8 @@ export interface OwnedPartition extends TopicPartition {
   /** The offset after the records that were passed to `write`, and after those that it has finished. */
   delivered: number;
   finished: number;
+  /** The higher of the group's and the sink's own offset at the start; -1 for a new sink or partition. */
+  reached: number;
   /** The offset of a bad record that failed the task. No commit may pass it. */
   failedAt: number;
   committed: number;
@@ -172,6 +176,7 @@ export class SinkInput {
         isFull: false,
         delivered: -1,
         finished: -1,
+        reached: -1,
         failedAt: Number.POSITIVE_INFINITY,
         committed: -1,
         note: "",
@@ -192,9 +197,54 @@ export class SinkInput {
     this.#deps.task.metrics.partitions = this.#partitions.size;
   }
 
-  async logEnd({ topic, partition }: TopicPartition): Promise<number> {
-    const ends = await this.#admin.listOffsets({ topic, at: "latest" });
-    return ends.find((end) => end.partition === partition)?.offset ?? 0;
+  /** The start or end of each partition of these topics, by `topicPartitionKey`. */
+  async bounds(of: readonly TopicPartition[], at: "earliest" | "latest"): Promise<Map<string, number>> {
+    const topics = [...new Set(of.map(({ topic }) => topic))];
+    const list = (topic: string) =>
+      this.#admin.listOffsets({ topic, at }).catch((error: unknown) => {
+        if (hasClientCode(error, "UNKNOWN_TOPIC")) return [];
+        throw error;
+      });
+    const found = (await Promise.all(topics.map(list))).flat();
+    return new Map(found.map((bound) => [topicPartitionKey(bound), bound.offset]));
+  }
+
+  /** True if the user has said what to do about an offset that is not in the log. */
+  get mayReset(): boolean {
+    return this.#deps.task.settings.clients.consumer.offsetReset !== undefined;
+  }
+
+  /**
+   * Finds the first batch that follows records which were deleted unread. Compaction and transactions leave
+   * gaps too, but not before the log start.
+   */
+  async findLoss(batches: readonly InputBatch[]): Promise<{ index: number; error: Error } | null> {
+    if (this.mayReset) return null;
+    const next = new Map<OwnedPartition, number>();
+    const gaps = batches.flatMap(({ owner, records, nextOffset }, index) => {
+      const from = Math.max(owner.reached, next.get(owner) ?? owner.delivered);
+      next.set(owner, nextOffset);
+      const isNew = from <= 0 && owner.committed < 0;
+      return !isNew && (records[0]?.offset ?? nextOffset) > from ? [{ ...owner, from, index }] : [];
+    });
+    const starts = await this.bounds(gaps, "earliest");
+    for (const gap of gaps) {
+      const { topic, partition, from, index } = gap;
+      const start = starts.get(topicPartitionKey(gap)) ?? 0;
+      if (start <= from || (await this.#isOnlyCompacted(topic))) continue;
+      const problem = `offsets ${from} to ${start - 1} of ${topic}-${partition} were deleted unread`;
+      const remedy = `stop the connector and alter its offset to ${start}, or set ${resetSetting}`;
+      return { index, error: new ConfigError(`${problem}. To continue without them, ${remedy}`) };
+    }
+    return null;
+  }
+
+  async #isOnlyCompacted(name: string): Promise<boolean> {
+    const [found] = await this.#admin.describeConfigs([{ type: "topic", name }]).catch((error: unknown) => {
+      if (isTransient(error)) throw error;
+      return [];
+    });
+    return found?.configs.find(({ name }) => name === "cleanup.policy")?.value === "compact";
   }
 
   async caughtUp(): Promise<CaughtUp> {

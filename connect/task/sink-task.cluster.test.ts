@@ -106,6 +106,71 @@ describe("the offsets of a sink", () => {
   });
 });
 
+describe("an offset that is not in the log", () => {
+  /** A sink that has read offsets 0 and 1 and is stopped. Of five records, those before 4 are deleted. */
+  async function behind(writer: Partial<SinkWriter> = {}, config = {}) {
+    const read: number[] = [];
+    const write: SinkWriter["write"] = (all) => void read.push(...all.map(({ origin }) => origin.offset));
+    const task = await run(opened({ write, ...writer }), ["0", "1"], config);
+    const { name } = task;
+    await expect.poll(task.committed).toEqual([2]);
+    await task.stop(name);
+    await using producer = cluster.producer();
+    await producer.sendBatch(["2", "3", "4"].map((value) => ({ topic: name, value })));
+    await using admin = cluster.admin();
+    await admin.deleteRecords([{ topic: name, partition: 0, before: 4 }]);
+    const resume = () => task.ask("PUT", `/connectors/${name}/resume`);
+    const resumeAt = async (kafka_offset: number): Promise<void> => {
+      await task.stop(name);
+      const offsets = [{ partition: { kafka_topic: name, kafka_partition: 0 }, offset: { kafka_offset } }];
+      await task.ask("PATCH", `/connectors/${name}/offsets`, { offsets });
+      await resume();
+    };
+    return Object.assign(task, { read, resume, resumeAt });
+  }
+
+  it("stops the task until the offset is altered", async () => {
+    await using task = await behind();
+    await task.resume();
+    await expect.poll(task.shown).toMatch(/^FAILED: offsets 2 to 3 of sink-\d+-0 were deleted unread/);
+    expect(await task.committed()).toEqual([2]);
+    await task.resumeAt(6);
+    await expect.poll(task.shown).toMatch(/^FAILED: the sink is at offset 6 of sink-\d+-0, which ends at 5/);
+    await task.resumeAt(0);
+    await expect.poll(() => task.read).toEqual([0, 1, 4]);
+  });
+
+  it("follows auto.offset.reset if that is set", async () => {
+    await using task = await behind({}, { "consumer.override.auto.offset.reset": "earliest" });
+    await task.resume();
+    await expect.poll(() => task.read).toEqual([0, 1, 4]);
+  });
+
+  it("does not matter if the sink's own offset is further", async () => {
+    let own = 0;
+    await using task = await behind({ startOf: () => own });
+    own = 4;
+    await task.resume();
+    await expect.poll(() => task.read).toEqual([0, 1, 4]);
+  });
+
+  it.each(["compacted", "recreated", "reset"])("does not matter if it was %s", async (change) => {
+    await using task = await behind();
+    await using admin = cluster.admin();
+    const { name } = task;
+    if (change === "compacted") {
+      await admin.alterConfigs([{ subject: { type: "topic", name }, set: { "cleanup.policy": "compact" } }]);
+    } else if (change === "recreated") {
+      await admin.deleteTopics([name]);
+      await cluster.createTopic(name, { partitions: 1 });
+      await using producer = cluster.producer();
+      await producer.send({ topic: name, value: "0" });
+    } else await task.ask("DELETE", `/connectors/${name}/offsets`);
+    await task.resume();
+    await expect.poll(() => task.read).toEqual([0, 1, change === "recreated" ? 0 : 4]);
+  });
+});
+
 describe("a sink that is stopped", () => {
   it("finishes its write and commits it", async () => {
     const release = Promise.withResolvers<void>();
