@@ -245,3 +245,25 @@ describe("a worker", () => {
     await expect.poll(() => worker.ask("GET", "/connectors/idle/tasks")).toHaveLength(16);
   });
 });
+
+it("does not start the tasks that a deleted connector of the same name has left", async () => {
+  const started: string[] = [];
+  const slow = source({
+    options: { from: text("Where it reads.") },
+    start: {},
+    async partitions() {
+      await new Promise((resolve) => setTimeout(resolve, 500));
+      return [{}];
+    },
+    async *read({ options, signal }) {
+      started.push(options.from);
+      yield { value: 1, offset: {} };
+      await untilAborted(signal);
+    },
+  });
+  await using worker = await member("leftovers", { slow });
+  const old = { name: "slow", "connector.class": "slow", topic: "leftovers", "ottla.partitions": "[{}]" };
+  await worker.worker.herder.state.writeConfigs(configRecords.tasks("slow", [{ ...old, from: "old" }]));
+  await worker.put("slow", { topic: "leftovers", from: "new" });
+  await expect.poll(() => started).toEqual(["new"]);
+});

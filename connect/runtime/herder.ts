@@ -292,9 +292,10 @@ export class Herder {
       const { entry, task, config } = work;
       const known = this.#running.get(unit)?.job;
       const isPaused = entry.target === "PAUSED";
+      // Tasks of an earlier configuration, or of a deleted connector of this name, must not start or resume.
+      if (task !== null && !isPaused && !isPlannedFrom(config, entry.config)) continue;
       if (known instanceof TaskJob) {
-        // A connector that was reconfigured while paused must not resume with its old tasks.
-        if (isPaused || isPlannedFrom(config, entry.config)) known.setPaused(isPaused);
+        known.setPaused(isPaused);
       } else if (known === undefined && (task === null || this.#mayStart(work))) {
         const job =
           task === null ? new ConnectorJob(this.#jobDeps(work), entry.name) : this.#taskJob(work, task);

@@ -48,6 +48,14 @@ describe("the config topic", () => {
     expect(state.get("c")).toMatchObject({ possibleWriters: 1, fencedTasks: 1 });
   });
 
+  it("has no tasks of a deleted connector after compaction has removed the tombstones", () => {
+    const state = new ConfigState();
+    const deleted = configRecords.deletion("c").map(({ key }) => key);
+    const kept = configRecords.tasks("c", [{}]).filter(({ key }) => !deleted.includes(key));
+    for (const [at, record] of [...kept, configRecords.connector("c", {})].entries()) state.apply(at, record);
+    expect(state.get("c")!.tasks).toEqual([]);
+  });
+
   it("survives a commit record with a huge number of tasks", () => {
     const state = new ConfigState();
     state.apply(0, configRecords.connector("c", {}));

@@ -182,5 +182,7 @@ export const configRecords = {
   deletion: (name: string): ConfigTopicRecord[] => [
     { key: `connector-${name}`, value: null },
     { key: `target-state-${name}`, value: null },
+    // Otherwise its tasks would take effect again once compaction has removed the tombstones.
+    { key: `commit-${name}`, value: null },
   ],
 };
