@@ -1,7 +1,9 @@
 // shell: reads the foreign keys from and to a table, and finds rows that a delete would cascade to.
 import type { Database, TableName } from "../database.ts";
+import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";
-import type { Statement } from "./statements.ts";
+import type { Row } from "./row-encoder.ts";
+import { keyText, placesStatement, type Statement } from "./statements.ts";
 
 export interface ForeignKey {
   readonly child: TableName;
@@ -62,6 +64,28 @@ export async function foreignKeysOf(database: Database, name: TableName): Promis
   });
 }
 
+const list = (dialect: Dialect, names: readonly string[]): string =>
+  names.map((it) => quoteName(dialect, it)).join(", ");
+
+/** Those of a group's deletes whose rows have children. */
+export async function withChildren(
+  database: Database,
+  key: ForeignKey,
+  rows: readonly Row[],
+): Promise<Row[]> {
+  const { dialect } = database;
+  const children = `SELECT ${list(dialect, key.columns)} FROM ${quoteTable(dialect, key.child)}`;
+  const { sql, values } = placesStatement(
+    rows,
+    dialect,
+    `(${list(dialect, key.parentColumns)}) IN (${children})`,
+  );
+  const found = new Set(
+    (await database.query(sql, values)).map(({ place }) => keyText(rows[Number(place)]!)),
+  );
+  return rows.filter((row) => found.has(keyText(row)));
+}
+
 /** Whether any row refers to those that the DELETE statement matches. */
 export async function hasChildren(
   database: Database,
@@ -69,9 +93,8 @@ export async function hasChildren(
   deletion: Statement,
 ): Promise<boolean> {
   const { dialect } = database;
-  const list = (names: readonly string[]): string => names.map((it) => quoteName(dialect, it)).join(", ");
-  const parents = `SELECT ${list(key.parentColumns)}${deletion.sql.slice("DELETE".length)}`;
-  const children = `SELECT 1 FROM ${quoteTable(dialect, key.child)} WHERE (${list(key.columns)})`;
+  const parents = `SELECT ${list(dialect, key.parentColumns)}${deletion.sql.slice("DELETE".length)}`;
+  const children = `SELECT 1 FROM ${quoteTable(dialect, key.child)} WHERE (${list(dialect, key.columns)})`;
   try {
     return (await database.query(`${children} IN (${parents}) LIMIT 1`, deletion.values)).length > 0;
   } catch (error) {

@@ -1,10 +1,11 @@
 // test: rows that conflict with other rows wait for them, and only true orphans and duplicates are rejected.
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { type OpenSink, recordsOf, SinkFixture } from "../../../../test/connect/jdbc-sink-fixture.ts";
 import { databaseKinds } from "../../../../test/connect/servers/databases.ts";
 import { TestWorker, recordsOf as topicRecords } from "../../../../test/connect/test-worker.ts";
 import { skipWhen } from "../../../../test/parts/missing.ts";
 import { Cluster } from "../../../../testing/index.ts";
+import { RowWriter } from "./row-writer.ts";
 
 const upsert = {
   "insert.mode": "upsert",
@@ -77,13 +78,6 @@ function cascades(sink: SinkFixture): void {
     expect(await sink.rows("SELECT id FROM t ORDER BY 1")).toEqual(["2", "3"]);
   });
 
-  it("stops rather than cascade while the parent may come back in its paused partition", async () => {
-    await sink.db.sql(filled("ON DELETE CASCADE"));
-    await using open = await sink.open({ ...brief, "constraint.wait.records": 1 });
-    await open.writer.write(recordsOf([child(3, { p: 1 }), parent(1, null)]));
-    await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
-  });
-
   it("cascades from a parent that was added again if no topic feeds its children", async () => {
     await sink.db.sql(filled("ON DELETE CASCADE"));
     await using open = await sink.open({ ...brief, "insert.mode": "insert" });
@@ -101,6 +95,35 @@ function cascades(sink: SinkFixture): void {
     await open.writer.write(recordsOf([{ topic: "p", origin, value: { op: "t", source: {} } }]));
     await expect.poll(() => stopOf(open), soon).toMatch(/^ConfigError: .*Drop the foreign key/);
     expect(await sink.rows()).toHaveLength(2);
+  });
+}
+
+function purges(sink: SinkFixture): void {
+  it.each(["come", "never come"])("purges with few statements if the children's records %s", async (how) => {
+    const ids = Array.from({ length: 600 }, (_, at) => at);
+    const odd = ids.filter((id) => id % 2 === 1);
+    await sink.db.sql(`${family("ON DELETE CASCADE")}; INSERT INTO p VALUES ${ids.map((id) => `(${id}, 0)`)};
+      INSERT INTO t VALUES ${odd.map((id) => `(${id}, ${id}, 0)`)}`);
+    await using open = await sink.open({ ...upsert, "constraint.wait.ms": how === "come" ? 60_000 : 1 });
+    const write = vi.spyOn(RowWriter.prototype, "write");
+    onTestFinished(() => write.mockRestore());
+    await open.writer.write(recordsOf([child(0, null)]));
+    const { database } = write.mock.contexts[0] as RowWriter;
+    const spies = [vi.spyOn(database, "query"), vi.spyOn(database, "execute")];
+    // Each delete is followed by its tombstone.
+    await open.writer.write(recordsOf(ids.flatMap((id) => [parent(id, null), parent(id, null)])));
+    await open.writer.tick!();
+    expect(await sink.rows("SELECT id FROM p ORDER BY 1")).toEqual(odd.map(String));
+    if (how === "come")
+      await open.writer.write(
+        recordsOf(
+          odd.map((id) => child(id, null)),
+          1,
+        ),
+      );
+    await settled(open);
+    expect([open.rejected, await sink.rows("SELECT id FROM p")]).toEqual([{}, []]);
+    expect(spies.flatMap(({ mock }) => mock.calls).length).toBeLessThan(150);
   });
 }
 
@@ -273,10 +296,53 @@ function inWorker(sink: SinkFixture): void {
   });
 }
 
+function longPurges(sink: SinkFixture): void {
+  let cluster: Cluster;
+  beforeAll(async () => {
+    cluster = await Cluster.start({ brokers: 1 });
+  });
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  const gone = (table: string, ...ids: number[]) => ids.map((id) => ({ table, id, value: null }));
+  const back = { table: "p", id: 1, value: "{}" };
+  it.each([
+    ["logged", "p", [...gone("p", 1, 2, 3), ...gone("t", 11, 12, 13)], []],
+    ["unlogged", "p", [...gone("p", 1, 2, 3), back], ["1", "11"]],
+    ["recursive", "t", gone("t", 1, 2, 3, 11, 12, 13), []],
+  ])("copies a purge beyond constraint.wait.records: %s", async (name, parents, records, left) => {
+    await sink.db.sql(`CREATE TABLE p (id INT PRIMARY KEY);
+      CREATE TABLE t (id INT PRIMARY KEY, p INT REFERENCES ${parents} ON DELETE CASCADE);
+      INSERT INTO ${parents} VALUES (1), (2), (3); INSERT INTO t VALUES (11, 1), (12, 2), (13, 3)`);
+    for (const table of ["p", "t"]) await cluster.createTopic(`${name}-${table}`, { partitions: 1 });
+    await using producer = cluster.producer();
+    const send = (some: typeof records) =>
+      producer.sendBatch(
+        some.map(({ table, id, value }) => ({ topic: `${name}-${table}`, key: `${id}`, value })),
+      );
+    await using worker = await TestWorker.start(cluster, {});
+    await send(records.slice(0, 2));
+    await worker.put(name, {
+      ...sink.db.configFor("writer"),
+      ...upsert,
+      "connector.class": "jdbc-sink",
+      topics: `${name}-p,${name}-t`,
+      "topics.to.tables.mapping": `${name}-p:p,${name}-t:t`,
+      "constraint.wait.ms": 2_000,
+      "constraint.wait.records": 2,
+    });
+    await expect.poll(() => worker.state(name), soon).toMatch(/^RUNNING: holding back 2 record/);
+    await send(records.slice(2));
+    const ids = "SELECT id FROM p UNION ALL SELECT id FROM t ORDER BY 1";
+    await expect.poll(() => sink.rows(ids), { timeout: 60_000 }).toEqual(left);
+  });
+}
+
 for (const kind of databaseKinds) {
   describe(kind.name, { ...skipWhen(kind.missing), timeout: 90_000 }, () => {
     const sink = new SinkFixture(kind);
     conflicts(sink);
+    purges(sink);
     if (kind.dialect === "postgresql") inWorker(sink);
+    if (kind.dialect === "postgresql") longPurges(sink);
   });
 }

@@ -4,7 +4,7 @@ import { ConfigError, DataError, fullMessage, isTransient } from "../../../error
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, tableText } from "../sql.ts";
-import { type ForeignKey, foreignKeysOf, hasChildren } from "./foreign-keys.ts";
+import { type ForeignKey, foreignKeysOf, hasChildren, withChildren } from "./foreign-keys.ts";
 import { type Blocked, bareName, Cascade, Conflict, supersede } from "./held-rows.ts";
 import { columnText, type Row, unavailableText } from "./row-encoder.ts";
 import { rowFaultOf } from "./row-faults.ts";
@@ -51,6 +51,11 @@ interface Lane {
   readonly conflict: Conflict;
 }
 
+function cascadeOf(table: TargetTable, { child }: ForeignKey): Cascade {
+  const message = `deleting from ${tableText(table.name)} cascades to rows of ${tableText(child)}`;
+  return new Cascade(new Error(message), [bareName(child)]);
+}
+
 export class RowWriter {
   readonly database: Database;
   readonly #settings: SinkSettings;
@@ -82,8 +87,7 @@ export class RowWriter {
   /** Throws DataError or Conflict only for a statement with a single row. */
   async write(rows: readonly Row[]): Promise<void> {
     const { dialect } = this.database;
-    const bytesMax = Math.min(statementBytesMax, this.#packetMax / 2);
-    for (const group of groupRows(rows, dialect, this.#settings["batch.size"], bytesMax)) {
+    for (const group of this.#groups(rows)) {
       const first = group[0]!;
       const { operation } = first.change;
       if (operation === "insert") await this.#insert(group);
@@ -92,6 +96,11 @@ export class RowWriter {
         await this.#run(group, upsertStatement(group, dialect));
       } else for (const row of group) await this.#update(row);
     }
+  }
+
+  #groups(rows: readonly Row[]): Row[][] {
+    const bytesMax = Math.min(statementBytesMax, this.#packetMax / 2);
+    return groupRows(rows, this.database.dialect, this.#settings["batch.size"], bytesMax);
   }
 
   async #foreignKeysOf(table: TargetTable): Promise<readonly ForeignKey[]> {
@@ -107,9 +116,7 @@ export class RowWriter {
       const child = bareName(key.child);
       if (!key.cascades || (change.operation === "truncate" && child === bareName(table.name))) continue;
       if (!rows.some((row) => this.#awaitsChildren(row.change.record, child))) continue;
-      if (!(await hasChildren(this.database, key, statement))) continue;
-      const message = `deleting from ${tableText(table.name)} cascades to rows of ${tableText(key.child)}`;
-      throw new Cascade(new Error(message), [child]);
+      if (await hasChildren(this.database, key, statement)) throw cascadeOf(table, key);
     }
     await this.#run(rows, statement);
   }
@@ -229,8 +236,10 @@ export class RowWriter {
     for (const { table } of rows) await this.#foreignKeysOf(table);
     const pass = async (due: readonly Row[], isExpired: Sorting["isExpired"]): Promise<Blocked> => {
       const lanes = new Map<string, Lane>();
-      await this.#bisect(due, lanes, { ...sorting, isExpired });
-      const left = new Map([...lanes.values()].flatMap((it) => it.rows.map((row) => [row, it.conflict])));
+      const left = await this.#waitingDeletes(due, { ...sorting, isExpired });
+      const others = due.filter((row) => !left.has(row));
+      if (others.length > 0) await this.#bisect(others, lanes, { ...sorting, isExpired });
+      for (const lane of lanes.values()) for (const row of lane.rows) left.set(row, lane.conflict);
       return new Map(due.flatMap((row) => (left.has(row) ? [[row, left.get(row)!]] : [])));
     };
     for (let due = rows; ; ) {
@@ -243,12 +252,44 @@ export class RowWriter {
     }
   }
 
+  /**
+   * Finds the lanes that consist of deletes waiting for children, with one query per group. Bisection would
+   * take several statements for each of their rows, on every retry.
+   */
+  async #waitingDeletes(rows: readonly Row[], sorting: Sorting): Promise<Map<Row, Conflict>> {
+    const found = new Map<Row, Cascade>();
+    if (this.#settings["constraint.wait.ms"] === 0) return found;
+    const deletes = rows.filter(({ change }) => change.operation === "delete");
+    for (const [table, own] of Map.groupBy(deletes, (row) => row.table)) {
+      for (const key of await this.#foreignKeysOf(table)) {
+        const child = bareName(key.child);
+        // A chain of rows within one table would take a pass for each link.
+        if (!key.cascades || child === bareName(table.name)) continue;
+        const cascade = cascadeOf(table, key);
+        const open = own.filter((row) => !found.has(row) && this.#awaitsChildren(row.change.record, child));
+        for (const group of this.#groups(open)) {
+          // If a bad key fails the query, bisection finds it.
+          await this.#attempt(async () => {
+            for (const row of await withChildren(this.database, key, group)) found.set(row, cascade);
+          });
+        }
+      }
+    }
+    for (const lane of found.size === 0 ? [] : Map.groupBy(rows, sorting.laneOf).values()) {
+      const isBlocked = lane.every((row) => found.has(row));
+      const expired = isBlocked ? lane.filter((row) => sorting.isExpired(row, found.get(row)!)) : [];
+      for (const row of expired) sorting.onCascade(row, found.get(row)!);
+      if (!isBlocked || expired.length > 0) for (const row of lane) found.delete(row);
+    }
+    return found;
+  }
+
   async #bisect(rows: readonly Row[], lanes: Map<string, Lane>, sorting: Sorting): Promise<void> {
     const { laneOf, isExpired, reject } = sorting;
     if (rows.length > 1) {
       // In a table without transactions, a failed statement keeps its earlier rows.
       const isFree = rows.every((row) => row.table.isTransactional && !lanes.has(laneOf(row)));
-      if (isFree && (await this.#attempt(rows)) === null) return;
+      if (isFree && (await this.#attempt(() => this.write(rows))) === null) return;
       const half = Math.ceil(rows.length / 2);
       await this.#bisect(rows.slice(0, half), lanes, sorting);
       return await this.#bisect(rows.slice(half), lanes, sorting);
@@ -258,7 +299,7 @@ export class RowWriter {
     const isWhole =
       row.change.operation === "truncate" && lane?.rows.every(({ table }) => table === row.table);
     const merged = lane === undefined || isWhole ? row : supersede(lane.merged, row, this.database.dialect);
-    const error = merged === null ? lane!.conflict : await this.#attempt([merged]);
+    const error = merged === null ? lane!.conflict : await this.#attempt(() => this.write([merged]));
     if (error === null) return void lanes.delete(laneOf(row));
     if (error instanceof Conflict && (lane !== undefined || !isExpired(row, error))) {
       lane?.rows.push(row);
@@ -273,13 +314,13 @@ export class RowWriter {
     await reject(row, outcome.message);
   }
 
-  /** Writes all of the rows, or none and returns why. */
-  async #attempt(rows: readonly Row[]): Promise<unknown> {
+  /** Does all of the work, or none and returns why. */
+  async #attempt(work: () => Promise<void>): Promise<unknown> {
     const { database } = this;
     let failure: unknown = null;
     await database.query("SAVEPOINT ottla_rows");
     try {
-      await this.write(rows);
+      await work();
     } catch (error) {
       if (this.isTransient(error)) throw error;
       failure = error;

@@ -12,7 +12,7 @@ import { databaseError } from "../open-database.ts";
 import {
   type Blocked,
   bareName,
-  type Cascade,
+  Cascade,
   Conflict,
   HeldRows,
   keyLane,
@@ -54,6 +54,8 @@ export class JdbcSinkWriter implements SinkWriter {
    */
   readonly #keepsOrder: boolean;
   readonly #laneOf: (row: Row) => string;
+  /** How many times constraint.wait.records a partition may hold. Above 1 only during a long purge. */
+  #stretch = 1;
   #retryAtMs = 0;
   #writer: RowWriter | null = null;
 
@@ -110,10 +112,23 @@ export class JdbcSinkWriter implements SinkWriter {
         const tables = this.#targets.get(topic);
         return tables?.size !== 1 || awaits.length === 0 || awaits.some((table) => tables.has(table));
       });
-    await this.#apply(records, (row, conflict) => expired.has(row.change.record) && !mayBeUnread(conflict));
+    let needsMore = false;
+    await this.#apply(records, ({ change: { record, operation } }, conflict) => {
+      if (!expired.has(record)) return false;
+      if (!(conflict instanceof Cascade) || operation !== "delete") return !mayBeUnread(conflict);
+      // The unread records may delete the children, or bring the parent back.
+      const mayComeBack =
+        pausedTopics.includes(record.origin.topic) && this.#mayFeed(conflict.awaits[0]!, record);
+      const waits = mayComeBack || mayBeUnread(conflict);
+      needsMore ||= waits;
+      return !waits;
+    });
     if (expired.size > 0 && pausedTopics.length > 0) {
       if (this.#held.records.length < records.length) this.#held.waitAgain(performance.now());
-      else if (expired.size === records.length) {
+      else if (needsMore) {
+        if (records.some(({ origin }) => this.isFull(origin.topic, origin.partition))) this.#stretch *= 2;
+        this.#held.waitAgain(performance.now());
+      } else if (expired.size === records.length) {
         throw new ConfigError(
           `${this.#held.reason}. A partition has reached constraint.wait.records, so those rows may be ` +
             "unread. Raise that option, or set constraint.wait.ms=0 to treat such records as bad",
@@ -130,7 +145,9 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   isFull(topic: string, partition: number): boolean {
-    return this.#held.of(topic, partition).length >= this.#settings["constraint.wait.records"];
+    return (
+      this.#held.of(topic, partition).length >= this.#stretch * this.#settings["constraint.wait.records"]
+    );
   }
 
   release(topic: string, partition: number): void {
@@ -139,6 +156,7 @@ export class JdbcSinkWriter implements SinkWriter {
 
   #hold(records: readonly SinkRecord[], blocked: Blocked): void {
     this.#held.update(records, blocked, this.#laneOf, performance.now());
+    if (this.#held.reason === null) this.#stretch = 1;
     this.#context.stalled(this.#held.reason);
   }
 
@@ -159,8 +177,7 @@ export class JdbcSinkWriter implements SinkWriter {
     const { record, operation } = row.change;
     const child = awaits[0]!;
     // If the parent comes back, the children of a table that is fed may be newer than its deletion.
-    const isPaused = this.isFull(record.origin.topic, record.origin.partition);
-    const mayComeBack = operation === "truncate" || isPaused || this.#held.restores(row);
+    const mayComeBack = operation === "truncate" || this.#held.restores(row);
     if (this.#held.writesTo(child) || (mayComeBack && this.#mayFeed(child, record))) {
       throw new ConfigError(`${message} that the source may still have. ${withoutKey}`);
     }

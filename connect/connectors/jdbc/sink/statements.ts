@@ -156,6 +156,13 @@ class StatementBuilder {
     return columns.map((column) => `${this.name(column)} = ${this.value(row, column)}`).join(separator);
   }
 
+  anyKey(rows: readonly Row[]): string {
+    const { keys } = rows[0]!;
+    return keys.length === 1
+      ? `${this.name(keys[0]!)} IN (${rows.map((row) => this.value(row, keys[0]!)).join(", ")})`
+      : rows.map((row) => this.equations(row, keys, " AND ")).join(" OR ");
+  }
+
   build(sql: string): Statement {
     return { sql, values: this.#values, columns: this.#columns };
   }
@@ -228,10 +235,13 @@ export function deleteStatement(rows: readonly Row[], dialect: Dialect): Stateme
   const { table, keys } = rows[0]!;
   const builder = new StatementBuilder(dialect);
   const all = `DELETE FROM ${quoteTable(dialect, table.name)}`;
-  if (keys.length === 0) return builder.build(all);
-  const condition =
-    keys.length === 1
-      ? `${builder.name(keys[0]!)} IN (${rows.map((row) => builder.value(row, keys[0]!)).join(", ")})`
-      : rows.map((row) => builder.equations(row, keys, " AND ")).join(" OR ");
-  return builder.build(`${all} WHERE ${condition}`);
+  return builder.build(keys.length === 0 ? all : `${all} WHERE ${builder.anyKey(rows)}`);
+}
+
+/** For each stored row that has one of the keys and meets the condition, the key's first index in `rows`. */
+export function placesStatement(rows: readonly Row[], dialect: Dialect, condition: string): Statement {
+  const builder = new StatementBuilder(dialect);
+  const cases = rows.map((row, at) => `WHEN ${builder.equations(row, row.keys, " AND ")} THEN ${at}`);
+  const source = `${quoteTable(dialect, rows[0]!.table.name)} WHERE (${builder.anyKey(rows)})`;
+  return builder.build(`SELECT CASE ${cases.join(" ")} END AS place FROM ${source} AND ${condition}`);
 }
