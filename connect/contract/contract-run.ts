@@ -83,6 +83,7 @@ export interface Ends {
 const gracefulStops = ["stop", "pause", "restart", "SIGTERM"] as const;
 /** A fault ends after this time even if the connector shows no sign of it. */
 const faultMaxMs = 3_000;
+const defaultTimeoutMs = 90_000;
 const examplesMax = 5;
 
 export class ContractRun {
@@ -207,11 +208,14 @@ export class ContractRun {
   }
 
   async #untilRunning(): Promise<void> {
-    await this.#until(async () => {
-      const { tasks = [] } = await this.#worker.status();
-      const isRunning = tasks.length > 0 && tasks.every(({ state }) => state === "RUNNING");
-      return isRunning ? null : "the connector's tasks are not running";
-    });
+    await this.#until(
+      async () => {
+        const { tasks = [] } = await this.#worker.status();
+        const isRunning = tasks.length > 0 && tasks.every(({ state }) => state === "RUNNING");
+        return isRunning ? null : "the connector's tasks are not running";
+      },
+      Math.max(defaultTimeoutMs, this.#options.timeoutMs ?? 0),
+    );
   }
 
   async #verify(): Promise<void> {
@@ -228,8 +232,11 @@ export class ContractRun {
   }
 
   /** `problem` returns null when the wait is over. */
-  async #until(problem: () => Promise<string | null>): Promise<void> {
-    const deadline = performance.now() + (this.#options.timeoutMs ?? 90_000);
+  async #until(
+    problem: () => Promise<string | null>,
+    timeoutMs = this.#options.timeoutMs ?? defaultTimeoutMs,
+  ): Promise<void> {
+    const deadline = performance.now() + timeoutMs;
     for (let found = await problem(); found !== null; found = await problem()) {
       if (this.#worker.hasExited) await this.#fail("the worker exited");
       if (performance.now() > deadline) await this.#fail(found);
