@@ -33,7 +33,7 @@ import { type ConsumerBatch, type RecordOf, TopicTable } from "./consumer-record
 import { RecordFetchers } from "./fetchers.ts";
 import { BatchIteration, RecordIteration, type UndecodedBatch, UndecodedIteration } from "./iteration.ts";
 import { ManualAssignment } from "./manual-assignment.ts";
-import { PositionCheck } from "./position-check.ts";
+import { type MayReset, PositionCheck } from "./position-check.ts";
 import { OpenRanges, RecordRange } from "./range.ts";
 import { planRange, type RangeQuery } from "./range-query.ts";
 import { ReadEnds } from "./read-ends.ts";
@@ -81,6 +81,7 @@ interface ConsumerRole {
   readonly retriesBySeek?: boolean;
   /** Overrides `offsetReset` per topic. */
   readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
+  readonly mayReset?: MayReset;
   /** Overrides `isolation` per topic, for the records of partitions that the group assigns. */
   readonly isolationOf?: (topic: string) => ConsumerSettings["isolation"];
   /** Makes the consumer return DeferredRecords for these definitions, which the caller decodes itself. */
@@ -129,6 +130,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const onInvalid = options.onInvalid ?? null;
     const cluster = new Cluster(env, settings);
     const check = new PositionCheck(env, cluster, settings, offsetResetOf);
+    check.mayReset = role.mayReset;
     const topics = new TopicTable(options.topics ?? null);
     const schemas = new BoundTopics(env, settings);
     const assigned = new AssignedPartitions({

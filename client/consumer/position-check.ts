@@ -16,7 +16,14 @@ import type { PartitionReader } from "./partition-reader.ts";
 /** For this long, a leader whose log ends before the position is assumed to have been deposed. */
 const deposedLeaderMs = 5_000;
 
+/** Decides whether `offsetReset` applies to a position outside the log. If not, it is asked again later. */
+export type MayReset = (
+  position: { readonly topic: string; readonly partition: number; readonly offset: number },
+  log: { readonly start: number; readonly end: number },
+) => Promise<boolean>;
+
 export class PositionCheck {
+  mayReset: MayReset | undefined;
   readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
@@ -193,6 +200,11 @@ export class PositionCheck {
       return;
     if (this.#settings.offsetReset === "error") {
       throw new OffsetOutOfRangeError({ topic, partition, offset: fetchOffset }, start!.offset, end!.offset);
+    }
+    if (this.mayReset !== undefined) {
+      const log = { start: start!.offset, end: end!.offset };
+      const isAllowed = await this.mayReset({ topic, partition, offset: fetchOffset }, log);
+      if (!isAllowed || reader.version !== version) return;
     }
     const to = this.offsetResetOf(topic) === "earliest" ? start! : end!;
     const facts = { topic, partition, from: fetchOffset, to: to.offset };

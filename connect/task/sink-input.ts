@@ -1,7 +1,7 @@
 // shell: the consumer of a sink task. It polls all the time and pauses its partitions when the backlog is
 // full, so that a rebalance never waits for a sink that is paused or retrying.
 import { sleep } from "../../base/with-timeout.ts";
-import { asError, hasClientCode, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
+import { asError, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import { adminOptions, sinkGroupOf, sinkSessionTimeoutMs } from "../config/client-settings.ts";
 import type { CaughtUp } from "../connector.ts";
@@ -13,7 +13,6 @@ import type { TaskDeps } from "./task.ts";
 /** The backlog ends with the fetched batch that exceeds one of these. */
 const backlogMax = { records: 5_000, bytes: 16 * 1024 * 1024 };
 const topicCheckMs = 1_500;
-export const resetSetting = "consumer.override.auto.offset.reset=earliest";
 
 /** Committed with an offset that held records keep back: how far the task has read, or `held:full`. */
 export const heldNote = ({ isFull, finished }: OwnedPartition): string =>
@@ -31,8 +30,6 @@ export interface OwnedPartition extends TopicPartition {
   /** The offset after the records that were passed to `write`, and after those that it has finished. */
   delivered: number;
   finished: number;
-  /** The higher of the group's and the sink's own offset at the start; -1 for a new sink or partition. */
-  reached: number;
   /** The offset of a bad record that failed the task. No commit may pass it. */
   failedAt: number;
   committed: number;
@@ -64,6 +61,8 @@ export class SinkInput {
   readonly #backlog: (InputBatch & { readonly bytes: number })[] = [];
   #size = { records: 0, bytes: 0 };
   #isPaused = false;
+  /** Why a partition cannot continue. It fails the task once the backlog has been written. */
+  #loss: Error | null = null;
   #subscribed: readonly string[] = [];
   /** The end offsets that the group has yet to reach, and when the last ones that it reached were noted. */
   #goal: { readonly atMs: number; readonly ends: readonly (TopicPartition & { offset: number })[] } | null =
@@ -76,7 +75,7 @@ export class SinkInput {
     this.#deps = deps;
     this.#maxPollRecords = maxPollRecords;
     this.#admin = new AdminClient(env, adminOptions(settings.clients, "consumer", connection));
-    this.consumer = new ConsumerClient(env, {
+    const consumerOptions: ConstructorParameters<typeof ConsumerClient>[1] = {
       ...connection,
       groupId: sinkGroupOf(settings.clients, connector),
       // Static membership lets a task replace its dead predecessor at once.
@@ -97,7 +96,40 @@ export class SinkInput {
         deps.stalls.set("cluster", `cannot reach Kafka: ${event.error.message}`, patienceMs);
       },
       ...options,
+    };
+    const role = options.offsetReset === undefined ? { mayReset: this.#mayReset.bind(this) } : {};
+    this.consumer = new ConsumerClient(env, consumerOptions, role);
+  }
+
+  /** Allows the reset of an offset that is not in the log only if that skips and repeats nothing. */
+  async #mayReset(
+    at: TopicPartition & { offset: number },
+    log: { start: number; end: number },
+  ): Promise<boolean> {
+    const owner = this.find(at);
+    if (owner === null || !owner.isStarted) return false;
+    // A sink's own offset stays behind the group's where records were filtered out.
+    const from = Math.max(at.offset, owner.committed);
+    const name = `${at.topic}-${at.partition}`;
+    const setting = "consumer.override.auto.offset.reset=earliest";
+    let problem = `the sink is at offset ${at.offset} of ${name}, which ends at ${log.end}. To start again`;
+    if (at.offset <= log.end) {
+      const isNew = owner.committed < 0 && owner.delivered <= 0;
+      if (isNew || from >= log.start || (await this.#isOnlyCompacted(at.topic))) return true;
+      problem = `offsets ${from} to ${log.start - 1} of ${name} were deleted unread. To skip them`;
+    }
+    const remedy = `stop the connector and alter its offset to ${log.start}, or set ${setting}`;
+    this.#loss ??= new ConfigError(`${problem}, ${remedy}`);
+    this.wake();
+    return false;
+  }
+
+  async #isOnlyCompacted(name: string): Promise<boolean> {
+    const [found] = await this.#admin.describeConfigs([{ type: "topic", name }]).catch((error: unknown) => {
+      if (isTransient(error)) throw error;
+      return [];
     });
+    return found?.configs.find(({ name }) => name === "cleanup.policy")?.value === "compact";
   }
 
   get partitions(): OwnedPartition[] {
@@ -176,7 +208,6 @@ export class SinkInput {
         isFull: false,
         delivered: -1,
         finished: -1,
-        reached: -1,
         failedAt: Number.POSITIVE_INFINITY,
         committed: -1,
         note: "",
@@ -197,54 +228,9 @@ export class SinkInput {
     this.#deps.task.metrics.partitions = this.#partitions.size;
   }
 
-  /** The start or end of each partition of these topics, by `topicPartitionKey`. */
-  async bounds(of: readonly TopicPartition[], at: "earliest" | "latest"): Promise<Map<string, number>> {
-    const topics = [...new Set(of.map(({ topic }) => topic))];
-    const list = (topic: string) =>
-      this.#admin.listOffsets({ topic, at }).catch((error: unknown) => {
-        if (hasClientCode(error, "UNKNOWN_TOPIC")) return [];
-        throw error;
-      });
-    const found = (await Promise.all(topics.map(list))).flat();
-    return new Map(found.map((bound) => [topicPartitionKey(bound), bound.offset]));
-  }
-
-  /** True if the user has said what to do about an offset that is not in the log. */
-  get mayReset(): boolean {
-    return this.#deps.task.settings.clients.consumer.offsetReset !== undefined;
-  }
-
-  /**
-   * Finds the first batch that follows records which were deleted unread. Compaction and transactions leave
-   * gaps too, but not before the log start.
-   */
-  async findLoss(batches: readonly InputBatch[]): Promise<{ index: number; error: Error } | null> {
-    if (this.mayReset) return null;
-    const next = new Map<OwnedPartition, number>();
-    const gaps = batches.flatMap(({ owner, records, nextOffset }, index) => {
-      const from = Math.max(owner.reached, next.get(owner) ?? owner.delivered);
-      next.set(owner, nextOffset);
-      const isNew = from <= 0 && owner.committed < 0;
-      return !isNew && (records[0]?.offset ?? nextOffset) > from ? [{ ...owner, from, index }] : [];
-    });
-    const starts = await this.bounds(gaps, "earliest");
-    for (const gap of gaps) {
-      const { topic, partition, from, index } = gap;
-      const start = starts.get(topicPartitionKey(gap)) ?? 0;
-      if (start <= from || (await this.#isOnlyCompacted(topic))) continue;
-      const problem = `offsets ${from} to ${start - 1} of ${topic}-${partition} were deleted unread`;
-      const remedy = `stop the connector and alter its offset to ${start}, or set ${resetSetting}`;
-      return { index, error: new ConfigError(`${problem}. To continue without them, ${remedy}`) };
-    }
-    return null;
-  }
-
-  async #isOnlyCompacted(name: string): Promise<boolean> {
-    const [found] = await this.#admin.describeConfigs([{ type: "topic", name }]).catch((error: unknown) => {
-      if (isTransient(error)) throw error;
-      return [];
-    });
-    return found?.configs.find(({ name }) => name === "cleanup.policy")?.value === "compact";
+  async logEnd({ topic, partition }: TopicPartition): Promise<number> {
+    const ends = await this.#admin.listOffsets({ topic, at: "latest" });
+    return ends.find((end) => end.partition === partition)?.offset ?? 0;
   }
 
   async caughtUp(): Promise<CaughtUp> {
@@ -328,8 +314,9 @@ export class SinkInput {
     this.#backlog.push(...moved.filter(({ owner }) => !waiting.has(owner)));
   }
 
-  /** Removes up to `max.poll.records` from the backlog. */
+  /** Removes up to `max.poll.records` from the backlog. Throws ConfigError after a loss. */
   take(): InputBatch[] {
+    if (this.#loss !== null && this.#size.records === 0) throw this.#loss;
     const taken: InputBatch[] = [];
     for (let room = this.#maxPollRecords; room > 0 && this.#backlog.length > 0; ) {
       const batch = this.#backlog.shift()!;

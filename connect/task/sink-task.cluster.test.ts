@@ -140,6 +140,24 @@ describe("an offset that is not in the log", () => {
     await expect.poll(() => task.read).toEqual([0, 1, 4]);
   });
 
+  it("does not hold up the other partitions if one has no leader", async () => {
+    await using own = await Cluster.start({ brokers: 3 });
+    const dead = [1, 2, 3].findLast((id) => id !== own.controllerId())!;
+    await own.createTopic("halves", { replicaAssignments: [[own.controllerId()!], [dead]] });
+    const read: unknown[] = [];
+    const halves = opened({ write: (all) => void read.push(...all.map(({ value }) => value)) });
+    await using worker = await TestWorker.start(own, { halves });
+    await worker.put("halves", { topics: "halves" });
+    const producer = own.producer();
+    await producer.sendBatch([0, 1].map((partition) => ({ topic: "halves", partition, value: "1" })));
+    await expect.poll(() => worker.offsets("halves")).toHaveLength(2);
+    await worker.stop("halves");
+    await own.broker(dead).stop();
+    await producer.send({ topic: "halves", partition: 0, value: "2" });
+    await worker.ask("PUT", "/connectors/halves/resume");
+    await expect.poll(() => read).toEqual([1, 1, 2]);
+  });
+
   it("follows auto.offset.reset if that is set", async () => {
     await using task = await behind({}, { "consumer.override.auto.offset.reset": "earliest" });
     await task.resume();

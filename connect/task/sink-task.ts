@@ -2,9 +2,9 @@
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 
 import { withTimeout } from "../../base/with-timeout.ts";
-import { asError, hasClientCode, type OffsetCommit, topicPartitionKey } from "../../client/core.ts";
+import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
-import { ConfigError, DataError, fullMessage, isTransient } from "../errors.ts";
+import { DataError, fullMessage, isTransient } from "../errors.ts";
 import type { SinkRecord } from "../record.ts";
 import { connectorContext } from "./connector-context.ts";
 import { DeadLetterWriter } from "./dead-letter-writer.ts";
@@ -12,7 +12,7 @@ import { ErrorPolicy } from "./error-policy.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { type ReadBytes, RecordPath } from "./record-path.ts";
 import { SchemaWaits } from "./schema-waits.ts";
-import { heldNote, type InputBatch, type OwnedPartition, resetSetting, SinkInput } from "./sink-input.ts";
+import { heldNote, type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
 import { patienceMs, Stalls } from "./stalls.ts";
 import type { RunningTask, TaskDeps } from "./task.ts";
@@ -132,11 +132,7 @@ export class SinkTask implements RunningTask {
       await this.#startPartitions(writer);
       if (signal.aborted) return;
       const batches = this.#input.take();
-      if (batches.length > 0) {
-        const loss = await this.#call("look for deleted records", () => this.#input.findLoss(batches));
-        await this.#deliver(writer, batches.slice(0, loss?.index));
-        if (loss !== null) throw loss.error;
-      }
+      if (batches.length > 0) await this.#deliver(writer, batches);
       if (writer.tick !== undefined) await this.#call("flush the sink", () => writer.tick?.());
       for (const owner of writer.isFull === undefined ? [] : this.#input.partitions) {
         this.#input.setFull(owner, writer.isFull!(owner.topic, owner.partition));
@@ -215,7 +211,6 @@ export class SinkTask implements RunningTask {
     const added = this.#input.partitions.filter(({ isStarted }) => !isStarted);
     if (added.length === 0) return;
     const found = await this.#call("fetch the committed offsets", () => consumer.committed(added));
-    const ends = await this.#call("fetch the end offsets", () => this.#input.bounds(added, "latest"));
     for (const [index, owner] of added.entries()) {
       const { topic, partition } = owner;
       owner.committed = found[index]?.offset ?? -1;
@@ -224,12 +219,10 @@ export class SinkTask implements RunningTask {
         if (!owner.isOwned) return;
         owner.isAnnounced = true;
         const own = (await writer.startOf?.(topic, partition)) ?? null;
-        const start = own ?? owner.committed;
-        if (start > (ends.get(topicPartitionKey(owner)) ?? 0)) await this.#checkStart(owner, start);
+        if (own !== null && own > owner.committed) await this.#checkStart(owner, own);
         if (!owner.isOwned) return;
         if (own !== null) await consumer.seek(owner, { offset: own });
-        owner.reached = Math.max(start, owner.committed);
-        owner.finished = start;
+        owner.finished = own ?? owner.committed;
         owner.delivered = owner.finished;
         this.#input.begin(owner);
       });
@@ -237,14 +230,9 @@ export class SinkTask implements RunningTask {
   }
 
   async #checkStart(owner: OwnedPartition, offset: number): Promise<void> {
-    const end = (await this.#input.bounds([owner], "latest")).get(topicPartitionKey(owner));
-    if (end === undefined || offset <= end) return;
+    const end = await this.#input.logEnd(owner);
+    if (offset <= end) return;
     const name = `${owner.topic}-${owner.partition}`;
-    if (offset <= owner.committed) {
-      if (this.#input.mayReset) return;
-      const remedy = `Stop the connector and alter its offset, or set ${resetSetting} to read it all again`;
-      throw new ConfigError(`the sink is at offset ${offset} of ${name}, which ends at ${end}. ${remedy}`);
-    }
     const problem = `the sink has stored offset ${offset} for ${name}, which ends at ${end}`;
     throw new Error(`${problem}. If the topic was recreated, delete that offset in the destination`);
   }
