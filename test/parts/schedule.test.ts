@@ -57,7 +57,7 @@ describe("the schedule", () => {
   });
 
   it("leaves time for early parts on a slow machine too, but not close to the time limit", () => {
-    expect([37, 43, 70].map(lastEarlyMinute)).toEqual([46, 48, 50]);
+    expect([37, 43, 70].map(lastEarlyMinute)).toEqual([46, 48, 48]);
   });
 
   it("does not take a part that skipped tests for passed", () => {

@@ -1,5 +1,5 @@
 // test: when CI runs each part. The fixed list always runs, and three sets take turns. On two fast cores the
-// list takes about 26 minutes and a set up to 22. Only `simulation` and `mutants` are too long for CI.
+// list takes about 26 minutes and a set up to 23. Only `simulation` and `mutants` are too long for CI.
 import { withFixtures } from "./fixtures.ts";
 import type { History } from "./history.ts";
 import { filesOf, type Part, parts } from "./parts.ts";
@@ -101,8 +101,8 @@ export function historyAfter(history: History, done: readonly PartResult[], comm
 
 /**
  * The minute after which no early part starts, given the minute at which the due ones ended. The longest part
- * takes about eight, and a run should end within the hour.
+ * takes about ten, and a run should end within the hour.
  */
 export function lastEarlyMinute(dueEnded: number): number {
-  return Math.min(50, Math.max(46, dueEnded + 5));
+  return Math.min(48, Math.max(46, dueEnded + 5));
 }
