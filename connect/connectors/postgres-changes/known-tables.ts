@@ -141,7 +141,7 @@ export class KnownTables {
     this.#set({ missed: [...new Set([...this.#state.missed, ...oids])] });
   }
 
-  /** Call it before publishing tables, because a review could not tell that a member had been removed. */
+  /** Call it before publishing tables, which would hide from a review that a member was removed. */
   noteUnpublished({ captured }: Survey): void {
     for (const { table, target, publishedAs } of captured) {
       const entry = this.#state.tables[fullName(target)];

@@ -239,7 +239,7 @@ async function startingOffset(
   return fromNameOffset(offset.object, offset.lines ?? 0, last, bucket.nowMs);
 }
 
-/** Other settings select other objects, so they are counted anew. Throws if that would skip old ones. */
+/** Other settings select other objects, so the count restarts. Throws if that would skip old ones. */
 async function withSelection(
   { options: given }: Context,
   bucket: S3Bucket,

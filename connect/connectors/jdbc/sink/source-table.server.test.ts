@@ -52,7 +52,7 @@ describe("a sink that is fed by postgres-changes", { ...skipWhen(kind.missing), 
       "transforms.x.type": "io.debezium.transforms.ExtractNewRecordState",
     };
     for (const [name, config] of Object.entries({ unwrapping, extracting })) {
-      // Under another name for the host, only the server can tell that it is the same.
+      // The host names differ, so only the server can prove that the table is the same.
       const url = sink.db.url.replace("127.0.0.1", "localhost");
       await worker.put(name, { ...config, ...sink.db.configFor("writer"), "connection.url": url });
       await expect.poll(() => worker.state(name), soon).toMatch(/^FAILED: .*allow\.source\.table/);
