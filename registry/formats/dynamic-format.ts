@@ -12,6 +12,10 @@ export interface DynamicSchema {
   toJson(payload: Uint8Array): string;
   /** The reverse of `toJson`. `message` is the full name of a Protobuf message; the default is the first. */
   fromJson(json: string, message?: string): Uint8Array;
+  /** Protobuf only: the full name of a payload's message. `fromJson` needs it to write the same record. */
+  messageOf?(payload: Uint8Array): string;
+  /** Protobuf only: the full names of the messages that a record can have. The default comes first. */
+  messages?(): readonly string[];
 }
 
 export interface DynamicFormat {

@@ -22,6 +22,8 @@ export const dynamicProtobuf: DynamicFormat = {
       return type;
     };
     return {
+      messageOf: (payload) => schema.split(payload).name,
+      messages: () => schema.messageNames(),
       decode(payload) {
         const { name, body } = schema.split(payload);
         const type = schema.message(name);

@@ -15,7 +15,7 @@ import { Names, qualified } from "./link.ts";
 import { normalized } from "./normalize.ts";
 import { parseProto } from "./parse.ts";
 import { printProto } from "./print.ts";
-import { nestedMessages, type ProtoFile, type ProtoMessage } from "./syntax.ts";
+import { mapEntryOf, nestedMessages, type ProtoFile, type ProtoMessage } from "./syntax.ts";
 import { toDescriptor } from "./to-descriptor.ts";
 import { checkPayload, ProtobufDataError } from "./wire.ts";
 
@@ -158,6 +158,13 @@ export class ProtobufSchema implements ParsedSchema {
       parent = message;
     }
     return parent === this.file ? null : this.names.scopeOf(parent).fullName;
+  }
+
+  /** The messages of this file, each before those nested in it. The entries of maps are left out. */
+  messageNames(parent: ProtoFile | ProtoMessage = this.file): string[] {
+    return nestedMessages(parent)
+      .filter((message) => mapEntryOf(message) === null)
+      .flatMap((message) => [this.names.scopeOf(message).fullName, ...this.messageNames(message)]);
   }
 
   /** The type of a record, and the bytes that follow its message indexes. Throws if they point nowhere. */
