@@ -8,35 +8,9 @@ interface Selection {
   readonly isCommittedOnly?: boolean | undefined;
 }
 
-export interface Target {
-  readonly topic: string;
-  readonly partition?: number | undefined;
-}
-
-/** `ottla produce` refuses more than 1 MiB unless it is told otherwise. */
-function produce({ topic, partition }: Target, bytes: number): OttlaCommand {
-  const flags = ["--records", ...(partition === undefined ? [] : ["--partition", `${partition}`])];
-  if (bytes > 500_000) flags.push("--max-record-size", "100M");
-  return { name: ["produce"], operands: [topic], flags };
-}
-
-/** `record` has the form of a line of `ottla consume --json`. */
-export function writeCommand(to: Target, record: object): OttlaCommand {
-  const input = JSON.stringify(record);
-  return { ...produce(to, 3 * input.length), input };
-}
-
 export function recordCommand(topic: string, partition: number, offset: number): OttlaCommand {
   const range = ["--from-offset", `${offset}`, "--to-offset", `${offset + 1}`];
   return { name: ["consume"], operands: [topic], flags: ["--partition", `${partition}`, ...range, "--json"] };
-}
-
-/** The output of the first is piped into the second. */
-export function copyCommands(
-  from: { topic: string; partition: number; offset: number; bytes: number },
-  to: Target,
-): OttlaCommand[] {
-  return [recordCommand(from.topic, from.partition, from.offset), produce(to, from.bytes)];
 }
 
 /** Null if `ottla consume` cannot do it: that has no filters, and reads one partition or all, forwards. */

@@ -13,6 +13,7 @@ import { groupsRoutes } from "./groups/routes.ts";
 import { guard } from "./guard.ts";
 import { ProblemError, problemOf, problemStatus } from "./problem.ts";
 import { recordsRoutes } from "./records/routes.ts";
+import { writeRoutes } from "./records/write-routes.ts";
 import { samplesRoutes } from "./samples/routes.ts";
 import { schemasRoutes } from "./schemas/routes.ts";
 import { sessionRoutes } from "./session.ts";
@@ -30,6 +31,7 @@ function routes(context: ConsoleContext) {
     .route("/", failoverRoutes(context))
     .route("/", topicsRoutes(context))
     .route("/", recordsRoutes(context))
+    .route("/", writeRoutes(context))
     .route("/", schemasRoutes(context))
     .route("/", groupsRoutes(context))
     .route("/", benchmarkRoutes(context))

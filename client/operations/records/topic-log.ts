@@ -2,6 +2,7 @@
 // positions, reads nothing ahead and joins no group. So a tool can read backwards, count its work, and carry
 // on while some partitions are offline.
 import type { ClientEnv } from "../../../base/ports/env.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { wholeBatchBytes } from "../../../proto/batch/walk.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
@@ -12,6 +13,11 @@ import { BatchBuffer } from "../../consumer/batch-buffer.ts";
 import type { ConsumerSettings } from "../../consumer/consumer-options.ts";
 import { asError, brokerError, ClientError, hasClientCode, isRetriable } from "../../errors.ts";
 import { partitionOfKey } from "../../producer/accumulator.ts";
+
+export interface LogRecord extends ReadRecord {
+  /** Only for a record of a transaction that has not been committed. */
+  readonly transaction?: "aborted" | "open";
+}
 
 export interface LogAsk {
   readonly partition: number;

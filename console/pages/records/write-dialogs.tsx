@@ -1,7 +1,7 @@
 // adapter: the dialogs that write a new record, and that write an existing one again.
 import { type ReactNode, useState } from "react";
 import { commandText } from "../../commands/ottla-command.ts";
-import { copyCommands, type Target, writeCommand } from "../../commands/records.ts";
+import { copyCommands, type Target, writeCommand } from "../../commands/writes.ts";
 import type { Origin, WholeRecord } from "../../server/records/rows.ts";
 import { api, json } from "../api/client.ts";
 import { useSession } from "../api/session.ts";

@@ -1,6 +1,5 @@
-// adapter: the API of a topic's records: search, follow, read, download and write.
+// adapter: the API of a topic's records: search, follow and read.
 import { Hono } from "hono";
-import { contentOfLine, type RecordContent, recordLine } from "../../../base/formats/record-line.ts";
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ConsoleContext } from "../context.ts";
 import {
@@ -8,18 +7,14 @@ import {
   digits,
   flag,
   list,
-  object,
+  type object,
   oneOf,
   optional,
   query,
   refuse,
-  type Shape,
-  text,
   type ValueOf,
   whole,
 } from "../input.ts";
-import { ProblemError } from "../problem.ts";
-import { isMasked } from "./config-records.ts";
 import { compileFilter, conditionShape, needlesOf, operandOf } from "./filter.ts";
 import { Follow, type FollowLine, positionsShape } from "./follow.ts";
 import { Patterns } from "./patterns.ts";
@@ -27,11 +22,8 @@ import { chosenPartitions, Readings, type Send } from "./reading.ts";
 import { wholeOf } from "./rows.ts";
 import { Search, type SearchLine } from "./search.ts";
 import { cursorShape, findRange, partitionsMax } from "./search-range.ts";
-import { recordAt, recordsAt, writeRecord } from "./whole-records.ts";
+import { partition, recordAt, topic, topicId, wholeRecords } from "./whole-records.ts";
 
-const topic: Shape<string> = (value, place) => text(249)(value, place) || refuse(place, "a topic's name");
-const topicId = text(64);
-const partition = whole(0, 2 ** 31 - 1);
 const bytesMax = 64 * 1024 * 1024;
 const msMax = 5_000;
 
@@ -58,21 +50,10 @@ const searchFields = {
 export type Selection = ValueOf<ReturnType<typeof object<typeof selection>>>;
 export type SearchQuery = ValueOf<ReturnType<typeof object<typeof searchFields>>>;
 
-/** In the form of `ottla produce --records`. */
-const recordShape: Shape<object> = (value, place) =>
-  typeof value === "object" && value !== null ? value : refuse(place, "a JSON object");
-
 const lines = { "content-type": "application/x-ndjson", "x-accel-buffering": "no" };
-const attachment = {
-  "content-type": "application/octet-stream",
-  "content-disposition": 'attachment; filename="records.jsonl"',
-};
-const wholeRecords = "reads and writes of whole records";
 
 export function recordsRoutes(context: ConsoleContext) {
   const readings = context.shared(Readings);
-  const places = list(object({ partition, offset: whole() }), 10_000);
-  const target = object({ topic, partition: optional(partition) });
   return new Hono()
     .post("/read/records/search", body(searchFields), async (c) => {
       const stream = await readings.stream<SearchLine>("searches", c.req.raw, (send, signal) =>
@@ -90,19 +71,6 @@ export function recordsRoutes(context: ConsoleContext) {
       });
       return c.body(stream, 200, lines);
     })
-    .post("/read/records/download", body({ topic, topicId, places }), async (c) => {
-      const given = c.req.valid("json");
-      if (given.places.length === 0) refuse("places", "a list of at least one record");
-      const stream = await readings.stream<object>(wholeRecords, c.req.raw, async (send, signal) => {
-        const log = await readings.open(given, signal);
-        for (const [number, group] of Map.groupBy(given.places, (place) => place.partition)) {
-          const offsets = group.map(({ offset }) => offset);
-          for await (const record of recordsAt(log, number, offsets))
-            await send(recordLine(log.name, number, record));
-        }
-      });
-      return c.body(stream, 200, attachment);
-    })
     .get("/records/one", query({ topic, topicId, partition: digits(), offset: digits() }), async (c) => {
       const given = c.req.valid("query");
       const shown = await readings.run(wholeRecords, c.req.raw, async (signal) => {
@@ -110,36 +78,7 @@ export function recordsRoutes(context: ConsoleContext) {
         return await wholeOf(given.partition, record, readings.decoding(signal));
       });
       return c.json(shown);
-    })
-    .post("/records/write", body({ to: target, record: recordShape }), async (c) => {
-      const { to, record } = c.req.valid("json");
-      const content = checkedContent(record);
-      return c.json(await readings.run(wholeRecords, c.req.raw, () => writeRecord(context, to, content)));
-    })
-    .post("/records/copy", body({ topic, topicId, partition, offset: whole(), to: target }), async (c) => {
-      const given = c.req.valid("json");
-      const written = await readings.run(wholeRecords, c.req.raw, async (signal) => {
-        const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
-        if (isMasked(record))
-          throw new ProblemError(
-            "denied",
-            "A connector's configuration can hold secrets, so it is not copied.",
-          );
-        // The client decodes the names of headers, and replaces bytes that are not UTF-8.
-        if (record.headers.some(({ key }) => key.includes("\uFFFD")))
-          throw new ProblemError("conflict", "A header's name is not UTF-8, so a copy would not be exact.");
-        return await writeRecord(context, given.to, record);
-      });
-      return c.json(written);
     });
-}
-
-function checkedContent(record: object): RecordContent {
-  try {
-    return contentOfLine(record);
-  } catch (error) {
-    throw new ProblemError("invalid", `The record cannot be written: ${(error as Error).message}.`);
-  }
 }
 
 function partitionsOf(log: TopicLog, { partitions, isByKeyHash, conditions = [] }: Selection): number[] {

@@ -1,4 +1,5 @@
 // adapter: records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
+import type { LogRecord } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import type { Decoded } from "../../../registry/tools/record-decoder.ts";
 import { ProblemError } from "../problem.ts";
@@ -19,6 +20,8 @@ export interface Row {
   readonly timestamp: number;
   readonly key: Part | null;
   readonly value: Part | null;
+  /** Only for a record of a transaction that has not been committed. */
+  readonly transaction?: "aborted" | "open";
 }
 
 /** Where a dead letter was first read. Anyone who can write to the topic can set these headers. */
@@ -42,7 +45,7 @@ function partOf(bytes: Uint8Array | null, bytesMax?: number): Part | null {
 
 export async function rowOf(
   partition: number,
-  record: ReadRecord,
+  record: LogRecord,
   decoding: Decoding,
   lengthMax = previewBytes,
 ): Promise<Row> {
@@ -57,8 +60,9 @@ export async function rowOf(
     // A slice would keep the whole text in memory, and a few bytes can decode to megabytes.
     return { ...part, decoded: { ...decoded, json: structuredClone(decoded.json.slice(0, lengthMax)) } };
   };
-  const { offset, timestamp } = record;
-  return { partition, offset, timestamp, key: await shown("key"), value: await shown("value") };
+  const { offset, timestamp, transaction } = record;
+  const parts = { key: await shown("key"), value: await shown("value") };
+  return { partition, offset, timestamp, ...parts, ...(transaction && { transaction }) };
 }
 
 export async function wholeOf(

@@ -6,9 +6,16 @@ import { Producer } from "../../../client/index.ts";
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { type ConsoleContext, patience } from "../context.ts";
+import { refuse, type Shape, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { withoutSecrets } from "./config-records.ts";
 import { chosenPartitions } from "./reading.ts";
+
+export const topic: Shape<string> = (value, place) =>
+  text(249)(value, place) || refuse(place, "a topic's name");
+export const topicId = text(64);
+export const partition = whole(0, 2 ** 31 - 1);
+export const wholeRecords = "reads and writes of whole records";
 
 const attemptsMax = 8;
 

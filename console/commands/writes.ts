@@ -1,0 +1,29 @@
+// core: the commands that write the same records as the dialogs of the records tab.
+import type { OttlaCommand } from "./ottla-command.ts";
+import { recordCommand } from "./records.ts";
+
+export interface Target {
+  readonly topic: string;
+  readonly partition?: number | undefined;
+}
+
+/** `ottla produce` refuses more than 1 MiB unless it is told otherwise. */
+function produce({ topic, partition }: Target, bytes: number): OttlaCommand {
+  const flags = ["--records", ...(partition === undefined ? [] : ["--partition", `${partition}`])];
+  if (bytes > 500_000) flags.push("--max-record-size", "100M");
+  return { name: ["produce"], operands: [topic], flags };
+}
+
+/** `record` has the form of a line of `ottla consume --json`. */
+export function writeCommand(to: Target, record: object): OttlaCommand {
+  const input = JSON.stringify(record);
+  return { ...produce(to, 3 * input.length), input };
+}
+
+/** The output of the first is piped into the second. */
+export function copyCommands(
+  from: { topic: string; partition: number; offset: number; bytes: number },
+  to: Target,
+): OttlaCommand[] {
+  return [recordCommand(from.topic, from.partition, from.offset), produce(to, from.bytes)];
+}
