@@ -5,6 +5,7 @@ import { useWindowVirtualizer } from "@tanstack/react-virtual";
 import {
   type MouseEvent,
   type ReactNode,
+  useCallback,
   useEffect,
   useLayoutEffect,
   useMemo,
@@ -12,16 +13,13 @@ import {
   useState,
 } from "react";
 import { Icon } from "./icon.tsx";
+import { type ColumnSize, fitColumns } from "./table-fit.ts";
 
-export interface Column<Row> {
+export interface Column<Row> extends ColumnSize {
   readonly title: string;
   readonly cell: (row: Row) => ReactNode;
-  /** In pixels. Columns without a width share the rest. */
-  readonly width?: number;
   /** Aligns it to the right. */
   readonly isNumber?: boolean;
-  /** Hides it in a narrow window. */
-  readonly isMinor?: boolean;
   /** Lets the text wrap instead of cutting it off. */
   readonly wraps?: boolean;
   /** Buttons: aligned to the right, under a title that only screen readers get. */
@@ -48,6 +46,7 @@ interface Order {
 }
 
 const rowHeight = 35;
+const openerWidth = 32;
 /** Up to here, all rows are in the document, so that the browser's own search finds them. */
 const wholeMax = 60;
 const collator = new Intl.Collator("en", { numeric: true });
@@ -67,17 +66,31 @@ function sorted<Row>(
   });
 }
 
-function classOf<Row>({ isNumber, isMinor, wraps, isActions }: Column<Row>): string {
-  return [isNumber && "number", isMinor && "minor", wraps && "wraps", isActions && "buttons"]
-    .filter(Boolean)
-    .join(" ");
+function classOf<Row>({ isNumber, wraps, isActions }: Column<Row>): string {
+  return [isNumber && "number", wraps && "wraps", isActions && "buttons"].filter(Boolean).join(" ");
+}
+
+/** The width of the element that gets the ref. It is measured before the first paint. */
+function useWidth(): [number, (element: HTMLElement) => () => void] {
+  const [width, setWidth] = useState(Number.POSITIVE_INFINITY);
+  const ref = useCallback((element: HTMLElement) => {
+    setWidth(element.clientWidth);
+    const resizes = new ResizeObserver(() => setWidth(element.clientWidth));
+    resizes.observe(element);
+    return () => resizes.disconnect();
+  }, []);
+  return [width, ref];
 }
 
 export function Table<Row>(props: TableProps<Row>): ReactNode {
-  const { label, columns, keyOf, empty, details, onShown } = props;
+  const { label, keyOf, empty, details, onShown } = props;
   const [order, setOrder] = useState<Order | null>(null);
   const [opened, setOpened] = useState<ReadonlySet<string | number>>(new Set());
-  const sortBy = columns.find(({ title }) => title === order?.title)?.sortBy;
+  const ordering = props.columns.find(({ title }) => title === order?.title);
+  const sortBy = ordering?.sortBy;
+  const [room, frame] = useWidth();
+  const extra = details ? openerWidth : 0;
+  const { columns, width } = fitColumns(props.columns, room - extra, ordering);
   const rows = useMemo(
     () => sorted(props.rows, sortBy, order?.isDescending ?? false),
     [props.rows, sortBy, order],
@@ -101,37 +114,39 @@ export function Table<Row>(props: TableProps<Row>): ReactNode {
   const above = (items[0]?.start ?? top) - top;
   const below = virtualizer.getTotalSize() - ((items.at(-1)?.end ?? top) - top);
   return (
-    <table ref={table} className="table" aria-label={label}>
-      <thead>
-        <tr>
-          {details && (
-            <th className="opener">
-              <span className="unseen">Details</span>
-            </th>
-          )}
-          {columns.map((column) => (
-            <Heading key={column.title} column={column} order={order} onOrder={setOrder} />
-          ))}
-        </tr>
-      </thead>
-      <Gap height={above} />
-      {items.map(({ key, index }) => {
-        const id = keyOf(rows[index]!);
-        const toggle = (): void => setOpened(opened.symmetricDifference(new Set([id])));
-        return (
-          <tbody key={key} data-index={index} ref={virtualizer.measureElement}>
-            <Cells
-              row={rows[index]!}
-              columns={columns}
-              details={details}
-              isOpen={opened.has(id)}
-              toggle={toggle}
-            />
-          </tbody>
-        );
-      })}
-      <Gap height={below} />
-    </table>
+    <div ref={frame} {...(width + extra > room && { className: "table-scroll", tabIndex: 0 })}>
+      <table ref={table} className="table" aria-label={label} style={{ minWidth: width + extra }}>
+        <thead>
+          <tr>
+            {details && (
+              <th className="opener">
+                <span className="unseen">Details</span>
+              </th>
+            )}
+            {columns.map((column) => (
+              <Heading key={column.title} column={column} order={order} onOrder={setOrder} />
+            ))}
+          </tr>
+        </thead>
+        <Gap height={above} />
+        {items.map(({ key, index }) => {
+          const id = keyOf(rows[index]!);
+          const toggle = (): void => setOpened(opened.symmetricDifference(new Set([id])));
+          return (
+            <tbody key={key} data-index={index} ref={virtualizer.measureElement}>
+              <Cells
+                row={rows[index]!}
+                columns={columns}
+                details={details}
+                isOpen={opened.has(id)}
+                toggle={toggle}
+              />
+            </tbody>
+          );
+        })}
+        <Gap height={below} />
+      </table>
+    </div>
   );
 }
 
@@ -199,14 +214,9 @@ function Cells<Row>({ row, columns, details, isOpen, toggle }: CellsProps<Row>):
       </tr>
       {details && isOpen && (
         <tr className="details">
-          <td colSpan={columns.filter(({ isMinor }) => !(isMinor && narrow.matches)).length + 1}>
-            {details(row)}
-          </td>
+          <td colSpan={columns.length + 1}>{details(row)}</td>
         </tr>
       )}
     </>
   );
 }
-
-/** As in table.css. */
-const narrow = matchMedia("(max-width: 960px)");
