@@ -8,7 +8,7 @@ import { AvroOutput } from "./binary.ts";
 import { JsonEncoder } from "./json-values.ts";
 import { int32Of, parseDecimalType, parseTimeType } from "./logical.ts";
 import { AvroValueError, fieldPath, nameText, typeText, valueText } from "./messages.ts";
-import { printDefinition } from "./print.ts";
+import { printAvro, printDefinition } from "./print.ts";
 import {
   type AvroEnum,
   type AvroField,
@@ -38,6 +38,8 @@ const typeKeys = [
   "type",
   "aliases",
 ];
+const namedKinds: readonly unknown[] = ["record", "error", "enum", "fixed"];
+const innerKeys = { array: "items", map: "values" };
 const enumKeys = [...typeKeys, "default"];
 const fieldKeys = ["default", "doc", "name", "order", "type", "aliases"];
 
@@ -68,10 +70,83 @@ export function parseAvro(
   return { root: new Parser(known, options.isStrict).document(schema.text), imported };
 }
 
+export interface AvroFile {
+  readonly name: string;
+  readonly text: string;
+}
+
+/**
+ * Completes each file with the named types that it uses and that the other files define. The files may come
+ * in any order and use each other. A complete file keeps its text. Throws SchemaError, which names the file.
+ */
+export function completeAvroFiles(files: readonly AvroFile[]): AvroFile[] {
+  const inFile = <T>(name: string, work: () => T): T => {
+    try {
+      return work();
+    } catch (error) {
+      throw error instanceof SchemaError ? new SchemaError(`${nameText(name)}: ${error.message}`) : error;
+    }
+  };
+  const all: Declarations = new Map();
+  for (const { name, text } of files) inFile(name, () => declare(all, jsonOf(text), "", name));
+  return files.map(({ name, text }) =>
+    inFile(name, () => {
+      const parser = new Parser(new Map(), false, { name, all });
+      const root = parser.document(text);
+      return { name, text: parser.usesOtherFiles ? printAvro(root) : text };
+    }),
+  );
+}
+
 interface Place {
   readonly namespace: string;
   readonly path: string;
   readonly depth: number;
+  /** Absent in the text that is being parsed. */
+  readonly file?: string | undefined;
+}
+
+/** A definition that has not been parsed, with the namespace around it. */
+interface Declaration extends Pick<Place, "namespace" | "file"> {
+  readonly json: JsonObject;
+}
+
+/** By full name. */
+type Declarations = Map<string, Declaration[]>;
+
+function declare(found: Declarations, json: Json | undefined, outer: string, file?: string): void {
+  if (Array.isArray(json)) for (const branch of json) declare(found, branch, outer, file);
+  if (!(json instanceof Map)) return;
+  const kind = json.get("type");
+  const given = json.get("name");
+  const fields = json.get("fields");
+  if (kind === "array" || kind === "map") declare(found, json.get(innerKeys[kind]), outer, file);
+  if (typeof given !== "string" || !namedKinds.includes(kind)) return;
+  const { name, namespace } = namesOf(given, json, outer);
+  // The parser refuses it, and its types would each repeat it.
+  if (namespace.length > nameLengthMax) return;
+  if (!found.has(name)) found.set(name, []);
+  found.get(name)!.push({ json, namespace: outer, file });
+  if (kind === "enum" || kind === "fixed" || !Array.isArray(fields)) return;
+  for (const field of fields) if (field instanceof Map) declare(found, field.get("type"), namespace, file);
+}
+
+function namesOf(
+  given: string,
+  json: JsonObject,
+  outer: string,
+): Pick<Naming, "name" | "shortName" | "namespace"> {
+  const dot = given.lastIndexOf(".");
+  const shortName = given.slice(dot + 1);
+  const namespace = dot < 0 ? (optionalText(json, "namespace") ?? outer) : given.slice(0, dot);
+  return { name: namespace === "" ? shortName : `${namespace}.${shortName}`, shortName, namespace };
+}
+
+function jsonOf(text: string): Json {
+  if (Buffer.byteLength(text) > limits.schemaBytesMax) {
+    throw new SchemaError(`the schema is larger than ${limits.schemaBytesMax} bytes`);
+  }
+  return parseJson(text, jsonDepthMax, { allowsComments: true });
 }
 
 function invalid(place: Place, problem: string): SchemaError {
@@ -115,22 +190,36 @@ function defaultOf(json: Json | undefined, type: AvroType): Json | undefined {
   return new JsonNumber(Number(json).toExponential());
 }
 
+/** A type that is used before its definition is parsed at that use, which is also where it is printed. */
 class Parser {
+  usesOtherFiles = false;
   private readonly known: Map<string, AvroNamed>;
   private readonly isStrict: boolean;
+  private readonly files: { readonly name: string; readonly all: Declarations } | undefined;
+  private readonly declared: Declarations = new Map();
   private readonly defined = new Map<string, AvroNamed>();
+  private readonly parsed = new Map<JsonObject, AvroNamed>();
+  private readonly repeated: [type: AvroNamed, place: Place][] = [];
+  private readonly firstFiles = new Map<string, string | undefined>();
+  /** How many definitions are being parsed ahead of their place. */
+  private ahead = 0;
 
-  constructor(known: Map<string, AvroNamed>, isStrict: boolean) {
+  constructor(known: Map<string, AvroNamed>, isStrict: boolean, files?: Parser["files"]) {
+    this.files = files;
     this.known = known;
     this.isStrict = isStrict;
   }
 
   document(text: string): AvroType {
-    if (Buffer.byteLength(text) > limits.schemaBytesMax) {
-      throw new SchemaError(`the schema is larger than ${limits.schemaBytesMax} bytes`);
-    }
-    const json = parseJson(text, jsonDepthMax, { allowsComments: true });
+    const json = jsonOf(text);
+    declare(this.declared, json, "");
     const root = this.type(json, { namespace: "", path: "", depth: 0 });
+    for (const [type, place] of this.repeated) {
+      if (printDefinition(this.known.get(type.name)!) === printDefinition(type)) continue;
+      const files = [this.firstFiles.get(type.name), place.file].map((file) => file ?? this.files?.name);
+      const where = this.files ? `${files.join(" and ")}. Keep one` : "a reference. Use only its name here";
+      throw invalid(place, `${nameText(type.name)} is defined differently in ${where}`);
+    }
     if (this.isStrict) {
       const records = [...this.defined.values()].filter((type) => type.kind === "record");
       checkRecordsEnd(records);
@@ -148,6 +237,7 @@ class Parser {
     if (!(json instanceof Map)) {
       throw invalid(place, `a type is a name, an object or an array, not ${valueText(json)}`);
     }
+    if (this.parsed.has(json)) return this.parsed.get(json)!;
     const kind = json.get("type");
     if (typeof kind !== "string") throw wrong(place, "type", "the name of a type", kind);
     if (isPrimitive(kind)) {
@@ -159,7 +249,7 @@ class Parser {
     if (kind === "enum") return this.enum(json, place);
     if (kind === "fixed") return this.fixed(json, place);
     if (kind !== "array" && kind !== "map") return this.lookUp(kind, place);
-    const key = kind === "array" ? "items" : "values";
+    const key = innerKeys[kind];
     if (!json.has(key)) throw wrong(place, key, "a type", undefined);
     const inner = this.type(json.get(key), this.nested({ ...place, path: `${place.path}[]` }));
     const props = propsOf(json, typeKeys);
@@ -172,11 +262,31 @@ class Parser {
   }
 
   private lookUp(name: string, place: Place): AvroNamed {
-    const local = name.includes(".") ? undefined : this.known.get(`${place.namespace}.${name}`);
-    const found = local ?? this.known.get(name.startsWith(".") ? name.slice(1) : name);
-    if (found !== undefined) return found;
-    const remedy = "Define it before it is used, or add a reference to its schema";
-    throw invalid(place, `the type ${quoted(name)} is unknown. ${remedy}`);
+    const names = name.includes(".") ? [name.replace(/^\./, "")] : [`${place.namespace}.${name}`, name];
+    // As in Java, a known type without a namespace wins over a local one that comes later.
+    const known = this.ahead > 0 ? undefined : names.find((each) => this.known.has(each));
+    const found =
+      known ??
+      names.find((each) => this.known.has(each) || this.declarationsOf(each, place.file).length > 0) ??
+      names.find((each) => this.files?.all.has(each));
+    if (found === undefined) {
+      const remedy = this.files ? "add the file that defines it" : "add a reference to its schema";
+      throw invalid(place, `the type ${quoted(name)} is unknown. Define it, or ${remedy}`);
+    }
+    if (this.known.has(found)) return this.known.get(found)!;
+    const near = this.declared.get(found) ?? this.declarationsOf(found, place.file);
+    this.ahead++;
+    for (const { json, namespace, file } of near.length > 0 ? near : this.files!.all.get(found)!) {
+      this.usesOtherFiles ||= file !== undefined;
+      this.type(json, { ...place, namespace, file });
+    }
+    this.ahead--;
+    return this.known.get(found)!;
+  }
+
+  private declarationsOf(name: string, file: string | undefined): Declaration[] {
+    const all = file === undefined ? this.declared : this.files!.all;
+    return all.get(name)?.filter((each) => each.file === file) ?? [];
   }
 
   private checkName(name: string, what: string, place: Place): string {
@@ -192,14 +302,12 @@ class Parser {
   private naming(json: JsonObject, place: Place, reserved: readonly string[]): Naming {
     const given = json.get("name");
     if (typeof given !== "string") throw wrong(place, "name", "a string", given);
-    const dot = given.lastIndexOf(".");
-    const shortName = this.checkName(given.slice(dot + 1), "name", place);
-    const namespace = dot < 0 ? (optionalText(json, "namespace") ?? place.namespace) : given.slice(0, dot);
+    const { name, shortName, namespace } = namesOf(given, json, place.namespace);
+    this.checkName(shortName, "name", place);
     if (namespace.length > nameLengthMax) this.checkName(namespace, "namespace", place);
     if (this.isStrict && namespace !== "" && namespace !== place.namespace) {
       for (const part of namespace.split(".")) this.checkName(part, "part of a namespace", place);
     }
-    const name = namespace === "" ? shortName : `${namespace}.${shortName}`;
     if (isPrimitive(name)) throw invalid(place, `${name} is a primitive type, and cannot be defined`);
     const aliases = aliasesOf(json, place).map((alias) => {
       const end = alias.lastIndexOf(".");
@@ -217,18 +325,20 @@ class Parser {
   }
 
   /** `complete` parses what may refer to the type itself. */
-  private define(type: AvroNamed, place: Place, complete?: () => void): AvroNamed {
+  private define(json: JsonObject, type: AvroNamed, place: Place, complete?: () => void): AvroNamed {
     const name = nameText(type.name);
-    if (this.defined.has(type.name)) {
+    if (this.defined.has(type.name) && this.declarationsOf(type.name, place.file).length > 1) {
       throw invalid(place, `${name} is defined twice. Use only its name the second time`);
     }
     const imported = this.known.get(type.name);
     this.defined.set(type.name, imported ?? type);
-    if (imported === undefined) this.known.set(type.name, type);
+    this.parsed.set(json, imported ?? type);
+    if (imported === undefined) {
+      this.known.set(type.name, type);
+      this.firstFiles.set(type.name, place.file);
+    } else this.repeated.push([type, place]);
     complete?.();
-    if (imported === undefined) return type;
-    if (printDefinition(imported) === printDefinition(type)) return imported;
-    throw invalid(place, `${name} is defined differently in a reference. Use only its name here`);
+    return imported ?? type;
   }
 
   private record(json: JsonObject, place: Place): AvroNamed {
@@ -237,7 +347,7 @@ class Parser {
     if (!Array.isArray(listed)) throw wrong(place, "fields", "an array", listed);
     const fields: AvroField[] = [];
     const record: AvroRecord = { kind: "record", ...naming, isError: json.get("type") === "error", fields };
-    return this.define(record, place, () => {
+    return this.define(json, record, place, () => {
       const names = new Set<string>();
       for (const item of listed) {
         const field = this.field(item, { ...place, namespace: naming.namespace });
@@ -283,7 +393,7 @@ class Parser {
       throw wrong(place, "default", `a symbol of ${nameText(naming.name)}`, fallback);
     }
     const type: AvroEnum = { kind: "enum", ...naming, symbols, indexes, default: fallback };
-    return this.define(type, place);
+    return this.define(json, type, place);
   }
 
   private fixed(json: JsonObject, place: Place): AvroNamed {
@@ -291,7 +401,7 @@ class Parser {
     const size = int32Of(json.get("size"));
     if (size === null || size < 0) throw wrong(place, "size", "a number of bytes", json.get("size"));
     const type: AvroFixed = { kind: "fixed", ...naming, size, logical: parseDecimalType(naming.props, size) };
-    return this.define(type, place);
+    return this.define(json, type, place);
   }
 
   private union(json: readonly Json[], place: Place): AvroUnion {

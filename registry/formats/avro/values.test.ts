@@ -5,7 +5,7 @@ import { avroProblems, logicalChanges } from "./compatibility.ts";
 import { payloadDecoder } from "./decoder.ts";
 import { dynamicAvro } from "./dynamic.ts";
 import { payloadEncoder } from "./encoder.ts";
-import { parseAvro } from "./parse.ts";
+import { completeAvroFiles, parseAvro } from "./parse.ts";
 import { lookupKeyOf, printAvro } from "./print.ts";
 import type { AvroType, ValueForm } from "./schema.ts";
 import { avroTypeModule } from "./type-module.ts";
@@ -168,6 +168,33 @@ describe("values", () => {
     expect(() => schema.fromJson(json.replace("02-29", "02-30"))).toThrow("at: expected an ISO 8601 date");
     expect(() => schema.fromJson(json.replace(".10", ".105"))).toThrow(/^sum: .* 2 decimal places/);
     expect(() => schema.fromJson(json.replace('"id"', '"di"'))).toThrow("di: record A has no such field");
+  });
+});
+
+describe("names", () => {
+  const side = { type: "enum", name: "Side", symbols: ["BUY"] };
+
+  it("may be used before their definition, which is printed at the first use", () => {
+    const early = record("n.A", { b: "m.B", c: record("m.C", { b: record("B", { c: ["null", "C"] }) }) });
+    const late = record("n.A", { b: record("m.B", { c: ["null", record("C", { b: "B" })] }), c: "m.C" });
+    expect(printAvro(parse(early))).toBe(printAvro(parse(late)));
+    expect(() => parse(record("A", { a: "Side", b: side, c: side }))).toThrow("Side is defined twice");
+    expect(() => parse(["Side", side])).toThrow("the union has enum Side twice");
+  });
+
+  it("may be defined in other files, in any order", () => {
+    const complete = (...schemas: unknown[]): string[] =>
+      completeAvroFiles(schemas.map((each, i) => ({ name: `f${i}`, text: JSON.stringify(each) }))).map(
+        ({ text }) => printAvro(parseAvro({ text, imports: [] }).root),
+      );
+    const [a] = complete(record("A", { b: "B", s: side }), record("B", { a: ["null", "A"], s: side }));
+    expect(a).toBe(
+      printAvro(parse(record("A", { b: record("B", { a: ["null", "A"], s: side }), s: "Side" }))),
+    );
+    const other = { ...side, symbols: ["SELL"] };
+    expect(complete(side, other)).toHaveLength(2);
+    expect(() => complete(["Side"], side, other)).toThrow("f0: Side is defined differently in f1 and f2");
+    expect(() => complete(side, ["Lost"])).toThrow(/^f1: .*"Lost" is unknown.*add the file/);
   });
 });
 
