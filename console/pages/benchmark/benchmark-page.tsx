@@ -38,7 +38,7 @@ async function download({ startedMs }: RunStatus): Promise<void> {
   const response = await api.benchmark.file.$get({ query: { startedMs: String(startedMs) } });
   const link = document.createElement("a");
   link.href = URL.createObjectURL(await response.blob());
-  link.download = `benchmark-${new Date(startedMs).toISOString().slice(0, 19).replaceAll(":", "")}.json`;
+  link.download = `benchmark-${new Date(startedMs).toISOString().slice(0, 19).replaceAll(":", "")}Z.json`;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
 }

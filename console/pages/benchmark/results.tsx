@@ -97,7 +97,7 @@ function HowMeasured({ setup }: { setup: Setup }): ReactNode {
     Replication: `${counted(load.replicas, "replica")}, acks=${load.acks === -1 ? "all" : load.acks}`,
     "Each point": `${turns} of ${duration(load.measureMs)}`,
     Machine: `${counted(machine.cores, "core")} (${machine.cpu}), ${count(machine.memoryGiB)} GiB`,
-    Started: `${moment(Date.parse(setup.date)).slice(0, 19)}, with Ottla ${setup.ottla}`,
+    Started: `${moment(Date.parse(setup.date))}, with Ottla ${setup.ottla}`,
     Command: setup.command,
   };
   const facts = Object.entries(texts).map(([label, text]) => [label, <Text key={label}>{text}</Text>]);

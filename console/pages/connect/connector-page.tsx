@@ -7,7 +7,7 @@ import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { TopicLinks } from "../streams/topic-links.tsx";
 import { ActionButton, ActionDialog, DialogButton } from "../ui/action.tsx";
-import { clock, count, counted, moment } from "../ui/amounts.ts";
+import { count, counted, moment, momentWidth } from "../ui/amounts.ts";
 import { Badge, Card, Empty, Facts, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
@@ -31,7 +31,7 @@ const taskColumns: readonly Column<TaskRow>[] = [
   { title: "Records written", width: 130, isNumber: true, cell: ({ records }) => count(records) },
   { title: "Skipped", width: 100, isNumber: true, isMinor: true, cell: ({ skipped }) => count(skipped) },
   { title: "Lag", width: 100, isNumber: true, cell: ({ lag }) => count(lag) },
-  { title: "Last progress", width: 170, cell: ({ lastProgressMs }) => moment(lastProgressMs).slice(0, 19) },
+  { title: "Last progress", width: momentWidth, cell: ({ lastProgressMs }) => moment(lastProgressMs) },
 ];
 
 const settingColumns: readonly Column<Setting>[] = [
@@ -45,7 +45,7 @@ const offsetColumns: readonly Column<{ partition: string; offset: string }>[] = 
 ];
 
 const logColumns: readonly Column<LogLine>[] = [
-  { title: "Time", width: 90, cell: ({ time }) => clock(Date.parse(time)) },
+  { title: "Time", width: momentWidth, cell: ({ time }) => moment(Date.parse(time)) },
   {
     title: "Level",
     width: 90,

@@ -162,9 +162,7 @@ function Timeline({ data, focus }: { data: Lanes; focus: Incident | undefined })
               // biome-ignore lint/suspicious/noArrayIndexKey: notes have no identity, and no state.
               <li key={at}>
                 <time className="muted">
-                  {focus && atMs >= focus.startMs
-                    ? `+${duration(atMs - focus.startMs)}`
-                    : moment(atMs).slice(11)}
+                  {focus && atMs >= focus.startMs ? `+${duration(atMs - focus.startMs)}` : moment(atMs)}
                 </time>
                 <BrokerChip id={node} />
                 <Text>{text}</Text>

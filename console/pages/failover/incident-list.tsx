@@ -3,7 +3,7 @@ import "./failover.css";
 import type { ReactNode } from "react";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { Folded } from "../../server/failover/timelines.ts";
-import { clock, count, counted, duration, moment } from "../ui/amounts.ts";
+import { clock, count, counted, duration, moment, zone } from "../ui/amounts.ts";
 import { Badge, Empty } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
 import { href } from "../ui/view.ts";
@@ -114,7 +114,7 @@ export function IncidentList({ incidents, selected }: ListProps): ReactNode {
       {incidents.map((one) => (
         <li key={keyOf(one) + one.cause} aria-current={keyOf(one) === selected || undefined}>
           <time className="muted" title={moment(one.startMs)}>
-            {clock(one.startMs)}
+            {clock(one.startMs)} <small>{zone(one.startMs)}</small>
           </time>
           <div className="incident-text">
             <div className="row">

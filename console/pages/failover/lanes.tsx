@@ -3,7 +3,7 @@ import { type ReactNode, useLayoutEffect, useRef, useState } from "react";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { Lanes } from "../../server/failover/routes.ts";
 import type { Wait } from "../../server/failover/waits.ts";
-import { clock, duration, moment } from "../ui/amounts.ts";
+import { clock, duration, moment, zone } from "../ui/amounts.ts";
 import { visible } from "../ui/text.tsx";
 import { brokerColor } from "../ui/theme.ts";
 import { keyOf, phaseTitles, titleOf, zoomLink } from "./incident-list.tsx";
@@ -48,17 +48,26 @@ export function LaneChart({ data, focus }: { data: Lanes; focus: Incident | unde
     focus
       ? `${ms < 0 ? "−" : ""}${duration(Math.abs(ms))}`
       : toMs - fromMs < 15_000
-        ? moment(ms).slice(11)
+        ? moment(ms).slice(11, 23)
         : clock(ms);
   return (
     <div ref={box} className="lanes">
-      <svg width={width} height={bottom + 22} aria-label="Timeline of the nodes and the canary's waits">
-        {ticks.map((ms) => (
+      <svg
+        width={width}
+        height={bottom + (focus ? 22 : 34)}
+        aria-label="Timeline of the nodes and the canary's waits"
+      >
+        {ticks.map((ms, at) => (
           <g key={ms} transform={`translate(${x(originMs + ms)})`}>
             <line className="grid" y1={top} y2={bottom + 4} />
             {x(originMs + ms) < width - 28 && (
               <text y={bottom + 17} textAnchor="middle">
                 {tickText(ms)}
+              </text>
+            )}
+            {!focus && zone(ms) !== zone(ticks[at - 1]) && (
+              <text y={bottom + 30} textAnchor="middle">
+                {zone(ms)}
               </text>
             )}
           </g>
@@ -186,7 +195,7 @@ function Lane({ id, ...scale }: Scale & { id: number }): ReactNode {
         return (
           // biome-ignore lint/suspicious/noArrayIndexKey: notes have no identity, and no state.
           <g key={at} className="note">
-            <title>{`${moment(atMs).slice(11)} ${visible(text)}`}</title>
+            <title>{`${moment(atMs)} ${visible(text)}`}</title>
             <circle cx={x(atMs)} cy={19} r={label === null ? 2.5 : 4} />
             {labelX !== null && (
               <text x={labelX} y={11} textAnchor="middle">

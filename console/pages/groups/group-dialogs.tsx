@@ -12,6 +12,7 @@ import { count, counted } from "../ui/amounts.ts";
 import { Field, Input, Select } from "../ui/controls.tsx";
 import { Facts, Notice } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
+import { TimeInput } from "../ui/time-input.tsx";
 
 interface GroupDialogProps {
   readonly group: GroupDetail;
@@ -30,7 +31,7 @@ const targets: Readonly<Record<ResetChoice["to"], string>> = {
 };
 /** The label and an example of the value that a target needs. */
 const values: Partial<Record<ResetChoice["to"], readonly [string, string]>> = {
-  time: ["Time (UTC unless it has a zone)", "2026-01-31T12:00:00Z"],
+  time: ["Time", ""],
   duration: ["Duration", "1h30m"],
   offset: ["Offset", "1000"],
   shift: ["Offsets to move (negative goes back)", "-100"],
@@ -186,6 +187,8 @@ function ResetFields({
               {...{ placeholder, value }}
               onChange={({ target }) => onChange({ value: target.value })}
             />
+          ) : to === "time" ? (
+            <TimeInput value={value} onChange={(text) => onChange({ value: text.trimStart() })} />
           ) : (
             <Input {...{ placeholder, value }} onChange={(text) => onChange({ value: text.trim() })} />
           )}

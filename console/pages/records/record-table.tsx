@@ -3,7 +3,7 @@ import { type ReactNode, useState } from "react";
 import type { Offline } from "../../server/records/reading.ts";
 import type { Row } from "../../server/records/rows.ts";
 import { ApiError, api, asProblem } from "../api/client.ts";
-import { bytes, moment } from "../ui/amounts.ts";
+import { bytes, moment, momentWidth } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { type Column, Table } from "../ui/table.tsx";
@@ -23,7 +23,7 @@ const columns: Column<Row>[] = [
   { title: "Offset", width: 104, isNumber: true, cell: (row) => row.offset },
   {
     title: "Time",
-    width: 196,
+    width: momentWidth,
     isMinor: true,
     cell: (row) => <span className="mono muted">{moment(row.timestamp < 0 ? null : row.timestamp)}</span>,
   },

@@ -8,7 +8,7 @@ import type {
 } from "../../server/streams/application-view.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { count, counted, moment, rate } from "../ui/amounts.ts";
+import { count, counted, moment, momentWidth, rate } from "../ui/amounts.ts";
 import { Badge, Card, Empty, Figure, Figures, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { GroupLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
@@ -22,7 +22,6 @@ import { Topology } from "./topology.tsx";
 
 const tabs = { topology: "Topology", tasks: "Tasks", instances: "Instances", dropped: "Dropped records" };
 
-const second = (ms: number | null): string => moment(ms).replace(/\.\d+$/, "");
 const listed = (names: readonly string[]): ReactNode => <Text>{names.join(", ") || "none"}</Text>;
 
 const taskStates = {
@@ -45,7 +44,7 @@ const taskColumns: readonly Column<TaskView>[] = [
     cell: (row) => count(row.dropped),
     sortBy: (row) => row.dropped,
   },
-  { title: "Started", width: 170, isMinor: true, cell: ({ sinceMs }) => second(sinceMs) },
+  { title: "Started", width: momentWidth, isMinor: true, cell: ({ sinceMs }) => moment(sinceMs) },
 ];
 
 const instanceColumns: readonly Column<InstanceView>[] = [
@@ -230,8 +229,8 @@ function DropsCard(props: {
       </Card>
     );
   const starts = counting.map(({ sinceMs }) => sinceMs!).sort((a, b) => a - b);
-  const first = second(starts[0]!);
-  const last = second(starts.at(-1)!);
+  const first = moment(starts[0]!);
+  const last = moment(starts.at(-1)!);
   const when = first === last ? `at ${first}` : `between ${first} and ${last}`;
   return (
     <Card

@@ -45,16 +45,31 @@ export function counted(value: number, one: string, many = `${one}s`): string {
 
 const two = (value: number): string => String(value).padStart(2, "0");
 
-/** 14:03:27, in the browser's time zone. */
-export const clock = known((ms) => {
-  const at = new Date(ms);
-  return `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
+/** Minutes east of UTC, in the browser's time zone. It differs between the two passes of a repeated hour. */
+const minutesAt = (ms: number): number => -Math.round(new Date(ms).getTimezoneOffset());
+
+function offsetAt(ms: number): string {
+  const minutes = Math.abs(minutesAt(ms));
+  return minutes === 0
+    ? ""
+    : `${minutesAt(ms) < 0 ? "-" : "+"}${two(Math.floor(minutes / 60))}:${two(minutes % 60)}`;
+}
+
+/**
+ * 2026-03-01 14:03:27.120+01:00, in the browser's time zone. Show it whole: fields and commands read it back
+ * as the same instant. A number that is no date of four-digit years is shown as it is.
+ */
+export const moment = known((ms) => {
+  const local = new Date(ms + minutesAt(ms) * 60_000);
+  if (!(local.getUTCFullYear() >= 0 && local.getUTCFullYear() <= 9999)) return String(ms);
+  return local.toISOString().slice(0, -1).replace("T", " ") + (offsetAt(ms) || "Z");
 });
 
-/** 2026-03-01 14:03:27.120, in the browser's time zone. A number that is no date is shown as it is. */
-export const moment = known((ms) => {
-  const at = new Date(ms);
-  if (Number.isNaN(at.getTime())) return String(ms);
-  const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-  return `${day} ${clock(ms)}.${String(at.getMilliseconds()).padStart(3, "0")}`;
-});
+/** The width of a table's column of moments, in pixels. */
+export const momentWidth = 236;
+
+/** 14:03:27, for the ticks of an axis that names its `zone`. */
+export const clock = known((ms) => moment(ms).slice(11, 19));
+
+/** UTC+01:00 */
+export const zone = known((ms) => `UTC${offsetAt(ms)}`);

@@ -3,7 +3,7 @@ import "uplot/dist/uPlot.min.css";
 import "./chart.css";
 import { type ReactNode, useEffect, useRef } from "react";
 import UPlot from "uplot";
-import { clock } from "./amounts.ts";
+import { clock, moment, zone } from "./amounts.ts";
 import { visible } from "./text.tsx";
 import { resolvedColor, seriesColor, useIsDark } from "./theme.ts";
 
@@ -38,10 +38,13 @@ function optionsOf(latest: { current: ChartProps }, width: number): UPlot.Option
   };
   const xAxis: UPlot.Axis = {
     ...axis,
-    size: 28,
+    size: categories ? 28 : 40,
     grid: { show: false },
     space: categories ? 30 : 90,
-    values: (_, all) => all.map(xText),
+    values: (_, all) =>
+      all.map((x, at) =>
+        categories || zone(x) === zone(all[at - 1]) ? xText(x) : `${clock(x)}\n${zone(x)}`,
+      ),
   };
   if (categories) xAxis.incrs = [1, 2, 5];
   return {
@@ -63,7 +66,7 @@ function optionsOf(latest: { current: ChartProps }, width: number): UPlot.Option
       },
     ],
     series: [
-      { label: categories ?? "Time", value: (_, x) => (x === null ? "–" : xText(x)) },
+      { label: categories ?? "Time", value: (_, x) => (categories && x !== null ? xText(x) : moment(x)) },
       ...series.map(({ label, color }, at): UPlot.Series => {
         const stroke = resolvedColor(color ?? seriesColor(at));
         return {
