@@ -51,6 +51,7 @@ export class RecordDecoding {
       return { problem: `${error.message}; to name a registry: --schema-registry URL` };
     });
     if (decoded === null || "json" in decoded) return decoded?.json ?? null;
+    if ("text" in decoded) return decoded.text;
     if (++this.#notes <= notesMax) {
       const place = `the ${part} at ${record.topic}-${record.partition}:${record.offset}`;
       const last = this.#notes === notesMax ? " (further ones are not reported)" : "";

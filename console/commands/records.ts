@@ -1,10 +1,13 @@
 // core: the commands that read and write the same records as the records tab.
+import { type Condition, printConditions } from "../../base/formats/conditions.ts";
+import type { Decoders } from "../../base/formats/decoders.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
 
-interface Selection {
+interface Selection extends Decoders {
   readonly topic: string;
   readonly partitions?: readonly number[] | undefined;
-  readonly conditions?: readonly unknown[] | undefined;
+  readonly isByKeyHash?: boolean | undefined;
+  readonly conditions?: readonly Condition[] | undefined;
   readonly isCommittedOnly?: boolean | undefined;
 }
 
@@ -13,19 +16,25 @@ export function recordCommand(topic: string, partition: number, offset: number):
   return { name: ["consume"], operands: [topic], flags: ["--partition", `${partition}`, ...range, "--json"] };
 }
 
-/** Null if `ottla consume` cannot do it: that has no filters, and reads one partition or all, forwards. */
+/** Prints the same records as the search, but always the oldest first. */
 export function readCommand(
-  { topic, partitions, conditions = [], isCommittedOnly }: Selection,
+  selection: Selection,
   from: "newest" | "oldest" | "time" | "offset" | "live",
   at: number | undefined,
-): OttlaCommand | null {
-  if (conditions.length > 0 || from === "newest" || (partitions?.length ?? 0) > 1) return null;
-  if (from === "offset" && partitions === undefined) return null;
-  const start = from === "oldest" ? ["--from-beginning"] : [`--from-${from}`, `${at}`];
-  const flags = [
-    ...(partitions === undefined ? [] : ["--partition", `${partitions[0]}`]),
-    ...(from === "live" ? [] : [...start, "--to-end"]),
-    ...(isCommittedOnly ? ["--isolation-level", "read_committed"] : []),
-  ];
+): OttlaCommand {
+  const { topic, partitions, isByKeyHash, conditions = [], isCommittedOnly } = selection;
+  const flags: string[] = [];
+  if (conditions.length > 0) flags.push("--where", printConditions(conditions));
+  for (const part of ["key", "value"] as const) {
+    const decoder = selection[`${part}Decoder`] ?? "auto";
+    if (decoder !== "auto") flags.push(`--${part}-decoder`, decoder);
+  }
+  if (isByKeyHash) flags.push("--partition", "key");
+  else if (partitions !== undefined) flags.push("--partition", partitions.join(","));
+  else if (from === "offset") flags.push("--partition", "all");
+  if (from === "time" || from === "offset") flags.push(`--from-${from}`, `${at}`, "--to-end");
+  else if (from !== "live") flags.push("--from-beginning", "--to-end");
+  if (isCommittedOnly) flags.push("--isolation-level", "read_committed");
+  if (isCommittedOnly && from !== "live") flags.push("--stable-only");
   return { name: ["consume"], operands: [topic], flags };
 }

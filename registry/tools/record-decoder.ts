@@ -2,6 +2,7 @@
 //
 // Any bytes can begin like a registered record, as a 64-bit number does. So a failure is a result and never
 // an error, and a topic whose ids keep being unknown stops causing requests.
+import type { PlainDecoder } from "../../base/formats/decoders.ts";
 import { limits } from "../../base/limits.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import type { RecordHeaders } from "../../client/schemas/bound-codec.ts";
@@ -12,7 +13,9 @@ import type { DynamicSchema } from "../formats/dynamic-format.ts";
 import { dynamicFormats } from "../formats/dynamic-formats.ts";
 
 export type Decoded =
-  | { readonly id: number; readonly type: SchemaType; readonly json: string }
+  /** `message` is the full name of a Protobuf message. */
+  | { readonly id: number; readonly type: SchemaType; readonly json: string; readonly message?: string }
+  | { readonly decoder: PlainDecoder; readonly text: string }
   /** With `isSkipped`, the record may well have a schema. */
   | { readonly problem: string; readonly isSkipped?: true };
 

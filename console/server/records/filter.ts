@@ -2,6 +2,8 @@
 // part of them is ever evaluated as code.
 
 import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
+import { conditionFields, conditionOperators } from "../../../base/formats/conditions.ts";
+import { decoderNames } from "../../../base/formats/decoders.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { flag, object, oneOf, optional, refuse, text, type ValueOf } from "../input.ts";
 import { ProblemError } from "../problem.ts";
@@ -10,14 +12,22 @@ import { parsePath, someAtPath, stringAt } from "./json-path.ts";
 import type { Patterns } from "./patterns.ts";
 
 export const conditionShape = object({
-  field: oneOf(["value", "key", "header", "json"]),
+  field: oneOf(conditionFields),
   /** The header's name, or the path in the value. */
   name: optional(text(1_000)),
-  operator: oneOf(["contains", "equals", "less", "greater", "exists", "matches"]),
+  operator: oneOf(conditionOperators),
   text: optional(text(10_000)),
   /** `text` gives bytes in hex. */
   isHex: optional(flag),
+  isNot: optional(flag),
+  ignoresCase: optional(flag),
+  isOr: optional(flag),
 });
+
+export const decoderFields = {
+  keyDecoder: optional(oneOf(decoderNames)),
+  valueDecoder: optional(oneOf(decoderNames)),
+};
 
 export type Condition = ValueOf<typeof conditionShape>;
 
@@ -64,7 +74,7 @@ function onDecodedValue(filter: Filter, decoding: Decoding): Filter {
         throw new ProblemError("unavailable", `The search could miss records: ${decoded.problem}. ${remedy}`);
       }
       // If a header names the schema, the stored bytes may be plain JSON.
-      if (decoded === null || "problem" in decoded) return filter(record);
+      if (decoded === null || !("json" in decoded)) return filter(record);
       return filter({ ...record, value: Buffer.from(decoded.json) });
     });
   };

@@ -15,7 +15,7 @@ import {
   type ValueOf,
   whole,
 } from "../input.ts";
-import { compileFilter, conditionShape, needlesOf, operandOf } from "./filter.ts";
+import { compileFilter, conditionShape, decoderFields, needlesOf, operandOf } from "./filter.ts";
 import { Follow, type FollowLine, positionsShape } from "./follow.ts";
 import { Patterns } from "./patterns.ts";
 import { chosenPartitions, Readings, type Send } from "./reading.ts";
@@ -34,6 +34,7 @@ const selection = {
   isByKeyHash: optional(flag),
   isCommittedOnly: optional(flag),
   conditions: optional(list(conditionShape, 10)),
+  ...decoderFields,
 };
 
 const searchFields = {
@@ -71,14 +72,18 @@ export function recordsRoutes(context: ConsoleContext) {
       });
       return c.body(stream, 200, lines);
     })
-    .get("/records/one", query({ topic, topicId, partition: digits(), offset: digits() }), async (c) => {
-      const given = c.req.valid("query");
-      const shown = await readings.run(wholeRecords, c.req.raw, async (signal) => {
-        const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
-        return await wholeOf(given.partition, record, readings.decoding(signal));
-      });
-      return c.json(shown);
-    });
+    .get(
+      "/records/one",
+      query({ topic, topicId, partition: digits(), offset: digits(), ...decoderFields }),
+      async (c) => {
+        const given = c.req.valid("query");
+        const shown = await readings.run(wholeRecords, c.req.raw, async (signal) => {
+          const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
+          return await wholeOf(given.partition, record, readings.decoding(signal));
+        });
+        return c.json(shown);
+      },
+    );
 }
 
 function partitionsOf(log: TopicLog, { partitions, isByKeyHash, conditions = [] }: Selection): number[] {

@@ -10,7 +10,7 @@ export interface Part {
   /** Of the whole key or value, even if `base64` has only its start. */
   readonly size: number;
   readonly base64: string;
-  /** Only if the bytes name a registered schema. In a list, `json` may be only the start. */
+  /** Only with a chosen decoder or a registered schema. In a list, `json` or `text` may be only the start. */
   readonly decoded?: Decoded;
 }
 
@@ -56,9 +56,12 @@ export async function rowOf(
       throw error;
     });
     if (part === null || decoded === null) return part;
-    if ("problem" in decoded || decoded.json.length <= lengthMax) return { ...part, decoded };
+    if ("problem" in decoded) return { ...part, decoded };
     // A slice would keep the whole text in memory, and a few bytes can decode to megabytes.
-    return { ...part, decoded: { ...decoded, json: structuredClone(decoded.json.slice(0, lengthMax)) } };
+    const cut = (text: string): string =>
+      text.length <= lengthMax ? text : structuredClone(text.slice(0, lengthMax));
+    if ("text" in decoded) return { ...part, decoded: { ...decoded, text: cut(decoded.text) } };
+    return { ...part, decoded: { ...decoded, json: cut(decoded.json) } };
   };
   const { offset, timestamp, transaction } = record;
   const parts = { key: await shown("key"), value: await shown("value") };
