@@ -103,6 +103,16 @@ export const readConfig: Read<RegistryConfig> = (answer) => {
   };
 };
 
+export type WholeConfig = Readonly<Record<string, unknown>>;
+
+/** The level gets the name that it has in a PUT. */
+export const readWholeConfig: Read<WholeConfig> = (answer) => {
+  if (objectOrNull(answer) === null || Array.isArray(answer)) return undefined;
+  const { compatibilityLevel, ...others } = fieldsOf(answer);
+  const fields = Object.entries({ compatibility: compatibilityLevel, ...others });
+  return Object.fromEntries(fields.filter(([, value]) => (value ?? null) !== null));
+};
+
 export const readCompatibility: Read<{ isCompatible: boolean; messages: string[] }> = (answer) => {
   const { is_compatible: isCompatible, messages } = fieldsOf(answer);
   if (typeof isCompatible !== "boolean") return undefined;

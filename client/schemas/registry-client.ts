@@ -21,8 +21,10 @@ import {
   readSchema,
   readText,
   readVersion,
+  readWholeConfig,
   type StoredSchema,
   type SubjectVersion,
+  type WholeConfig,
 } from "./registry-answers.ts";
 import { type RegistryRequest, RegistryRequests } from "./registry-requests.ts";
 
@@ -67,6 +69,13 @@ export class RegistryClient implements Disposable {
 
   async subjects(options: ListOptions = {}): Promise<string[]> {
     return await this.#get("list the subjects", `/subjects${query(options)}`, listOf(readText));
+  }
+
+  /** Such as "." and ".eu". Empty if the registry has no contexts. */
+  async contexts(): Promise<string[]> {
+    const request = { action: "list the contexts", path: "/contexts", read: listOf(readText) };
+    const found = this.#requests.send({ ...request, method: "GET", isNewPath: true });
+    return (await orNull(found, notFound.path)) ?? [];
   }
 
   /** The versions of all subjects, with their schemas. */
@@ -137,17 +146,21 @@ export class RegistryClient implements Disposable {
     return { type, text, imports };
   }
 
-  /** `id` and `version` are for the mode IMPORT. */
+  /** The other options are for the mode IMPORT. With `verbatim`, Ottla stores the text as it is. */
   async register(
     subject: string,
     schema: NewSchema,
-    options: Normalize & { readonly id?: number; readonly version?: number } = {},
+    options: Normalize & {
+      readonly id?: number;
+      readonly version?: number;
+      readonly verbatim?: boolean;
+    } = {},
   ): Promise<Registration> {
-    const { normalize, id, version } = options;
+    const { normalize, id, version, verbatim } = options;
     return await this.#requests.send({
       action: `register a schema in ${quote(subject)}`,
       method: "POST",
-      path: `/subjects/${segment(subject)}/versions${query({ normalize })}`,
+      path: `/subjects/${segment(subject)}/versions${query({ normalize, verbatim })}`,
       body: { ...bodyOf(schema), id, version },
       read: readRegistration,
     });
@@ -210,8 +223,14 @@ export class RegistryClient implements Disposable {
     return await orNull(found, notFound.subject, notFound.config);
   }
 
+  /** Like `config`, with all the fields that the registry has stored. */
+  async wholeConfig(subject: string | null): Promise<WholeConfig | null> {
+    const found = this.#get("get the config", scoped("/config", subject), readWholeConfig);
+    return await orNull(found, notFound.subject, notFound.config);
+  }
+
   /** Keeps the fields that `config` does not have. */
-  async setConfig(subject: string | null, config: RegistryConfig): Promise<void> {
+  async setConfig(subject: string | null, config: RegistryConfig | WholeConfig): Promise<void> {
     const path = scoped("/config", subject);
     await this.#requests.send({
       action: "set the config",

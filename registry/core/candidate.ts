@@ -123,7 +123,15 @@ export class Candidate {
     return undefined;
   }
 
+  /** Another registry may print a schema differently, and the guid in old records depends on the text. */
+  #isVerbatim(): boolean {
+    const { state, call } = this.#scene;
+    const isImport = flag(call, "verbatim") && effectiveMode(state, call.subject) === "IMPORT";
+    return isImport && ["AVRO", "JSON", "PROTOBUF"].includes(this.type);
+  }
+
   *#examine(): Steps<JobResult<"examine">> {
+    if (this.#isVerbatim()) return { text: this.source().text, flaw: null };
     this.#examined ??= yield* ask("examine", { candidate: this.source(), normalizes: this.#normalizes });
     return this.#examined;
   }
