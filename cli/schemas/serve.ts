@@ -5,6 +5,7 @@ import type { ClientTls, ServerTls } from "../../base/ports/tls.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { FileLogins } from "../../base/real/http-logins.ts";
 import { onStopSignal } from "../../base/real/stop-signals.ts";
+import { realThreads } from "../../base/real/threads.ts";
 import { asError } from "../../client/core.ts";
 import { clientTlsOf } from "../../client/shells.ts";
 import { serveRegistry } from "../../registry/standalone/serve.ts";
@@ -81,7 +82,7 @@ function checkExposure(flags: ServeFlags): string | null {
 }
 
 export async function serve(flags: ServeFlags): Promise<void> {
-  const env = realClientEnv({ logLevel: "info" });
+  const env = { ...realClientEnv({ logLevel: "info" }), threads: realThreads };
   const { listen, advertise, allowHost, replicationFactor } = flags;
   if (advertise?.port === 0) throw new UsageError("--advertise needs a port other than 0");
   const tls = tlsOf(flags, env);

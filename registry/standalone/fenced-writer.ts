@@ -15,7 +15,7 @@ import type { NodeDeps, SchemasTopic } from "./schemas-topic.ts";
 /** An abandoned transaction holds back every node's reads until it is aborted. */
 const transactionTimeoutMs = 20_000;
 
-type Decide = (state: RegistryState) => RegistryDecision;
+type Decide = (state: RegistryState) => RegistryDecision | Promise<RegistryDecision>;
 
 /** `isRepeatable` means that another attempt is safe, and may succeed. */
 export interface WriteResult {
@@ -67,7 +67,7 @@ export class FencedWriter {
         return notWritten(errorCodes.storage, await this.#failed(error));
       }
       const { state } = this.#topic;
-      const decision = decide(state);
+      const decision = await decide(state);
       if (decision.records.length === 0) return { response: decision.response, isRepeatable: false };
       return await this.#commit(producer, state, decision);
     });

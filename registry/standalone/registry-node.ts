@@ -2,12 +2,15 @@
 //
 // Every node follows the topic (`SchemasTopic`) and answers reads itself. A group chooses one node to write
 // (`Election`, `FencedWriter`), and the others forward to it. `serve.ts` puts HTTP in front.
+import type { Env } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { asError, isRetriable } from "../../client/core.ts";
-import type { RegistryRequest, RegistryResponse } from "../core/exchange.ts";
-import { RegistryCore } from "../core/registry-core.ts";
+import { BrokerError } from "../../proto/errors.ts";
+import type { RegistryDecision, RegistryRequest, RegistryResponse } from "../core/exchange.ts";
 import { errorCodes, errorResponse } from "../core/responses.ts";
 import { classify } from "../core/routes.ts";
+import type { RegistryState } from "../core/state.ts";
+import { SlicedDecisions } from "../decisions/sliced-decisions.ts";
 import { type ChosenWriter, Election } from "./election.ts";
 import { FencedWriter, notWritten, type WriteResult } from "./fenced-writer.ts";
 import { type NodeDeps, SchemasTopic } from "./schemas-topic.ts";
@@ -22,6 +25,7 @@ const forwardedMark = "ottlaForwarded";
 export type Forward = (url: string, request: RegistryRequest) => Promise<RegistryResponse>;
 
 export interface RegistryNodeDeps extends NodeDeps {
+  readonly env: NodeDeps["env"] & Pick<Env, "threads">;
   readonly groupId: string;
   /** Where other nodes reach this one. */
   readonly url: string;
@@ -36,7 +40,7 @@ function wasRefused(error: unknown): boolean {
 
 export class RegistryNode {
   readonly #deps: RegistryNodeDeps;
-  readonly #core: RegistryCore;
+  readonly #decisions: SlicedDecisions;
   readonly #topic: SchemasTopic;
   readonly #writer: FencedWriter;
   readonly #election: Election;
@@ -47,7 +51,7 @@ export class RegistryNode {
   constructor(deps: RegistryNodeDeps) {
     this.#deps = deps;
     const md5 = (data: Uint8Array): Uint8Array => deps.env.hashes.hash("md5", data);
-    this.#core = new RegistryCore({ md5, clusterId: () => this.#clusterId });
+    this.#decisions = new SlicedDecisions(deps.env, { md5, clusterId: () => this.#clusterId });
     this.#topic = new SchemasTopic(deps);
     this.#writer = new FencedWriter(deps, this.#topic);
     this.#election = new Election({ ...deps, onChosen: (writer) => this.#onChosen(writer) });
@@ -85,9 +89,10 @@ export class RegistryNode {
       return errorResponse(errorCodes.behind, `This node is ${this.#phase}.`, request);
     const { kind, subject } = classify(request);
     if (kind === "write") return await this.#write(request, forward);
-    const read = (): RegistryResponse => this.#core.decide(this.#topic.state, request).response;
+    const read = async (): Promise<RegistryResponse> =>
+      (await this.#decide(this.#topic.state, request)).response;
     if (kind !== "fresh") {
-      const response = read();
+      const response = await read();
       if (kind === "fixed" || response.status === 200) return response;
     }
     try {
@@ -97,13 +102,25 @@ export class RegistryNode {
       const message = `This node may be behind, because ${asError(error).message}. Try again.`;
       return errorResponse(errorCodes.behind, message, request);
     }
-    return read();
+    return await read();
   }
 
   async close(): Promise<void> {
     this.#phase = "stopping";
+    this.#decisions.stop();
     await this.#writer.resign();
     await Promise.all([this.#election.close(), this.#topic.close()]);
+  }
+
+  async #decide(state: RegistryState, request: RegistryRequest): Promise<RegistryDecision> {
+    const { env, timeoutMs } = this.#deps;
+    try {
+      return await this.#decisions.decide(() => state, request, env.clock.monotonicMs() + timeoutMs);
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      const message = `Nothing was changed: ${error.message}.`;
+      return { records: [], response: errorResponse(errorCodes.timeout, message, request) };
+    }
   }
 
   #onChosen(writer: ChosenWriter): void {
@@ -127,7 +144,7 @@ export class RegistryNode {
     for (;;) {
       let result: WriteResult;
       if (this.isWriter)
-        result = await this.#writer.write((state) => this.#core.decide(state, request), deadlineMs);
+        result = await this.#writer.write((state) => this.#decide(state, request), deadlineMs);
       else if (isForwarded)
         return errorResponse(errorCodes.noLeader, "This node is not the writer.", request);
       else result = await this.#forward(request, forward);

@@ -1,5 +1,4 @@
 // adapter: serves a standalone registry over HTTP, and forwards writes to the node that was chosen for them.
-import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ClientTls, ServerTls } from "../../base/ports/tls.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import type { HttpLogins } from "../../base/real/http-logins.ts";
@@ -9,10 +8,10 @@ import { asError, type ConnectionConfig } from "../../client/core.ts";
 import { errorCodes, errorResponse, mediaTypes } from "../core/responses.ts";
 import { classify } from "../core/routes.ts";
 import { listenRegistry, type RegistryHandler, type RegistryOrigin } from "../http/registry-server.ts";
-import { type Forward, RegistryNode } from "./registry-node.ts";
+import { type Forward, RegistryNode, type RegistryNodeDeps } from "./registry-node.ts";
 
 export interface StandaloneOptions {
-  readonly env: ClientEnv;
+  readonly env: RegistryNodeDeps["env"];
   readonly connection: ConnectionConfig;
   readonly topic: string;
   readonly groupId: string;

@@ -11,6 +11,7 @@ import type { RegistryRequest, RegistryResponse } from "../../registry/core/exch
 import { errorCodes, errorResponse } from "../../registry/core/responses.ts";
 import { classify, readCall } from "../../registry/core/routes.ts";
 import { emptyState, type RegistryState } from "../../registry/core/state.ts";
+import { SlicedDecisions } from "../../registry/decisions/sliced-decisions.ts";
 import { expectedError } from "../broker/lookups.ts";
 import { registryListenerName } from "../config/schema-settings.ts";
 import { Decisions } from "../security/gate/decisions.ts";
@@ -20,7 +21,6 @@ import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
 import { askLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
-import { SlicedDecisions } from "./sliced-decisions.ts";
 import { registryApi as api, type RegistryAcls, SubjectRights } from "./subject-rights.ts";
 import type { PartRule } from "./validation-rules.ts";
 

@@ -13,10 +13,10 @@ import type { SchemaReadRequest, SchemaReadResponse, SchemaRecord } from "../../
 import type { RegistryRecord } from "../../registry/core/exchange.ts";
 import { replay } from "../../registry/core/replay.ts";
 import { emptyState, type RegistryState } from "../../registry/core/state.ts";
+import type { SlicedDecisions } from "../../registry/decisions/sliced-decisions.ts";
 import { expectedError } from "../broker/lookups.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 import { askLeader, leaderOf, usableTopic } from "./schemas-topic.ts";
-import type { SlicedDecisions } from "./sliced-decisions.ts";
 
 const followMs = 1_000;
 const readTimeoutMs = 2_000;

@@ -1,8 +1,10 @@
 // test: standalone registries on a cluster: competing nodes, a change of writer, an absent cluster, logins.
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
+import type { Threads } from "../../base/ports/threads.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import { basicAuthorization, FileLogins } from "../../base/real/http-logins.ts";
+import { realThreads } from "../../base/real/threads.ts";
 import { clientTlsOf } from "../../client/shells.ts";
 import { jsonRequest } from "../../registry/core/memory-registry.ts";
 import { RegistryCore } from "../../registry/core/registry-core.ts";
@@ -243,4 +245,31 @@ it("serves known ids without the cluster, and responds with 503 instead of 404",
   expect((await overHttp(node.url)(registration("b"))).status).toBe(500);
   await cluster.brokers[0]!.restart();
   expect(await register(node, "b")).toBe(id + 1);
+});
+
+it("answers reads while its parser is busy, and refuses what has waited too long", async () => {
+  let gate = Promise.withResolvers<void>();
+  let calls = 0;
+  const threads: Threads = {
+    start<Request, Response>(main: URL) {
+      const thread = realThreads.start<Request, Response>(main);
+      const call = (job: Request): Promise<Response> => {
+        calls++;
+        return gate.promise.then(() => thread.call(job));
+      };
+      return { ...thread, call };
+    },
+  };
+  const node = await start("busy", { env: { ...env, threads }, timeoutMs: 2_000 });
+  gate.resolve();
+  const id = await register(node, "known");
+  gate = Promise.withResolvers();
+  calls = 0;
+  const slow = overHttp(node.url)(registration("slow"));
+  await vi.waitUntil(() => calls > 0, 30_000);
+  const overdueMs = performance.now() + 2_000;
+  while (performance.now() < overdueMs) expect((await get(node, `/schemas/ids/${id}`)).status).toBe(200);
+  gate.resolve();
+  expect((await slow).body).toMatch(/Nothing was changed: the request was not decided in time/);
+  expect(await register(node, "slow")).toBe(id + 1);
 });

@@ -18,9 +18,10 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "services/peer": ["proto", "base"],
   "registry/formats": ["proto", "base"],
   "registry/core": ["registry/formats", "proto", "base"],
+  "registry/decisions": ["registry/core", "proto", "base"],
   "registry/http": ["registry/core", "proto", "base"],
   registry: ["registry", "client", "proto", "base"],
-  services: ["services", "cluster", "registry/core", "registry/http", "proto", "base"],
+  services: ["services", "cluster", "registry/core", "registry/decisions", "registry/http", "proto", "base"],
   client: ["proto", "base"],
   // For operator tools. The rest of the client may not import it, so programs never load it.
   "client/operations": ["client", "proto", "base"],

@@ -1,11 +1,11 @@
 // shell: has the jobs of the registry done on another thread, which exists only while there are any. One
-// schema can take seconds to parse, and all the memory there is. That costs this thread, and not the broker.
+// schema can take seconds to parse, and all the memory there is. That costs this thread, and not the node.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Thread, Threads } from "../../base/ports/threads.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { JobOutcome, SchemaJob } from "../../registry/core/schema-jobs.ts";
+import type { JobOutcome, SchemaJob } from "../core/schema-jobs.ts";
 
 const idleMs = 60_000;
 /** Only stops a job that would otherwise keep all others waiting. Clients have given up long before. */
@@ -33,7 +33,7 @@ export class ParserThread {
     const unavailable = (reason: string): never => {
       throw new BrokerError("BROKER_NOT_AVAILABLE", reason);
     };
-    if (this.#isStopped) unavailable("this broker is stopping");
+    if (this.#isStopped) unavailable("this node is stopping");
     this.#idleTimer?.cancel();
     const isFresh = this.#thread === null;
     try {
@@ -45,13 +45,13 @@ export class ParserThread {
       return outcome;
     } catch (error) {
       this.#endThread();
-      if (this.#isStopped) unavailable("this broker is stopping");
+      if (this.#isStopped) unavailable("this node is stopping");
       log.warn({ job: job.kind, error: String(error) }, "the thread that parses schemas has failed");
       if ((error as { code?: unknown }).code !== "ERR_WORKER_OUT_OF_MEMORY") throw error;
       // What earlier jobs left in its cache may have taken the room.
       if (!isFresh) return await this.run(job);
       const remedy = "split it, or raise Node's --max-old-space-size";
-      return { invalid: `parsing and comparing it needs more memory than this broker has; ${remedy}` };
+      return { invalid: `parsing and comparing it needs more memory than this node has; ${remedy}` };
     }
   }
 

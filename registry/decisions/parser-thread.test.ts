@@ -5,9 +5,9 @@ import type { Log } from "../../base/ports/log.ts";
 import type { Threads } from "../../base/ports/threads.ts";
 import { realClock } from "../../base/real/clock.ts";
 import { realThreads } from "../../base/real/threads.ts";
-import type { SchemaJob } from "../../registry/core/schema-jobs.ts";
-import { SchemaParser } from "../../registry/core/schema-parser.ts";
 import { md5 } from "../../registry/memory-source.ts";
+import type { SchemaJob } from "../core/schema-jobs.ts";
+import { SchemaParser } from "../core/schema-parser.ts";
 import { ParserThread } from "./parser-thread.ts";
 
 const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };

@@ -1,13 +1,13 @@
-// shell: decides requests without keeping the broker's one thread from its heartbeats. The steps of all
+// shell: decides requests without keeping a node's main thread from its heartbeats. The steps of all
 // requests take turns on it, and share the time of a slice. Between steps, a request waits for the parser.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { RegistryDecision, RegistryDeps, RegistryRequest } from "../../registry/core/exchange.ts";
-import { RegistryCore } from "../../registry/core/registry-core.ts";
-import type { JobKind, JobOutcome, SchemaJob, Steps } from "../../registry/core/schema-jobs.ts";
-import { SchemaParser } from "../../registry/core/schema-parser.ts";
-import type { RegistryState } from "../../registry/core/state.ts";
+import type { RegistryDecision, RegistryDeps, RegistryRequest } from "../core/exchange.ts";
+import { RegistryCore } from "../core/registry-core.ts";
+import type { JobKind, JobOutcome, SchemaJob, Steps } from "../core/schema-jobs.ts";
+import { SchemaParser } from "../core/schema-parser.ts";
+import type { RegistryState } from "../core/state.ts";
 import { ParserThread } from "./parser-thread.ts";
 
 /** A slice also finishes the step that it is working on. */

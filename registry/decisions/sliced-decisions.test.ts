@@ -4,13 +4,13 @@ import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Threads } from "../../base/ports/threads.ts";
 import { realClock } from "../../base/real/clock.ts";
-import { jsonRequest } from "../../registry/core/memory-registry.ts";
-import { RegistryCore } from "../../registry/core/registry-core.ts";
-import { replay } from "../../registry/core/replay.ts";
-import type { SchemaJob } from "../../registry/core/schema-jobs.ts";
-import { SchemaParser } from "../../registry/core/schema-parser.ts";
-import { emptyState } from "../../registry/core/state.ts";
 import { md5 } from "../../registry/memory-source.ts";
+import { jsonRequest } from "../core/memory-registry.ts";
+import { RegistryCore } from "../core/registry-core.ts";
+import { replay } from "../core/replay.ts";
+import type { SchemaJob } from "../core/schema-jobs.ts";
+import { SchemaParser } from "../core/schema-parser.ts";
+import { emptyState } from "../core/state.ts";
 import { SlicedDecisions } from "./sliced-decisions.ts";
 
 it("decides in slices as it would at once, and gives up at the deadline", async () => {

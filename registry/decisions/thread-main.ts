@@ -1,9 +1,9 @@
-// entry: the thread in which a broker parses, prints and compares schemas.
+// entry: the thread in which a registry parses, prints and compares schemas.
 import { hash } from "node:crypto";
 import { getHeapStatistics } from "node:v8";
 import { parentPort } from "node:worker_threads";
-import type { SchemaJob } from "../../registry/core/schema-jobs.ts";
-import { SchemaParser } from "../../registry/core/schema-parser.ts";
+import type { SchemaJob } from "../core/schema-jobs.ts";
+import { SchemaParser } from "../core/schema-parser.ts";
 
 /** After this, the jobs of other requests get their turn. */
 const jobMs = 50;
