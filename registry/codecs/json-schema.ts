@@ -1,19 +1,12 @@
 // shell: jsonSchema(), the codec for JSON whose schema is a Standard Schema and is kept in a registry.
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from "@standard-schema/spec";
-import {
-  ClientError,
-  type Codec,
-  FormatProblem,
-  parseJson,
-  stringifyJson,
-  validate,
-  withRecipe,
-} from "../../client/core.ts";
+import { ClientError, type Codec, FormatProblem, validate, withRecipe } from "../../client/core.ts";
 import { idPrefixBytes } from "../../proto/schemas/framing.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { closeObjects, type ValuePath, withoutUndeclared } from "../formats/json/closed-objects.ts";
 import { jsonFormat, type ParsedJsonSchema } from "../formats/json/json-format.ts";
 import { readJsonSchema } from "../formats/json/read-schema.ts";
+import { parseExactly, readExactly, stringifyExactly } from "./json-integers.ts";
 import { type SchemaCodecOptions, schemaCodec } from "./schema-codec.ts";
 
 /**
@@ -39,8 +32,8 @@ export function jsonSchema<Schema extends StandardSchemaV1 & StandardJSONSchemaV
     bytes.set(payload, idPrefixBytes);
     return bytes;
   };
-  const read = (bytes: Uint8Array, start: number): unknown =>
-    validate(schema, parseJson(bytes.subarray(start)));
+  const check = (value: unknown): unknown => validate(schema, value);
+  const read = (bytes: Uint8Array, start: number): unknown => readExactly(bytes.subarray(start), check);
   const codec = schemaCodec<unknown, unknown>(
     {
       caller: "jsonSchema",
@@ -81,9 +74,9 @@ function exportedSchema(schema: StandardSchemaV1 & StandardJSONSchemaV1): Parsed
 
 function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: unknown): Uint8Array {
   const output = validate(schema, value);
-  const payload = stringifyJson(value);
+  const payload = stringifyExactly(value);
   // Other programs judge the JSON, in which a Date is a string and `undefined` is gone.
-  const trimmed = withoutUndeclared(root, parseJson(payload));
+  const trimmed = withoutUndeclared(root, parseExactly(payload));
   if (!trimmed.fits)
     throw problemAt(trimmed.path, `as JSON it ${trimmed.problem}, which its JSON Schema refuses`);
   checkNothingLost(value, trimmed.value, []);
@@ -96,7 +89,7 @@ function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: 
       "the schema keeps this key, but its JSON Schema has no place for it; declare it",
     );
   }
-  const written = stringifyJson(trimmed.value);
+  const written = stringifyExactly(trimmed.value);
   if (isReadDifferently(schema, payload, written)) {
     const problem = "the schema's output depends on a key that its JSON Schema has no place for; declare it";
     throw problemAt(trimmed.dropped[0]!, problem);
@@ -121,7 +114,7 @@ function checkNothingLost(value: unknown, json: unknown, path: (string | number)
 
 /** A schema may use a key under another name, as with `z.preprocess`. Throws if `trimmed` is invalid. */
 function isReadDifferently(schema: StandardSchemaV1, whole: Uint8Array, trimmed: Uint8Array): boolean {
-  const read = (payload: Uint8Array): unknown => validate(schema, parseJson(payload));
+  const read = (payload: Uint8Array): unknown => readExactly(payload, (value) => validate(schema, value));
   const before = read(whole);
   if (isSame(before, read(trimmed))) return false;
   // A default such as the time or a random id differs from call to call, which proves nothing.

@@ -34,6 +34,29 @@ it("registers the input with closed objects, and reads the output", async () => 
   expect(() => own.encode({ at: 7 } as never)).toThrow(/expected string/);
 });
 
+it("never rounds an integer", async () => {
+  const bytesOf = (digits: string): Buffer => Buffer.from(`\0\0\0\0\x01{"id":${digits}}`);
+  const withId = async (id: z.ZodType) => (await bound(jsonSchema(z.object({ id })))).own;
+  const number = await withId(z.number());
+  const unknown = await withId(z.unknown());
+  const bigint = await withId(z.unknown().pipe(z.coerce.bigint()));
+  // The last two are one double: as it is, and as JavaScript prints it.
+  const long = ["9007199254740993", "-9223372036854775807", "1152921504606846976", "1152921504606847000"];
+  for (const digits of ["7", ...long]) {
+    expect(bigint.decode(bytesOf(digits))).toEqual({ id: BigInt(digits) });
+    for (const codec of [unknown, bigint]) {
+      const withExtra = { ...codec.decode(bytesOf(digits)), undeclared: 1 };
+      expect(String(codec.encode(withExtra))).toBe(String(bytesOf(digits)));
+    }
+  }
+  for (const digits of long.slice(0, 2))
+    expect(() => number.decode(bytesOf(digits))).toThrow(/a number would round this integer/);
+  for (const digits of [...long.slice(2), "0.12345678901234567", "1.5e300"])
+    expect(number.decode(bytesOf(digits))).toEqual({ id: Number(digits) });
+  expect(number.decode(bytesOf('1,"unused":9007199254740993'))).toEqual({ id: 1 });
+  expect(() => number.decode(bytesOf('"a","unused":9007199254740993'))).toThrow(/expected number/);
+});
+
 it("refuses what JSON would turn into null or an empty object", async () => {
   const { written } = await bound(jsonSchema(z.object({ a: z.unknown() })));
   expect(() => written({ a: [Number.NaN] })).toThrow("cannot hold NaN");

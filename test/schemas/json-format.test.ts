@@ -1,4 +1,5 @@
 // test: the JSON Schema format: the recorded cases, references, limits and messages.
+import ajvDraft7 from "ajv/dist/refs/json-schema-draft-07.json" with { type: "json" };
 import { describe, expect, it } from "vitest";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { dynamicJson } from "../../registry/formats/json/dynamic.ts";
@@ -30,6 +31,20 @@ interface CompatCase {
   input: { config: Record<string, string>; versions: [string]; candidates: string[] };
   expected: { results: unknown[] };
 }
+
+it("knows the meta-schemas without a reference", () => {
+  const form = (ref: string, more = {}) => closed({ form: { $ref: ref }, ...more });
+  const draft7 = "http://json-schema.org/draft-07/schema#";
+  for (const ref of [draft7, `${draft7}/definitions/simpleTypes`, $schema])
+    expect(problems(form(ref, { note: { type: "string" } }), form(ref))).toEqual([]);
+  // Ottla's own copy accepts all that ajv's does.
+  expect(problems({ $ref: draft7 }, { ...ajvDraft7, $id: "ajv" }).map(({ problem }) => problem)).toEqual([]);
+  expect(problems(form(draft7), form($schema))).not.toEqual([]);
+  const { fromJson } = dynamicJson.open(textOf(form(draft7)));
+  expect(String(fromJson('{"form":{"minLength":1}}'))).toBe('{"form":{"minLength":1}}');
+  expect(() => fromJson('{"form":{"minLength":-1}}')).toThrow(/form.minLength/);
+  expect(() => parse(form("http://json-schema.org/geo"))).toThrow(/leads to no schema/);
+});
 
 describe("compatibility", () => {
   it.each(casesNamed<CompatCase>("compat-json-"))("$id", ({ input, expected }) => {

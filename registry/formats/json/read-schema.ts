@@ -4,6 +4,7 @@ import { limits } from "../../../base/limits.ts";
 import type { SchemaText } from "../../../proto/schemas/types.ts";
 import { type Json, JsonNumber, type JsonObject, parseJson, printJson } from "../json-text.ts";
 import { SchemaError } from "../schema-error.ts";
+import { draft7MetaSchema, metaSchemaUri } from "./meta-schemas.ts";
 import {
   anything,
   exactValue,
@@ -126,7 +127,7 @@ class SchemaReader {
       if (found !== null) {
         node.target = this.#node(found.json, { ...found.place, path: shown(text), depth: 0 });
         this.#targets.set(node.source, [...(this.#targets.get(node.source) ?? []), found.json]);
-      } else if (place.isStrict) {
+      } else if (place.isStrict && !metaSchemaUri.test(text)) {
         const remedy = "Schemas are never fetched: register the other one, and name it in `references`";
         throw new SchemaError(`${place.path}: the $ref "${shown(text)}" leads to no schema. ${remedy}`);
       } else node.target = this.#opaque(node.source, `$ref "${shown(text)}"`);
@@ -140,7 +141,7 @@ class SchemaReader {
     const named = (key: string) => from.own.get(key) ?? this.#resources.get(key);
     if (fragment !== "" && !fragment.startsWith("/")) return named(`${uri}#${fragment}`) ?? null;
     // The name of a reference is the `$ref` as it is written, whatever the `$id` around it.
-    const resource = named(uri) ?? named(absolute(text, defaultBase).uri);
+    const resource = named(uri) ?? named(absolute(text, defaultBase).uri) ?? this.#builtIn(uri);
     if (resource === undefined) return null;
     let json: Json | undefined = resource.json;
     let place = this.#places.get(json) ?? resource.place;
@@ -152,6 +153,12 @@ class SchemaReader {
       place = this.#places.get(json) ?? place;
     }
     return json instanceof Map || typeof json === "boolean" ? { json, place } : null;
+  }
+
+  #builtIn(uri: string): { json: Json; place: Place } | undefined {
+    if (metaSchemaUri.exec(uri)?.[1] !== "draft-07/") return undefined;
+    this.addDocument(parseJson(draft7MetaSchema()), uri, 7, false);
+    return this.#resources.get(uri);
   }
 
   #node(json: Json, outer: Place): SchemaNode {
