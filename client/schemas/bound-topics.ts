@@ -43,6 +43,7 @@ class PinningSource implements SchemaSource {
 
   readonly versionIn: SchemaSource["versionIn"] = (subject, schema) => this.cache.versionIn(subject, schema);
   readonly writer: SchemaSource["writer"] = (request) => this.cache.writer(request);
+  readonly refusalOf = (writer: RegisteredSchema): Error | undefined => this.cache.refusalOf(writer);
 }
 
 /** Decodes records whose schemas it has seen once, even if those have since left the cache. */

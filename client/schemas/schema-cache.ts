@@ -12,6 +12,7 @@ import { hasRules, type StoredSchema } from "./registry-answers.ts";
 import { RegistryClient } from "./registry-client.ts";
 import type { SchemaSource, WriterRequest } from "./schema-source.ts";
 import { findWriter } from "./writer-schemas.ts";
+import { WriterWatch } from "./writer-watch.ts";
 
 const backoffTimes = { baseMs: 100, maxMs: 2_000 };
 /** How long to remember that an id is unknown. */
@@ -59,6 +60,7 @@ export class SchemaCache implements SchemaSource, Disposable {
   /** A number is the monotonic time until which the key counts as unknown. */
   readonly #schemas = new Results<SchemaKey, RegisteredSchema | number>();
   readonly #writers = new Results<string, RegisteredSchema>();
+  readonly #watch: WriterWatch;
   readonly #versions = new Results<string, number | null>();
   /** The last error of each request that is being retried. */
   readonly #problems = new Map<object, Error>();
@@ -74,6 +76,7 @@ export class SchemaCache implements SchemaSource, Disposable {
     this.#env = env;
     this.#onEvent = onEvent;
     this.#sleeper = new Sleeper(env.clock);
+    this.#watch = new WriterWatch(env.clock, client);
   }
 
   get problem(): Error | null {
@@ -109,15 +112,23 @@ export class SchemaCache implements SchemaSource, Disposable {
 
   writer(request: WriterRequest): RegisteredSchema | Promise<RegisteredSchema> {
     const key = JSON.stringify(request);
-    return (
-      this.#writers.get(key) ??
-      this.#writers.fetch(key, () => this.#retry(() => findWriter(this.client, request)))
-    );
+    const known = this.#writers.get(key);
+    if (known !== undefined && this.refusalOf(known) === undefined) return known;
+    return this.#writers.fetch(key, async () => {
+      const found = await this.#retry(() => findWriter(this.client, request));
+      this.#watch.add(request.subject, found);
+      return found;
+    });
+  }
+
+  refusalOf(writer: RegisteredSchema): Error | undefined {
+    return this.#watch.refusalOf(writer);
   }
 
   /** Pending promises reject with CLOSED. */
   close(): void {
     this.#sleeper.close();
+    this.#watch.close();
     this.client.close();
   }
 

@@ -31,6 +31,11 @@ export interface SchemaSource {
   versionIn(subject: string, schema: RegisteredSchema): number | null | Promise<number | null>;
   /** A promise unless it is cached. A schema with rules is refused. */
   writer(request: WriterRequest): RegisteredSchema | Promise<RegisteredSchema>;
+  /**
+   * ClientError SCHEMA_REFUSED if the registry has since lost a schema that `writer` returned. Callers ask
+   * before each record.
+   */
+  refusalOf?(writer: RegisteredSchema): Error | undefined;
   /** Why the pending requests have no answer: ClientError REGISTRY_UNAVAILABLE. Null if none has failed. */
   readonly problem: Error | null;
 }

@@ -232,13 +232,18 @@ function writerRequestOf<Out, In>(
   };
 }
 
+interface Chosen<In> {
+  readonly schema: RegisteredSchema;
+  readonly write: PayloadWriter<In>;
+}
+
 /** The writing half of a bound codec. */
 class Writing<In> {
   readonly #writeOwn: PayloadWriter<In>;
   readonly #request: WriterRequest;
   readonly #binding: CodecBinding;
   readonly #writerFor: (schema: RegisteredSchema) => PayloadWriter<In>;
-  #chosen: { readonly id: number; readonly write: PayloadWriter<In> } | null = null;
+  #chosen: Chosen<In> | null = null;
   #pending: Promise<void> | undefined;
 
   constructor(
@@ -254,7 +259,11 @@ class Writing<In> {
   }
 
   ready(): Promise<void> | undefined {
-    if (this.#chosen !== null || this.#pending !== undefined) return this.#pending;
+    if (this.#pending !== undefined) return this.#pending;
+    if (this.#chosen !== null) {
+      const refusal = this.#binding.registry.refusalOf?.(this.#chosen.schema);
+      return refusal === undefined ? undefined : Promise.reject(refusal);
+    }
     try {
       const found = this.#binding.registry.writer(this.#request);
       if (!(found instanceof Promise)) return void this.#choose(found);
@@ -270,9 +279,9 @@ class Writing<In> {
   }
 
   encode(value: In): Uint8Array {
-    const { id, write } = this.#need();
+    const { schema, write } = this.#need();
     const bytes = write(value);
-    writeIdPrefix(bytes, id);
+    writeIdPrefix(bytes, schema.id);
     return bytes;
   }
 
@@ -280,9 +289,9 @@ class Writing<In> {
     const draft = this.#writeOwn(value);
     const snapshot = "schema" in this.#request ? null : snapshotOf(value);
     const finish = (): Uint8Array => {
-      const { id, write } = this.#need();
+      const { schema, write } = this.#need();
       const bytes = write === this.#writeOwn ? draft : write(this.#unchanged(snapshot as In, draft));
-      writeIdPrefix(bytes, id);
+      writeIdPrefix(bytes, schema.id);
       return bytes;
     };
     return { draft, finish };
@@ -298,7 +307,7 @@ class Writing<In> {
   #choose(schema: RegisteredSchema): void {
     try {
       this.#chosen = {
-        id: schema.id,
+        schema,
         write: "schema" in this.#request ? this.#writeOwn : this.#writerFor(schema),
       };
     } catch (cause) {
@@ -307,7 +316,7 @@ class Writing<In> {
     }
   }
 
-  #need(): { readonly id: number; readonly write: PayloadWriter<In> } {
+  #need(): Chosen<In> {
     if (this.#chosen !== null) return this.#chosen;
     throw new ClientError(
       "REGISTRY_UNAVAILABLE",

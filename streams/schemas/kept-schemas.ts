@@ -63,6 +63,10 @@ export class KeptSchemas implements SchemaSource {
     return this.#source.versionIn(subject, schema);
   }
 
+  refusalOf(writer: RegisteredSchema): Error | undefined {
+    return this.#source.refusalOf?.(writer);
+  }
+
   writer(request: WriterRequest): Writer {
     if (this.#writer !== null) return this.#writer;
     const keep = (schema: RegisteredSchema): RegisteredSchema => {

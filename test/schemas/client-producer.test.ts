@@ -94,6 +94,34 @@ it.each([
   await stage.world.run(producer.close());
 });
 
+it.each([
+  ["deleted permanently", undefined],
+  ["replaced by another schema", "other"],
+])("refuses records while their schema is %s, also after an idle time", async (what, text) => {
+  const { stage, producer } = open();
+  const send = (value: string) => stage.world.run(producer.send({ topic: out, partition: 0, value }));
+  await send("a");
+  await stage.pass(2_000);
+  stage.fault = () => "away";
+  await stage.pass(60_000);
+  await send("b");
+  stage.fault = () => null;
+  stage.schemas[2] = text!;
+  await stage.pass(25_000);
+  await expect(send("lost")).rejects.toMatchObject({
+    code: "SCHEMA_REFUSED",
+    message: expect.stringContaining(`schema 3 of "out-value" has been ${what}`),
+  });
+  stage.schemas[2] = "own";
+  await stage.pass(25_000);
+  await send("c");
+  expect(stage.committed()).toEqual(["a", "b", "c"].map((value) => String(framed(3, value))));
+  await stage.world.run(producer.close());
+  stage.calls.length = 0;
+  await stage.pass(60_000);
+  expect(stage.calls).toEqual([]);
+});
+
 it("drops waiting records with their transaction", async () => {
   const { stage, producer } = open({ transactionalId: "tx" });
   stage.fault = () => "away";

@@ -49,7 +49,7 @@ interface Identity {
 
 interface Writers {
   readonly mapped: MappedWriter;
-  readonly byTopic: Map<string, { readonly id: number; readonly encode: Encode }>;
+  readonly byTopic: Map<string, { readonly registered: RegisteredSchema; readonly encode: Encode }>;
 }
 
 type Reader = (payload: Uint8Array) => Data;
@@ -139,13 +139,16 @@ class RegistryConverter implements Converter {
     if (isNull(value)) return undefined;
     if (schema === null) throw this.#withoutSchema(topic);
     let writers = this.#writers.get(schema);
-    if (writers?.byTopic.has(topic)) return undefined;
+    const chosen = writers?.byTopic.get(topic)?.registered;
+    const refusal = chosen && this.#source!.refusalOf?.(chosen);
+    if (chosen !== undefined && refusal === undefined) return undefined;
     if (this.#mapping === null) return this.#load();
     const refuse = (error: unknown): never => {
       if (hasClientCode(error, "CLOSED") || hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
       const problem = `${this.#option} cannot write to ${topic}: ${inConnectTerms(error)}`;
       throw new ConfigError(problem, this.#option);
     };
+    if (refusal !== undefined) return refuse(refusal);
     try {
       writers ??= { mapped: this.#mapping.writer(schema), byTopic: new Map() };
       this.#writers.set(schema, writers);
@@ -155,7 +158,7 @@ class RegistryConverter implements Converter {
       const answer = isChecked ? this.#register(request, mapped) : this.#source!.writer(request);
       return whenKnown(answer, (registered) => {
         if (byTopic.size >= limits.schemasCachedMax) byTopic.clear();
-        byTopic.set(topic, { id: registered.id, encode: this.#encoder(mapped, request, registered) });
+        byTopic.set(topic, { registered, encode: this.#encoder(mapped, request, registered) });
       })?.catch(refuse);
     } catch (error) {
       return refuse(error);
@@ -238,7 +241,7 @@ class RegistryConverter implements Converter {
     if (data.schema === null) throw this.#withoutSchema(topic);
     const writer = this.#writers.get(data.schema)?.byTopic.get(topic);
     if (writer === undefined) throw new SchemaMissingError(`the schema for ${topic} is not registered yet`);
-    return withIdPrefix(writer.id, writer.encode(data.value));
+    return withIdPrefix(writer.registered.id, writer.encode(data.value));
   }
 
   // ---- Reading ----
