@@ -23,9 +23,22 @@ export interface Decoders {
   readonly valueDecoder?: DecoderName | undefined;
 }
 
-export type PlainDecoded =
+export type PartName = "key" | "value";
+
+export type Decoded =
+  /** `message` is the full name of a Protobuf message. */
+  | {
+      readonly id: number;
+      readonly type: "AVRO" | "JSON" | "PROTOBUF";
+      readonly json: string;
+      readonly message?: string;
+    }
   | { readonly decoder: PlainDecoder; readonly text: string }
-  | { readonly problem: string };
+  /** With `isSkipped`, the record may well have a schema. */
+  | { readonly problem: string; readonly isSkipped?: true };
+
+export const decoderOf = ({ keyDecoder, valueDecoder }: Decoders, part: PartName): DecoderName =>
+  (part === "key" ? keyDecoder : valueDecoder) ?? "auto";
 
 export const isPlainDecoder = (name: DecoderName): name is PlainDecoder =>
   name !== "auto" && name !== "schema";
@@ -56,7 +69,7 @@ const fixed: Readonly<Record<Exclude<PlainDecoder, "text" | "hex">, Fixed>> = {
   int64: {
     size: 8,
     read: (from) => `${from.readBigInt64BE()}`,
-    write: (to, text) => to.writeBigInt64BE(BigInt(text)),
+    write: (to, text) => to.writeBigInt64BE(BigInt(/^-?\d+$/.test(text) ? text : +text)),
   },
   float32: {
     size: 4,
@@ -76,7 +89,7 @@ const fixed: Readonly<Record<Exclude<PlainDecoder, "text" | "hex">, Fixed>> = {
 };
 
 /** "text" replaces bytes that are not UTF-8. */
-export function decodePlain(decoder: PlainDecoder, given: Uint8Array): PlainDecoded {
+export function decodePlain(decoder: PlainDecoder, given: Uint8Array): Decoded {
   const bytes = Buffer.from(given.buffer, given.byteOffset, given.length);
   if (decoder === "text") return { decoder, text: bytes.toString() };
   if (decoder === "hex") return { decoder, text: bytes.toString("hex").replace(/..(?!$)/g, "$& ") };
@@ -90,13 +103,30 @@ export function decodePlain(decoder: PlainDecoder, given: Uint8Array): PlainDeco
   };
 }
 
-/** The binary form of a number or UUID, or null if the text is none. */
-export function encodeFixed(decoder: keyof typeof fixed, text: string): Buffer | null {
+/** The result for a part that needs no registry. Null if it is shown as it is stored. */
+export function decodeUnregistered(decoder: DecoderName, bytes: Uint8Array | null): Decoded | null {
+  if (bytes === null || decoder === "auto") return null;
+  return decoder === "schema" ? { problem: "it names no registered schema" } : decodePlain(decoder, bytes);
+}
+
+/** Among these are the bytes that the decoder shows as this text, or fails to decode, schemas aside. */
+export function storedForms(decoder: DecoderName, text: string): Buffer[] {
+  const forms = [Buffer.from(text)];
+  if (!isPlainDecoder(decoder) || decoder === "text" || decoder === "hex") return forms;
+  if (decoder === "uuid") forms.push(Buffer.from(text.toLowerCase()), Buffer.from(text.toUpperCase()));
   const bytes = Buffer.alloc(fixed[decoder].size);
   try {
     fixed[decoder].write(bytes, text);
-    return bytes;
+    return [...forms, bytes];
   } catch {
-    return null;
+    return forms;
   }
+}
+
+/** For the `decodedKey` and `decodedValue` of a record's line. Numbers keep all their digits. */
+export function decodedJson(decoded: Decoded | null): string | null {
+  if (decoded === null || "problem" in decoded) return null;
+  if ("json" in decoded) return decoded.json;
+  const isNumber = /^(int|float)/.test(decoded.decoder) && Number.isFinite(Number(decoded.text));
+  return isNumber ? decoded.text : JSON.stringify(decoded.text);
 }

@@ -1,13 +1,25 @@
 // adapter: `ottla consume`: prints records of a topic, or those that a consumer group assigns to this member.
-// With a group, an offset is committed only after its record was printed.
+// With a group, an offset is committed only after its record was printed or found not to match.
 
 import { type Command, Option } from "commander";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { hasClientCode } from "../../client/errors.ts";
 import type { Consumer, ConsumerRecord, From, RangePlace } from "../../client/index.ts";
 import { timeOf } from "../../client/options/times.ts";
-import { printed, printNext } from "../output/print.ts";
-import { RecordOutput, type RecordShape } from "../output/record-output.ts";
+import { printed, printNext, progress } from "../output/print.ts";
+import type { RecordShape } from "../output/record-output.ts";
 import { UsageError } from "../usage-error.ts";
 import { connectionOf } from "./connection.ts";
+import {
+  decodersOf,
+  type FilterFlags,
+  keyConditions,
+  type PartitionChoice,
+  type Printer,
+  partitionChoice,
+  printerOf,
+  withFilter,
+} from "./consume-filter.ts";
 import {
   type ConnectionFlags,
   reachAdvertised,
@@ -19,13 +31,12 @@ import {
 } from "./options.ts";
 import { withRegistry } from "./registry-flags.ts";
 
-interface ConsumeOptions extends GroupConsumeOptions {
+interface ConsumeOptions extends GroupConsumeOptions, FilterFlags {
   raw?: boolean;
-  decode: boolean;
   recordEnd?: string;
   fromOffset?: number;
   fromTime?: string;
-  partition?: number;
+  partition?: PartitionChoice;
   toEnd?: boolean;
   toOffset?: number;
   toTime?: string;
@@ -35,7 +46,7 @@ interface ConsumeOptions extends GroupConsumeOptions {
 }
 
 export function addConsumeCommand(program: Command): void {
-  withRegistry(withCluster(program.command("consume <topic...>")))
+  withFilter(withRegistry(withCluster(program.command("consume <topic...>"))))
     .description("print the records of a topic (or several, with --group) as they arrive, until Ctrl-C")
     .option("--group <id>", "join this consumer group: resume from its offsets and commit new ones")
     .addOption(new Option("--protocol <name>", "group protocol (default: auto)").choices(groupProtocols))
@@ -45,15 +56,18 @@ export function addConsumeCommand(program: Command): void {
     )
     .option("--from-offset <n>", "start at this offset (with --partition)", wholeNumber(0))
     .option("--from-time <time>", "start with the first record at or after this time (ISO 8601 or Unix ms)")
-    .option("--partition <n>", "read only this partition", wholeNumber(0))
-    .option("--max <n>", "stop after this many records", wholeNumber(1))
+    .option(
+      "--partition <n>",
+      "read only these: 3, a list such as 0,2-4, all, or key (where the key of --where hashes to)",
+      partitionChoice,
+    )
+    .option("--max <n>", "stop after printing this many records", wholeNumber(1))
     .option("--to-end", "stop at the current end of the topic")
     .option("--to-offset <n>", "stop before this offset, or at the end (with --partition)", wholeNumber(0))
     .option("--to-time <time>", "stop before this time (UTC unless it has a zone), or at the end")
     .option("--exact", "with --to-time: keep reading to the end, in case earlier timestamps follow")
     .option("--in-order", "merge partitions by timestamp (with --to-end, --to-offset or --to-time)")
     .option("--stable-only", "with read_committed and an end: stop at an open transaction instead of waiting")
-    .option("--no-decode", "do not decode records that were written with a registered schema")
     .option("--raw", "print only the values, byte for byte, each followed by a newline")
     .option(
       "--record-end <text>",
@@ -76,8 +90,10 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
   const [topic] = topics as [string];
   const bounds = boundsOf(options);
   const stop = new AbortController();
-  using output = new RecordOutput(shapeOf(topics, options), options.decode ? connectionOf(options) : null);
-  stop.signal.addEventListener("abort", () => output.close());
+  const { signal } = stop;
+  const shape = shapeOf(topics, options);
+  const printer = await printerOf(options, { shape, connection: connectionOf(options), signal });
+  if (options.partition === "key") keyConditions(options);
   process.once("SIGINT", () => stop.abort());
   process.once("SIGTERM", () => stop.abort());
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
@@ -85,22 +101,32 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
     if (error.code !== "EPIPE") throw error;
     stop.abort();
   });
-  if (options.group !== undefined) {
-    return await consumeGroup(topics, options, { output, signal: stop.signal });
+  try {
+    if (options.group === undefined) await consumeAlone(topic, options, { bounds, printer, signal });
+    else await consumeGroup(topics, options, { printer, signal });
+  } catch (error) {
+    if (!signal.aborted || (error !== signal.reason && !hasClientCode(error, "CLOSED"))) throw error;
+  } finally {
+    stop.abort();
   }
+}
+
+async function consumeAlone(
+  topic: string,
+  options: ConsumeOptions,
+  { bounds, printer, signal }: { bounds: Bounds; printer: Printer; signal: AbortSignal },
+): Promise<void> {
   const { Consumer } = await import("../../client/index.ts");
   await reachCluster(options);
   await reachAdvertised(options);
   const consumer = new Consumer(readingOptions(options));
   try {
-    const records = await withTopicHelp(options, () =>
-      open(consumer, topic, { bounds, options, signal: stop.signal }),
-    );
+    const records = await withTopicHelp(options, () => open(consumer, topic, { bounds, options, signal }));
     let seen = 0;
     for await (const record of records) {
-      const pending = output.of(record);
+      const pending = printer(record);
       const content = pending instanceof Promise ? await pending : pending;
-      if (content === null) break;
+      if (content === null) continue;
       const isBehind = printNext(content);
       if (isBehind !== undefined) await isBehind;
       if (++seen === options.max) break;
@@ -136,6 +162,12 @@ function boundsOf(options: ConsumeOptions): Bounds {
     if (offset !== undefined && partition === undefined)
       throw new UsageError(`${name} needs --partition: each partition has its own offsets`);
   }
+  const isRange =
+    toOffset !== undefined || (fromOffset !== undefined && (toTime !== undefined || options.inOrder));
+  if (isRange && typeof partition !== "number")
+    throw new UsageError(
+      "--to-offset, and --from-offset with --to-time or --in-order, need a single --partition",
+    );
   if (options.exact && toTime === undefined) throw new UsageError("--exact requires --to-time");
   if (options.inOrder && ends.length === 0)
     throw new UsageError("--in-order needs an end: --to-end, --to-offset or --to-time");
@@ -175,23 +207,66 @@ async function open(
   what: { bounds: Bounds; options: ConsumeOptions; signal: AbortSignal },
 ): Promise<AsyncIterable<ConsumerRecord>> {
   const { bounds, options, signal } = what;
-  const { partition, exact = false, inOrder = false, stableOnly = false } = options;
+  const { exact = false, inOrder = false, stableOnly = false } = options;
   const { from, to } = bounds;
+  const starts = await startsOf(topic, options, from);
   if (to === null || (to === "end" && !inOrder)) {
-    const where = partition === undefined ? { topic } : { topic, partition };
-    await consumer.assign([{ ...where, from: startOf(from) }]);
+    await consumer.assign(starts?.map((start) => ({ topic, ...start })) ?? [{ topic, from: startOf(from) }]);
     return to === null ? consumer.records({ signal }) : consumer.readToEnd({ signal, stableOnly });
   }
   const range = consumer.range({
     topic,
     ...(from === null || from === "earliest" ? {} : { from: rangePlace(from) }),
     ...(to === "end" ? {} : { to: rangePlace(to) }),
-    ...(partition === undefined ? {} : { partitions: [partition] }),
+    ...(starts === null ? {} : { partitions: starts.map(({ partition }) => partition) }),
     order: inOrder ? "time" : "arrival",
     exact,
     stableOnly,
   });
   return range.records({ signal });
+}
+
+/** The chosen partitions. Null for all, including those that are added later. */
+async function startsOf(
+  topic: string,
+  options: ConsumeOptions,
+  from: Bounds["from"],
+): Promise<{ partition: number; from: From }[] | null> {
+  const { partition: choice, fromOffset, toEnd } = options;
+  if (choice === undefined) return null;
+  const startingAt = (partitions: number[]) =>
+    partitions.map((partition) => ({ partition, from: startOf(from) }));
+  const clamps = fromOffset !== undefined && (toEnd || typeof choice !== "number");
+  if (!clamps && choice !== "key") return choice === "all" ? null : startingAt([choice].flat());
+  const { readConsumerOptions } = await import("../../client/core.ts");
+  const { TopicLog } = await import("../../client/operations/records/topic-log.ts");
+  const { keyPartitions } = await import("../../registry/tools/key-partitions.ts");
+  const settings = readConsumerOptions(readingOptions(options));
+  const log = new TopicLog(realClientEnv(), settings, topic);
+  try {
+    await log.open();
+    let chosen = typeof choice === "string" ? null : [choice].flat();
+    if (choice === "key") {
+      chosen = await keyPartitions(log, keyConditions(options), decodersOf(options).keyDecoder);
+      if (chosen === null) progress("reading all partitions, because the keys may have a registered schema");
+    }
+    const partitions = chosen ?? Array.from({ length: log.partitionCount }, (_, at) => at);
+    // The consumer reports a partition that does not exist.
+    if (!clamps || partitions.some((one) => one >= log.partitionCount)) return startingAt(partitions);
+    const lows = await log.offsets(partitions, "start", settings.apiTimeoutMs);
+    const highs = await log.offsets(partitions, "end", settings.apiTimeoutMs);
+    return partitions.map((partition) => {
+      const low = lows.get(partition)!;
+      const high = highs.get(partition)!;
+      if (typeof low !== "number") throw low;
+      if (typeof high !== "number") throw high;
+      if (fromOffset < low) progress(`partition ${partition} begins at offset ${low}`);
+      if (fromOffset > high) progress(`partition ${partition} ends at offset ${high}`);
+      return { partition, from: { offset: Math.min(high, Math.max(low, fromOffset)) } };
+    });
+  } finally {
+    log.close();
+  }
 }
 
 function startOf(from: Bounds["from"]): From {
@@ -259,7 +334,7 @@ function checkGroupUse(
 async function consumeGroup(
   topics: readonly string[],
   options: GroupConsumeOptions,
-  to: { readonly output: RecordOutput; readonly signal: AbortSignal },
+  to: { readonly printer: Printer; readonly signal: AbortSignal },
 ): Promise<void> {
   const { Consumer } = await import("../../client/index.ts");
   // A consumer would wait for a topic that does not exist. Here a mistyped name is an error.
@@ -276,9 +351,10 @@ async function consumeGroup(
     await consumer.subscribe([...topics]);
     let seen = 0;
     for await (const record of consumer.records({ signal: to.signal })) {
+      const content = await to.printer(record);
+      if (content === null) continue;
       // The record was not printed, so its offset is not committed.
-      const content = await to.output.of(record);
-      if (content === null || !(await printed(content))) break;
+      if (!(await printed(content))) break;
       if (++seen !== options.max) continue;
       // The consumer commits a record when the next one is requested, so the last one needs a commit here.
       await consumer.commit();

@@ -89,6 +89,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   consume: [
     "ottla consume orders --from-beginning",
     "ottla consume orders --group billing",
+    "ottla consume orders --from-beginning --to-end --where 'key = gregor and .total > 100'",
     "ottla consume orders --from-time 2026-01-01 --to-end --json",
     "ottla consume orders --isolation-level read_committed",
   ],

@@ -1,9 +1,9 @@
-// adapter: how `ottla consume` prints a record. The code for schemas is loaded when a record first needs it.
+// adapter: how `ottla consume` prints a record.
+
+import { type Decoded, decodedJson } from "../../base/formats/decoders.ts";
 import { recordLine } from "../../base/formats/record-line.ts";
 import type { ConsumerRecord } from "../../client/index.ts";
-import { schemaKeyOf } from "../../proto/schemas/framing.ts";
-import type { CommandConnection } from "../commands/connection.ts";
-import type { DecodedParts, RecordDecoding } from "../schemas/record-decoding.ts";
+import type { RecordDecoding } from "../schemas/record-decoding.ts";
 import type { Output } from "./print.ts";
 import { jsonText, safeJson } from "./visible.ts";
 
@@ -13,46 +13,41 @@ export type RecordShape =
   /** The bytes of the value and then `end`, in which \0, \n, \r and \t are escape sequences. */
   | { readonly kind: "raw"; readonly end: string };
 
+interface DecodedParts {
+  readonly key: Decoded | null;
+  readonly value: Decoded | null;
+}
+
 const undecoded: DecodedParts = { key: null, value: null };
 
-export class RecordOutput implements Disposable {
+export class RecordOutput {
   readonly #format: (record: ConsumerRecord, decoded: DecodedParts) => Output;
-  readonly #connection: CommandConnection | null;
-  #decoding: RecordDecoding | null = null;
-  #isClosed = false;
+  readonly #decoding: RecordDecoding | null;
 
-  /** `connection` leads to the schema registry. Without it, nothing is decoded. */
-  constructor(shape: RecordShape, connection: CommandConnection | null) {
+  /** Without `decoding`, the stored bytes are printed. */
+  constructor(shape: RecordShape, decoding: RecordDecoding | null) {
     this.#format = formatOf(shape);
-    this.#connection = shape.kind === "raw" ? null : connection;
+    this.#decoding = shape.kind === "raw" ? null : decoding;
   }
 
-  /** Resolves with null if the output is closed while it waits for the registry. One call at a time. */
-  of(record: ConsumerRecord): Output | Promise<Output | null> {
-    const { key, value, headers } = record;
-    // Ids begin at 1, so small binary numbers are not taken for registered records.
-    if (this.#connection && (schemaKeyOf(value, "value", headers) || schemaKeyOf(key, "key", headers)))
-      return this.#decoded(record, this.#connection);
-    return this.#format(record, undecoded);
+  /** Waits and rejects like `RecordDecoding.decode`. */
+  of(record: ConsumerRecord): Output | Promise<Output> {
+    const decoding = this.#decoding;
+    if (decoding === null) return this.#format(record, undecoded);
+    if (decoding.applies(record, "value") || decoding.applies(record, "key"))
+      return this.#registered(record, decoding);
+    return this.#noted(record, decoding.unregistered(record, "key"), decoding.unregistered(record, "value"));
   }
 
-  async #decoded(record: ConsumerRecord, connection: CommandConnection): Promise<Output | null> {
-    if (this.#decoding === null) {
-      const { RecordDecoding } = await import("../schemas/record-decoding.ts");
-      if (this.#isClosed) return null;
-      this.#decoding = new RecordDecoding(connection);
-    }
-    const decoded = await this.#decoding.decode(record);
-    return decoded && this.#format(record, decoded);
+  async #registered(record: ConsumerRecord, decoding: RecordDecoding): Promise<Output> {
+    return this.#noted(record, await decoding.decode(record, "key"), await decoding.decode(record, "value"));
   }
 
-  close(): void {
-    this.#isClosed = true;
-    this.#decoding?.close();
-  }
-
-  [Symbol.dispose](): void {
-    this.close();
+  #noted(record: ConsumerRecord, key: Decoded | null, value: Decoded | null): Output {
+    if (key === null && value === null) return this.#format(record, undecoded);
+    this.#decoding!.note(record, "key", key);
+    this.#decoding!.note(record, "value", value);
+    return this.#format(record, { key, value });
   }
 }
 
@@ -69,16 +64,21 @@ function formatOf(shape: RecordShape): (record: ConsumerRecord, decoded: Decoded
 function toJson(record: ConsumerRecord, decoded: DecodedParts): string {
   const line = jsonText(recordLine(record.topic, record.partition, record));
   if (decoded === undecoded) return line;
-  const field = (name: string, json: string | null): string => (json ? `,"${name}":${safeJson(json)}` : "");
+  const field = (name: string, part: Decoded | null): string => {
+    const json = decodedJson(part);
+    return json === null ? "" : `,"${name}":${safeJson(json)}`;
+  };
   return `${line.slice(0, -1)}${field("decodedKey", decoded.key)}${field("decodedValue", decoded.value)}}`;
 }
 
-const asText = (bytes: Uint8Array | null): string | null =>
-  bytes === null ? null : Buffer.from(bytes).toString("utf8");
+function textOf(bytes: Uint8Array | null, decoded: Decoded | null): string | null {
+  if (decoded === null || "problem" in decoded) return bytes && Buffer.from(bytes).toString("utf8");
+  return "json" in decoded ? decoded.json : decoded.text;
+}
 
 function toText(record: ConsumerRecord, decoded: DecodedParts): string {
   const time = new Date(record.timestamp).toISOString();
-  const key = decoded.key ?? asText(record.key);
-  const value = decoded.value ?? asText(record.value) ?? "(tombstone)";
+  const key = textOf(record.key, decoded.key);
+  const value = textOf(record.value, decoded.value) ?? "(tombstone)";
   return `${record.partition}:${record.offset}  ${time}  ${key ?? "-"}  ${value}`;
 }

@@ -1,66 +1,93 @@
-// adapter: for `ottla consume`: decodes registered keys and values, and says once why some are not decoded.
+// adapter: for `ottla consume`: decodes keys and values, and says once why some are not decoded. The code
+// for schemas is loaded when a record first needs it.
+import {
+  type Decoded,
+  type Decoders,
+  decoderOf,
+  decodeUnregistered,
+  isPlainDecoder,
+  type PartName,
+} from "../../base/formats/decoders.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import type { ConsumerRecord } from "../../client/index.ts";
-import { openSchemaCache, type SchemaCache } from "../../client/schemas/schema-cache.ts";
-import { RecordDecoder } from "../../registry/tools/record-decoder.ts";
+import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
+import { schemaKeyOf } from "../../proto/schemas/framing.ts";
+import type { RecordDecoder } from "../../registry/tools/record-decoder.ts";
 import type { CommandConnection } from "../commands/connection.ts";
 import { progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 
-/** As JSON text. Null for a part that is not decoded. */
-export interface DecodedParts {
-  readonly key: string | null;
-  readonly value: string | null;
-}
-
 const notesMax = 10;
 
 export class RecordDecoding {
-  readonly #registry: SchemaCache;
-  readonly #decoder: RecordDecoder;
+  readonly decoders: Decoders;
+  readonly #connection: CommandConnection;
+  readonly #signal: AbortSignal;
+  #registry: SchemaCache | null = null;
+  #decoder: RecordDecoder | null = null;
   #hasRegistry = true;
+  /** Why the brokers have not said whether they have a registry. */
+  #refusal: Decoded | null = null;
   #notes = 0;
 
-  constructor(connection: CommandConnection) {
+  /** The connections close when `signal` aborts. */
+  constructor(decoders: Decoders, connection: CommandConnection, signal: AbortSignal) {
+    this.decoders = decoders;
+    this.#connection = connection;
+    this.#signal = signal;
+    signal.addEventListener("abort", () => this.#registry?.close(), { once: true });
+  }
+
+  /** Whether `decode` needs the registry. Ids begin at 1, so small binary numbers do not. */
+  applies(record: ConsumerRecord, part: PartName): boolean {
+    if (!schemaKeyOf(record[part], part, record.headers)) return false;
+    return this.#hasRegistry && !isPlainDecoder(decoderOf(this.decoders, part));
+  }
+
+  /** Waits while the registry is away, and rejects when the signal aborts. One call at a time. */
+  async decode(record: ConsumerRecord, part: PartName): Promise<Decoded | null> {
+    const name = decoderOf(this.decoders, part);
+    if (!this.applies(record, part)) return this.unregistered(record, part);
+    if (this.#refusal !== null) return this.#refusal;
+    this.#decoder ??= await this.#connect();
+    try {
+      return await this.#decoder.decode(record, part, name === "schema" ? null : record.topic);
+    } catch (error) {
+      if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
+      const problem = `${error.message}; to name a registry: --schema-registry URL`;
+      if (error.cause !== undefined) return (this.#refusal = { problem, isSkipped: true });
+      this.#hasRegistry = false;
+      progress(`registered records are not decoded: ${visible(problem)}`);
+      return null;
+    }
+  }
+
+  /** Like `decode`, for a part to which `applies` does not apply. */
+  unregistered(record: ConsumerRecord, part: PartName): Decoded | null {
+    const name = decoderOf(this.decoders, part);
+    return name === "schema" && !this.#hasRegistry ? null : decodeUnregistered(name, record[part]);
+  }
+
+  /** Reports why a part that is printed is not decoded. */
+  note(record: ConsumerRecord, part: PartName, decoded: Decoded | null): void {
+    if (decoded === null || !("problem" in decoded) || ++this.#notes > notesMax) return;
+    const place = `the ${part} at ${record.topic}-${record.partition}:${record.offset}`;
+    const last = this.#notes === notesMax ? " (further ones are not reported)" : "";
+    progress(`${place} is printed undecoded: ${visible(decoded.problem)}${last}`);
+  }
+
+  async #connect(): Promise<RecordDecoder> {
+    const { openSchemaCache } = await import("../../client/schemas/schema-cache.ts");
+    const { RecordDecoder } = await import("../../registry/tools/record-decoder.ts");
+    this.#signal.throwIfAborted();
     this.#registry = openSchemaCache(realClientEnv(), {
-      ...connection,
+      ...this.#connection,
       onEvent(event) {
         if (event.kind === "registryUnavailable" && event.attempts === 3)
           progress("still waiting for the schema registry; --no-decode prints the records without it");
       },
     });
-    this.#decoder = new RecordDecoder(this.#registry);
-  }
-
-  /** Waits while the registry is away. Null if `close` was called meanwhile. */
-  async decode(record: ConsumerRecord): Promise<DecodedParts | null> {
-    try {
-      return { key: await this.#part(record, "key"), value: await this.#part(record, "value") };
-    } catch (error) {
-      if (hasClientCode(error, "CLOSED")) return null;
-      throw error;
-    }
-  }
-
-  async #part(record: ConsumerRecord, part: "key" | "value"): Promise<string | null> {
-    if (!this.#hasRegistry) return null;
-    const decoded = await this.#decoder.decode(record[part], part, record.headers).catch((error: unknown) => {
-      if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
-      this.#hasRegistry = false;
-      return { problem: `${error.message}; to name a registry: --schema-registry URL` };
-    });
-    if (decoded === null || "json" in decoded) return decoded?.json ?? null;
-    if ("text" in decoded) return decoded.text;
-    if (++this.#notes <= notesMax) {
-      const place = `the ${part} at ${record.topic}-${record.partition}:${record.offset}`;
-      const last = this.#notes === notesMax ? " (further ones are not reported)" : "";
-      progress(`${place} is printed undecoded: ${visible(decoded.problem)}${last}`);
-    }
-    return null;
-  }
-
-  close(): void {
-    this.#registry.close();
+    return new RecordDecoder(this.#registry);
   }
 }

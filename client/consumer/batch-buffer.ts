@@ -110,21 +110,19 @@ export class BatchBuffer {
   }
 
   /**
-   * For searches: drops the next batch if all its records are visible and in [from, end), and their
-   * uncompressed bytes do not contain one of `needles`. Otherwise returns null and leaves it to `take`.
-   * A batch that contains `keep` is never dropped.
+   * For searches: drops the next batch if all its records are visible and in [from, end), and `rulesOut`
+   * accepts their uncompressed bytes. Otherwise returns null and leaves it to `take`.
    */
-  skipWithout(needles: readonly Buffer[], from: number, end: number, keep?: Buffer): SkippedBatch | null {
+  skipIf(rulesOut: (records: Buffer) => boolean, from: number, end: number): SkippedBatch | null {
     const chunk = this.#chunks[0];
-    if (chunk === undefined || needles.length === 0) return null;
+    if (chunk === undefined) return null;
     const { bytes, at } = chunk;
     const offset = header.baseOffset(bytes, at);
     const nextOffset = header.nextOffset(bytes, at);
     if (offset < from || nextOffset > end || header.isControl(bytes, at)) return null;
     if (!verifyCrc(bytes, at, this.#codecs) || !this.#isVisible(chunk)) return null;
     const { buffer, byteOffset, length } = plainRecords(bytes, at, this.#codecs);
-    const plain = Buffer.from(buffer, byteOffset, length);
-    if (needles.every((needle) => plain.includes(needle)) || (keep && plain.includes(keep))) return null;
+    if (!rulesOut(Buffer.from(buffer, byteOffset, length))) return null;
     this.#advance(chunk, wholeBatchBytes(bytes, at));
     const timestamp = header.maxTimestamp(bytes, at);
     return { offset, nextOffset, timestamp, count: header.recordCount(bytes, at), bytes: length };

@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { parseCommand } from "../../test/console/parse-command.ts";
 import { readCommand } from "./records.ts";
 
-test("a read has a command only if that does the same", async () => {
+test("every search has a command", async () => {
   const one = { topic: "t", partitions: [3], isCommittedOnly: true };
   const flagsOf = async (...given: Parameters<typeof readCommand>) =>
-    (await parseCommand(readCommand(...given)!)).flags;
+    (await parseCommand(readCommand(...given))).flags;
   expect(await flagsOf(one, "offset", 5)).toMatchObject({
     partition: 3,
     fromOffset: 5,
@@ -16,8 +16,13 @@ test("a read has a command only if that does the same", async () => {
   expect(await flagsOf({ topic: "t" }, "time", 9)).toMatchObject({ fromTime: "9", toEnd: true });
   expect(await flagsOf({ topic: "t" }, "oldest", undefined)).toMatchObject({ fromBeginning: true });
   expect(await flagsOf({ topic: "t" }, "live", undefined)).not.toHaveProperty("toEnd");
-  expect(readCommand(one, "newest", undefined)).toBeNull();
+  expect(await flagsOf({ topic: "t", partitions: [0, 2] }, "newest", undefined)).toMatchObject({
+    partition: [0, 2],
+    fromBeginning: true,
+    toEnd: true,
+  });
+  const conditions = [{ field: "key", operator: "equals", text: "-7" } as const];
   expect(
-    readCommand({ ...one, conditions: [{ field: "key", operator: "exists" }] }, "live", undefined),
-  ).toBeNull();
+    await flagsOf({ topic: "t", conditions, isByKeyHash: true, keyDecoder: "int64" }, "live", undefined),
+  ).toMatchObject({ where: ["key = -7"], partition: "key", keyDecoder: "int64" });
 });

@@ -4,6 +4,7 @@
 import { HttpAccessError } from "../../base/real/http-client.ts";
 import { HttpRefusal } from "../../base/real/http-server.ts";
 import { BrokerError, ClientError } from "../../client/index.ts";
+import { FilterError } from "../../registry/tools/filter-error.ts";
 import { plainMessage } from "./plain-message.ts";
 
 export const problemStatus = {
@@ -50,7 +51,7 @@ export function problemOf(error: unknown): Problem {
 }
 
 function kindOf(error: unknown): ProblemKind {
-  if (error instanceof ProblemError) return error.kind;
+  if (error instanceof ProblemError || error instanceof FilterError) return error.kind;
   if (error instanceof HttpAccessError) return "denied";
   if (error instanceof HttpRefusal) return error.status === 403 ? "denied" : "invalid";
   if (error instanceof BrokerError) return kindOfName(error.errorName, error.retriable);

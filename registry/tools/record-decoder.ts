@@ -1,85 +1,134 @@
 // shell: turns registered keys and values into JSON text, for tools that show topics of unknown types.
 //
 // Any bytes can begin like a registered record, as a 64-bit number does. So a failure is a result and never
-// an error, and a topic whose ids keep being unknown stops causing requests.
-import type { PlainDecoder } from "../../base/formats/decoders.ts";
+// an error, bytes of a number's size need evidence of their schema, and a topic whose ids keep being unknown
+// stops causing requests.
+import type { Decoded, PartName } from "../../base/formats/decoders.ts";
+import type { RecordContent } from "../../base/formats/record-line.ts";
 import { limits } from "../../base/limits.ts";
 import { hasClientCode } from "../../client/errors.ts";
-import type { RecordHeaders } from "../../client/schemas/bound-codec.ts";
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
-import { readFrame, schemaKeyOf } from "../../proto/schemas/framing.ts";
-import type { RegisteredSchema, SchemaKey, SchemaType } from "../../proto/schemas/types.ts";
+import { readFrame, schemaIdHeader, schemaKeyOf } from "../../proto/schemas/framing.ts";
+import type { RegisteredSchema, SchemaKey } from "../../proto/schemas/types.ts";
 import type { DynamicSchema } from "../formats/dynamic-format.ts";
 import { dynamicFormats } from "../formats/dynamic-formats.ts";
 
-export type Decoded =
-  /** `message` is the full name of a Protobuf message. */
-  | { readonly id: number; readonly type: SchemaType; readonly json: string; readonly message?: string }
-  | { readonly decoder: PlainDecoder; readonly text: string }
-  /** With `isSkipped`, the record may well have a schema. */
-  | { readonly problem: string; readonly isSkipped?: true };
+export type { Decoded };
 
-type Part = "key" | "value";
-/** A string says why the schema cannot be used. */
-type Opened = { schema: RegisteredSchema; dynamic: DynamicSchema } | string;
+type Problem = Extract<Decoded, { problem: string }>;
+type Opened = { schema: RegisteredSchema; dynamic: DynamicSchema; recordName: string | null } | Problem;
 
 const unknownIdsMax = 100;
+/** Confluent's registry cuts a list at a multiple of this. */
+const listPage = 1_000;
+/** Of a 64-bit number and a UUID. Shorter numbers have no room for an id. */
+const plainSizes = [8, 16];
+const originHeader = /^(ottla-error-|__connect\.errors\.|__streams\.errors\.)topic$/;
 
 export class RecordDecoder {
   readonly #source: SchemaCache;
   readonly #opened = new Map<SchemaKey, Opened>();
   readonly #unknownIds = { key: 0, value: 0 };
+  /** Null if the registry does not list all its schemas. */
+  #listed: Promise<Set<SchemaKey> | null> | undefined;
+  #highestId = 0;
 
   constructor(source: SchemaCache) {
     this.#source = source;
   }
 
-  /** Null if the bytes name no schema. Waits while the registry is away, and rejects as the source does. */
-  async decode(bytes: Uint8Array | null, part: Part, headers: RecordHeaders): Promise<Decoded | null> {
+  /**
+   * Null if the bytes name no schema. Waits while the registry is away, and rejects as the source does.
+   * `topic` is where to look for evidence of the schema; null if the user says that there is one.
+   */
+  async decode(record: RecordContent, part: PartName, topic: string | null): Promise<Decoded | null> {
+    const { [part]: bytes, headers } = record;
     const key = schemaKeyOf(bytes, part, headers);
     if (!key) return null;
-    if (!this.#opened.has(key)) {
-      if (this.#unknownIds[part] >= unknownIdsMax)
-        return {
-          problem: `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`,
-          isSkipped: true,
-        };
-      const opened = await this.#open(key, part);
+    const isInHeader = schemaIdHeader(part, headers) !== null;
+    let opened = this.#opened.get(key);
+    if (opened === undefined) {
+      const ruledOut = this.#unknownIds[part] >= unknownIdsMax && (await this.#ruleOut(key, isInHeader));
+      if (ruledOut) return ruledOut;
+      opened = await this.#open(key, part);
       if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();
       this.#opened.set(key, opened);
     }
-    const opened = this.#opened.get(key)!;
-    if (typeof opened === "string") return { problem: opened };
+    if ("problem" in opened) return opened;
     const { schema, dynamic } = opened;
+    let decoded: Extract<Decoded, { json: string }>;
     try {
-      return {
-        id: schema.id,
-        type: schema.type,
-        json: dynamic.toJson(readFrame(bytes!, part, headers).payload),
-      };
+      const { payload } = readFrame(bytes!, part, headers);
+      const json = dynamic.toJson(payload);
+      const message = dynamic.messageOf?.(payload);
+      decoded = { id: schema.id, type: schema.type, json, ...(message !== undefined && { message }) };
     } catch (error) {
       return { problem: `it does not fit schema ${key}: ${(error as Error).message}` };
     }
+    if (topic === null || isInHeader || !plainSizes.includes(bytes!.length)) return decoded;
+    for (const subject of subjectsOf(record, part, topic, decoded.message ?? opened.recordName))
+      if ((await this.#source.versionIn(subject, schema)) !== null) return decoded;
+    const [looks, decoder] = bytes!.length === 8 ? ["a binary number", "int64"] : ["a UUID", "uuid"];
+    const doubt = `it fits schema ${key}, which is not one of this topic, and could also be ${looks}`;
+    return { problem: `${doubt}; choose a ${part} decoder, such as schema or ${decoder}` };
   }
 
-  async #open(key: SchemaKey, part: Part): Promise<Opened> {
+  /** Null if the schema may exist. One list of all schemas takes the place of a request for each id. */
+  async #ruleOut(key: SchemaKey, isInHeader: boolean): Promise<Problem | null> {
+    this.#listed ??= this.#source.client.schemas({ deleted: true }).then(
+      (all) => {
+        for (const { id } of all) this.#highestId = Math.max(this.#highestId, id);
+        if (all.length > 0 && all.length % listPage === 0) return null;
+        return new Set(all.flatMap(({ id, guid }) => [id, guid ?? id]));
+      },
+      () => null,
+    );
+    const listed = await this.#listed;
+    const mayBeNew =
+      typeof key === "number" && key > this.#highestId && key <= this.#highestId + unknownIdsMax;
+    if (listed !== null && (listed.has(key) || mayBeNew)) return null;
+    if (listed !== null && !isInHeader) return { problem: `the registry has no schema ${key}` };
+    const problem = `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`;
+    return { problem, isSkipped: true };
+  }
+
+  async #open(key: SchemaKey, part: PartName): Promise<Opened> {
     try {
       while (this.#source.known(key) === undefined) await this.#source.load(key);
     } catch (error) {
       if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
       // This rejects if there is no registry. Otherwise only this schema cannot be had.
       await this.#source.client.urls();
-      return `schema ${key} cannot be used: ${error.message}`;
+      return { problem: `schema ${key} cannot be used: ${error.message}`, isSkipped: true };
     }
     const schema = this.#source.known(key);
     if (!schema) {
       this.#unknownIds[part]++;
-      return `the registry has no schema ${key}`;
+      return { problem: `the registry has no schema ${key}` };
     }
+    this.#highestId = Math.max(this.#highestId, schema.id);
     try {
-      return { schema, dynamic: dynamicFormats[schema.type]!.open(schema) };
+      return { schema, dynamic: dynamicFormats[schema.type]!.open(schema), recordName: recordNameOf(schema) };
     } catch (error) {
-      return `schema ${key} cannot be used: ${(error as Error).message}`;
+      return { problem: `schema ${key} cannot be used: ${(error as Error).message}` };
     }
   }
+}
+
+/** Those of all three naming strategies, also for the source of a mirrored topic or of a dead letter. */
+function subjectsOf(record: RecordContent, part: PartName, topic: string, name: string | null): string[] {
+  // MirrorMaker puts the name of a cluster and a dot before the topic's.
+  const topics = topic.split(".").map((_, at, pieces) => pieces.slice(at).join("."));
+  const origin = record.headers.find(({ key }) => originHeader.test(key))?.value;
+  if (origin) topics.push(Buffer.from(origin).toString());
+  const byTopic = topics.map((one) => `${one}-${part}`);
+  return name === null ? byTopic : [...byTopic, name, ...topics.map((one) => `${one}-${name}`)];
+}
+
+function recordNameOf({ type, text }: RegisteredSchema): string | null {
+  if (type === "PROTOBUF") return null;
+  const { name, namespace, title } = Object(JSON.parse(text));
+  const own: unknown = type === "JSON" ? title : name;
+  if (typeof own !== "string") return null;
+  return type === "AVRO" && namespace && !own.includes(".") ? `${namespace}.${own}` : own;
 }

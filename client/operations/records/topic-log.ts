@@ -27,7 +27,7 @@ export interface LogAsk {
 }
 
 export type LogAnswer =
-  | { readonly kind: "batches"; readonly batches: Pick<BatchBuffer, "take" | "skipWithout" | "bytes"> }
+  | { readonly kind: "batches"; readonly batches: Pick<BatchBuffer, "take" | "skipIf" | "bytes"> }
   /** The response had room for records and contained none. `end` is how far this reader may read. */
   | { readonly kind: "empty"; readonly end: number }
   /** Other partitions used up the response. */

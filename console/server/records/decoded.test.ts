@@ -5,14 +5,14 @@ import { afterEach, expect, test, vi } from "vitest";
 import { ClientError } from "../../../client/core.ts";
 import { RegistryClient } from "../../../client/shells.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { compileFilter } from "../../../registry/tools/filter.ts";
+import { Patterns } from "../../../registry/tools/patterns.ts";
 import type { Decoded } from "../../../registry/tools/record-decoder.ts";
 import { Decoding } from "./decoding.ts";
-import { compileFilter } from "./filter.ts";
-import { Patterns } from "./patterns.ts";
 import { type Row, rowOf } from "./rows.ts";
 
 const decodingTo = (result: () => Decoded | null): Decoding =>
-  ({ applies: () => true, decode: async () => result() }) as unknown as Decoding;
+  ({ decoders: {}, applies: () => true, decode: async () => result() }) as unknown as Decoding;
 
 const content = { key: null, value: Buffer.from('{"id":7}'), headers: [] };
 
@@ -43,7 +43,8 @@ test("a row does not keep the whole decoded text in memory", async () => {
 afterEach(() => void vi.restoreAllMocks());
 
 const framed = (id: number) => ({ ...content, value: Buffer.from([0, 0, 0, 0, id, 14]) });
-const realDecoding = (): Decoding => new Decoding({ bootstrap: "127.0.0.1:1" }, new AbortController().signal);
+const realDecoding = (): Decoding =>
+  new Decoding({ bootstrap: "127.0.0.1:1" }, new AbortController().signal, { topic: "t" });
 
 test("a schema with too many references does not end the decoding of others", async () => {
   const references = Array.from({ length: 101 }, (_, i) => ({ name: `r${i}`, subject: "r", version: 1 }));
@@ -56,18 +57,26 @@ test("a schema with too many references does not end the decoding of others", as
   const decoding = realDecoding();
   const first = await decoding.decode(framed(1), "value");
   expect(await decoding.decode(framed(2), "value")).toMatchObject({ json: "7" });
-  expect(first).toEqual({ problem: expect.stringContaining("more than 100") });
+  expect(first).toEqual({ problem: expect.stringContaining("more than 100"), isSkipped: true });
 });
 
-test("a search by path fails once ids are no longer looked up", async () => {
-  vi.spyOn(RegistryClient.prototype, "schema").mockResolvedValue(null as never);
+test.for([true, false])("after 100 unknown ids, a search relies on a list or fails: %s", async (isListed) => {
+  const int = { type: "AVRO", text: '"int"', references: [], id: 250, guid: null };
+  const schema = vi.spyOn(RegistryClient.prototype, "schema");
+  schema.mockImplementation(async (id) => (id === 250 || id === 251 ? int : null) as never);
+  const list = vi.spyOn(RegistryClient.prototype, "schemas");
+  if (isListed) list.mockResolvedValue([int] as never);
+  else list.mockRejectedValue(new Error("denied"));
   const filter = compileFilter(
-    [{ field: "json", name: "id", operator: "equals", text: "7" }],
+    [{ field: "value", operator: "equals", text: "7" }],
     new Patterns(new AbortController().signal),
     realDecoding(),
   );
   for (let id = 1; id <= 100; id++) expect(await filter(framed(id))).toBe(false);
-  await expect(filter(framed(101))).rejects.toThrow("could miss records");
+  if (!isListed) return await expect(filter(framed(101))).rejects.toThrow("could miss records");
+  schema.mockClear();
+  for (const id of [101, 250, 251]) expect(await filter(framed(id))).toBe(id >= 250);
+  expect(schema.mock.calls.flat()).toEqual([250, 251]);
 });
 
 test("brokers that refuse to name their registry are not taken to have none", async () => {

@@ -1,5 +1,11 @@
-// adapter: decodes the registered keys and values of one request. Unlike a consumer, it does not wait for a
-// registry that is away: a page can still show the bytes.
+// adapter: decodes the keys and values of one request. Unlike a consumer, it does not wait for a registry
+// that is away: a page can still show the bytes.
+import {
+  type Decoders,
+  decoderOf,
+  decodeUnregistered,
+  isPlainDecoder,
+} from "../../../base/formats/decoders.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { type ConnectionConfig, hasClientCode } from "../../../client/core.ts";
@@ -12,7 +18,12 @@ import { ProblemError } from "../problem.ts";
 const attemptsMax = 2;
 const askAgainMs = 5_000;
 
+export interface TopicDecoders extends Decoders {
+  readonly topic: string;
+}
+
 export class Decoding {
+  readonly decoders: TopicDecoders;
   readonly #connection: ConnectionConfig;
   readonly #signal: AbortSignal;
   #open: { cache: SchemaCache; decoder: RecordDecoder } | null = null;
@@ -20,30 +31,35 @@ export class Decoding {
   #hasRegistry = true;
 
   /** The connections close when `signal` aborts. */
-  constructor(connection: ConnectionConfig, signal: AbortSignal) {
+  constructor(connection: ConnectionConfig, signal: AbortSignal, decoders: TopicDecoders) {
+    this.decoders = decoders;
     this.#connection = connection;
     this.#signal = signal;
     signal.addEventListener("abort", () => this.#close(), { once: true });
   }
 
-  /** False if `decode` would certainly resolve with null. */
+  /** Whether `decode` needs the registry. */
   applies(record: RecordContent, part: "key" | "value"): boolean {
-    return this.#hasRegistry && Boolean(schemaKeyOf(record[part], part, record.headers));
+    if (!schemaKeyOf(record[part], part, record.headers)) return false;
+    return this.#hasRegistry && !isPlainDecoder(decoderOf(this.decoders, part));
   }
 
-  /** Null if the bytes name no schema, or the cluster has no registry. Rejects if the registry is away. */
+  /** Null if the part is shown as it is stored. Rejects if the registry is away. */
   async decode(record: RecordContent, part: "key" | "value"): Promise<Decoded | null> {
-    if (!this.applies(record, part)) return null;
+    const decoder = decoderOf(this.decoders, part);
+    if (decoder === "schema" && !this.#hasRegistry) return { problem: "the cluster has no schema registry" };
+    if (!this.applies(record, part)) return decodeUnregistered(decoder, record[part]);
+    const topic = decoder === "schema" ? null : this.decoders.topic;
     this.#signal.throwIfAborted();
     if (this.#outage === null || performance.now() - this.#outage.atMs > askAgainMs) {
       try {
-        return await (this.#open ??= this.#connect()).decoder.decode(record[part], part, record.headers);
+        return await (this.#open ??= this.#connect()).decoder.decode(record, part, topic);
       } catch (error) {
         this.#signal.throwIfAborted();
         if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) {
           // With a cause, the brokers did not say whether they have a registry.
           this.#hasRegistry = error.cause !== undefined;
-          if (!this.#hasRegistry) return null;
+          if (!this.#hasRegistry) return await this.decode(record, part);
           this.#outage = { message: error.message, atMs: performance.now() };
         } else if (this.#outage === null || !hasClientCode(error, "CLOSED")) throw error;
       }

@@ -6,7 +6,7 @@ import { readConsumerOptions } from "../../../client/core.ts";
 import { TopicLog } from "../../../client/operations/records/topic-log.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
-import { Decoding } from "./decoding.ts";
+import { Decoding, type TopicDecoders } from "./decoding.ts";
 
 const atOnce = { searches: 4, "live views": 16, "reads and writes of whole records": 8 } as const;
 type Kind = keyof typeof atOnce;
@@ -115,8 +115,8 @@ export class Readings {
     return log;
   }
 
-  decoding(signal: AbortSignal): Decoding {
-    return new Decoding(this.#context.options.connection, signal);
+  decoding(signal: AbortSignal, decoders: TopicDecoders): Decoding {
+    return new Decoding(this.#context.options.connection, signal, decoders);
   }
 
   #enter(kind: Kind, request: Request): AbortController {

@@ -1,6 +1,11 @@
 // adapter: the API of a topic's records: search, follow and read.
 import { Hono } from "hono";
+import { namesKeys } from "../../../base/formats/conditions.ts";
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
+import { compileBatchFilter } from "../../../registry/tools/batch-filter.ts";
+import { compileFilter } from "../../../registry/tools/filter.ts";
+import { keyPartitions } from "../../../registry/tools/key-partitions.ts";
+import { Patterns } from "../../../registry/tools/patterns.ts";
 import type { ConsoleContext } from "../context.ts";
 import {
   body,
@@ -15,9 +20,9 @@ import {
   type ValueOf,
   whole,
 } from "../input.ts";
-import { compileFilter, conditionShape, decoderFields, needlesOf, operandOf } from "./filter.ts";
+import { configMark } from "./config-records.ts";
+import { conditionShape, decoderFields } from "./filter.ts";
 import { Follow, type FollowLine, positionsShape } from "./follow.ts";
-import { Patterns } from "./patterns.ts";
 import { chosenPartitions, Readings, type Send } from "./reading.ts";
 import { wholeOf } from "./rows.ts";
 import { Search, type SearchLine } from "./search.ts";
@@ -30,7 +35,7 @@ const msMax = 5_000;
 const selection = {
   topic,
   partitions: optional(list(partition, partitionsMax)),
-  /** Reads only the partition to which the key of a "key equals" condition hashes. */
+  /** Reads only the partitions to which the keys of "key equals" conditions hash, if that is known. */
   isByKeyHash: optional(flag),
   isCommittedOnly: optional(flag),
   conditions: optional(list(conditionShape, 10)),
@@ -65,10 +70,13 @@ export function recordsRoutes(context: ConsoleContext) {
     .post("/read/records/follow", body({ ...selection, positions: optional(positionsShape) }), async (c) => {
       const { positions, ...given } = c.req.valid("json");
       const stream = await readings.stream<FollowLine>("live views", c.req.raw, async (send, signal) => {
-        const decoding = readings.decoding(signal);
+        const decoding = readings.decoding(signal, given);
         const filter = compileFilter(given.conditions ?? [], new Patterns(signal), decoding);
         const log = await readings.open({ ...given, topicId: positions?.topicId }, signal);
-        await new Follow(log, filter, decoding, signal).run(partitionsOf(log, given), positions, send);
+        // A partition that the positions lack would be read from its start.
+        const known = given.isByKeyHash ? positions?.offsets.map((one) => one.partition) : undefined;
+        const partitions = known ? chosenPartitions(log, known) : await partitionsOf(log, given);
+        await new Follow(log, filter, decoding, signal).run(partitions, positions, send);
       });
       return c.body(stream, 200, lines);
     })
@@ -79,20 +87,20 @@ export function recordsRoutes(context: ConsoleContext) {
         const given = c.req.valid("query");
         const shown = await readings.run(wholeRecords, c.req.raw, async (signal) => {
           const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
-          return await wholeOf(given.partition, record, readings.decoding(signal));
+          return await wholeOf(given.partition, record, readings.decoding(signal, given));
         });
         return c.json(shown);
       },
     );
 }
 
-function partitionsOf(log: TopicLog, { partitions, isByKeyHash, conditions = [] }: Selection): number[] {
+async function partitionsOf(log: TopicLog, given: Selection): Promise<number[]> {
+  const { partitions, isByKeyHash, conditions = [] } = given;
   if (partitions?.length === 0) refuse("partitions", "left out, or have at least one");
   if (!isByKeyHash) return chosenPartitions(log, partitions);
-  const exact = conditions.find(({ field, operator }) => field === "key" && operator === "equals");
-  if (exact === undefined || partitions !== undefined)
-    refuse("isByKeyHash", 'used with a "key equals" condition and without partitions');
-  return [log.partitionOf(operandOf(exact))];
+  if (!namesKeys(conditions) || partitions !== undefined)
+    refuse("isByKeyHash", 'used with an exact "key equals" condition in each alternative, and no partitions');
+  return (await keyPartitions(log, conditions, given.keyDecoder)) ?? chosenPartitions(log, undefined);
 }
 
 async function search(
@@ -104,7 +112,7 @@ async function search(
   const { from = "newest", at, cursor: resumed } = given;
   if ((from === "time" || from === "offset") !== (at !== undefined))
     refuse("at", "given for a search from a time or an offset, and only then");
-  const decoding = readings.decoding(signal);
+  const decoding = readings.decoding(signal, given);
   const filter = compileFilter(given.conditions ?? [], new Patterns(signal), decoding);
   const isCommittedOnly = resumed?.isCommittedOnly ?? given.isCommittedOnly ?? false;
   const log = await readings.open({ topic: given.topic, topicId: resumed?.topicId, isCommittedOnly }, signal);
@@ -113,7 +121,7 @@ async function search(
     refuse("cursor", "free of repeated partitions");
   const range = resumed
     ? { spans: resumed.spans, leftOut: [], held: 0 }
-    : await findRange(log, partitionsOf(log, given), { from, at: at ?? 0 });
+    : await findRange(log, await partitionsOf(log, given), { from, at: at ?? 0 });
   const cursor = resumed ?? {
     topicId: log.id,
     isBackward: from === "newest",
@@ -125,6 +133,7 @@ async function search(
     bytes: given.bytesMax ?? bytesMax,
     ms: given.msMax ?? msMax,
   };
-  const needles = needlesOf(given.conditions ?? []);
-  await new Search({ log, filter, decoding, needles, cursor, range, limits, send, signal }).run();
+  const lacksMatch = compileBatchFilter(given.conditions ?? [], given);
+  const rulesOut = lacksMatch && ((records: Buffer) => lacksMatch(records) && !records.includes(configMark));
+  await new Search({ log, filter, decoding, rulesOut, cursor, range, limits, send, signal }).run();
 }

@@ -1,10 +1,10 @@
 // adapter: records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
 import type { LogRecord } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { asBuffer } from "../../../registry/tools/filter.ts";
 import type { Decoded } from "../../../registry/tools/record-decoder.ts";
 import { ProblemError } from "../problem.ts";
 import type { Decoding } from "./decoding.ts";
-import { asBuffer } from "./filter.ts";
 
 export interface Part {
   /** Of the whole key or value, even if `base64` has only its start. */

@@ -4,10 +4,11 @@
 import { pause } from "../../../base/real/pause.ts";
 import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+import type { BatchFilter } from "../../../registry/tools/batch-filter.ts";
+import type { Filter } from "../../../registry/tools/filter.ts";
 import { offlineReason } from "../plain-message.ts";
-import { configMark, withoutSecrets } from "./config-records.ts";
+import { withoutSecrets } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
-import type { Filter } from "./filter.ts";
 import { Lane, type Loaded, type Span } from "./lane.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
 import { type Row, rowOf, sizeOf } from "./rows.ts";
@@ -41,8 +42,8 @@ export interface SearchPlan {
   readonly log: TopicLog;
   readonly filter: Filter;
   readonly decoding: Decoding;
-  /** What every match contains. A batch that lacks one of them is not taken apart. */
-  readonly needles: readonly Buffer[];
+  /** A batch that it rules out is not taken apart. */
+  readonly rulesOut: BatchFilter | null;
   readonly cursor: Cursor;
   readonly range: Omit<Range, "spans">;
   readonly limits: Limits;
@@ -220,13 +221,14 @@ export class Search {
       else if (++lane.emptyAnswers >= emptyAnswersAtGap) lane.load([], lane.high, 0);
     } else if (answer.kind === "batches") {
       const { batches } = answer;
+      const { rulesOut } = this.#plan;
       const { offset } = lane.ask;
       const storedBytes = batches.bytes;
       const bytesMax = this.#bytes + unpackedBytesPerLane;
       const records: Loaded[] = [];
       let reached = offset;
       while (reached < lane.high && batches.bytes > 0) {
-        const skipped = batches.skipWithout(this.#plan.needles, lane.low, lane.high, configMark);
+        const skipped = rulesOut && batches.skipIf(rulesOut, lane.low, lane.high);
         const batch = skipped ?? batches.take(lane.low, lane.high)!;
         if (batch.nextOffset <= offset) continue;
         reached = Math.min(batch.nextOffset, lane.high);

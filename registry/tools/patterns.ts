@@ -1,9 +1,9 @@
-// adapter: the regular expressions of one request. RE2 takes linear time, but that can still be a minute for
-// a large value. So costly matches run on a thread, which is ended with the request.
+// adapter: the regular expressions of one search. RE2 takes linear time, but that can still be a minute for
+// a large value. So costly matches run on a thread, which is ended with the search.
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import { RE2JS } from "re2js";
-import { ProblemError } from "../problem.ts";
+import { FilterError } from "./filter-error.ts";
 
 const instructionsMax = 5_000;
 /** Bytes times instructions that the main thread matches in one turn: some tens of milliseconds at worst. */
@@ -22,8 +22,11 @@ export class Patterns {
   }
 
   /** A test must not be called while the promise of another is pending. */
-  compile(source: string): (bytes: Buffer) => boolean | Promise<boolean> {
-    const pattern = compiled(source);
+  compile(given: string, ignoresCase: boolean): (bytes: Buffer) => boolean | Promise<boolean> {
+    // An error quotes the expression, so it is checked as it was given.
+    check(given);
+    const source = ignoresCase ? `(?i)${given}` : given;
+    const pattern = RE2JS.compile(source);
     const size = pattern.programSize();
     return (bytes) => {
       const steps = (bytes.length + 1) * size;
@@ -47,7 +50,7 @@ export class Patterns {
     const thread = this.#thread;
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const tooSlow = `The regular expression takes over ${matchMsMax / 1_000} seconds for one record.`;
-    const timer = setTimeout(() => reject(new ProblemError("invalid", tooSlow)), matchMsMax);
+    const timer = setTimeout(() => reject(new FilterError("invalid", tooSlow)), matchMsMax);
     const ended = (): void => reject(this.#signal.reason);
     thread.once("message", resolve).once("error", reject).once("exit", ended);
     const copy = new Uint8Array(bytes);
@@ -61,13 +64,11 @@ export class Patterns {
   }
 }
 
-function compiled(source: string): RE2JS {
+function check(source: string): void {
   try {
     if (source.length > 1_000) throw new Error("it has more than 1,000 characters");
-    const pattern = RE2JS.compile(source);
-    if (pattern.programSize() > instructionsMax) throw new Error("it repeats too much");
-    return pattern;
+    if (RE2JS.compile(source).programSize() > instructionsMax) throw new Error("it repeats too much");
   } catch (error) {
-    throw new ProblemError("invalid", `The regular expression cannot be used: ${(error as Error).message}`);
+    throw new FilterError("invalid", `The regular expression cannot be used: ${(error as Error).message}`);
   }
 }

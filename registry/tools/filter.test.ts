@@ -1,8 +1,9 @@
 // test: conditions against plain models: JSON.parse for paths, and BigInt for numbers.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
-import { type Condition, compileFilter } from "./filter.ts";
+import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
+import type { Condition } from "../../base/formats/conditions.ts";
+import { compileFilter } from "./filter.ts";
 import { parsePath, someAtPath } from "./json-path.ts";
 import { Patterns } from "./patterns.ts";
 
@@ -11,7 +12,11 @@ const bytesOf = (text: string | null): Buffer | null => (text === null ? null : 
 async function matches(value: string | null, ...conditions: Condition[]): Promise<boolean> {
   const stop = new AbortController();
   const headers = [null, "first", "second"].map((text) => ({ key: "h", value: bytesOf(text) }));
-  const filter = compileFilter(conditions, new Patterns(stop.signal));
+  const filter = compileFilter(conditions, new Patterns(stop.signal), {
+    decoders: {},
+    applies: () => false,
+    decode: async () => null,
+  });
   try {
     return await filter({ key: Buffer.from([0xff, 0]), value: bytesOf(value), headers });
   } finally {
