@@ -1,6 +1,23 @@
-// core: the command that prints a version of a schema.
+// core: the commands that print, check and register schemas.
+import type { Draft } from "../server/schemas/registering.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export function showSchema(subject: string, version: number, flags: readonly string[]): OttlaCommand {
   return { name: ["schemas", "show"], operands: [subject, String(version)], flags };
+}
+
+export function showSchemaById(id: string, flags: readonly string[]): OttlaCommand {
+  return { name: ["schemas", "show"], flags: ["--id", id, ...flags] };
+}
+
+export const schemaFiles = { AVRO: "schema.avsc", JSON: "schema.json", PROTOBUF: "schema.proto" } as const;
+
+/** The command reads the text from one of `schemaFiles`. */
+export function submitSchema(
+  verb: "check" | "register",
+  { subject, type, references }: Omit<Draft, "text">,
+  flags: readonly string[],
+): OttlaCommand {
+  const named = references.flatMap((one) => ["--reference", `${one.name}=${one.subject}:${one.version}`]);
+  return { name: ["schemas", verb], operands: [subject, schemaFiles[type]], flags: [...named, ...flags] };
 }

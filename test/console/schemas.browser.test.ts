@@ -37,14 +37,65 @@ it("shows versions, their differences and decoded records", {
   await using producer = cluster.producer();
   await producer.send({ topic: topic("orders", { value: first }), value: { id: 1, note: "first" } });
   await producer.send({ topic: topic("orders", { value: second }), value: { id: 2, tax: 19 } });
-  await expect.poll(() => page.getByRole("row", { name: /orders-value Avro 2/ }).count()).toBe(1);
+  await expect.poll(() => page.getByRole("row", { name: /orders-value orders Avro 2/ }).count()).toBe(1);
   await see("orders-value", "schemas-list");
   await page.getByRole("link", { name: "orders-value" }).click();
   await see("compared with version 1", "schemas-subject");
   expect(await page.locator("del").allTextContents()).toContain('      "name": "note",');
   expect((await page.locator("ins").allTextContents()).join()).toContain("<img src=x>");
 
-  await tab.go("topic?name=orders&tab=records");
+  await page.getByRole("button", { name: "New version" }).click();
+  const editor = page.getByRole("textbox", { name: "Text" });
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const checkText = async (text: string): Promise<void> => {
+    await editor.fill(text);
+    await press("Check compatibility");
+  };
+  const start = await editor.inputValue();
+  const withField = (field: object): string => {
+    const schema = JSON.parse(start);
+    return JSON.stringify({ ...schema, fields: [...schema.fields, field] }, null, 2);
+  };
+  await press("Check compatibility");
+  await page.getByText("already version 2").waitFor();
+  await checkText(start.replace('"Order"', "Order"));
+  await press("Go to line 3");
+  expect(await page.evaluate("getSelection().toString()")).toBe("Order,");
+  await checkText(withField({ name: "city", type: "string" }));
+  await see("Not compatible under BACKWARD", "schemas-incompatible");
+  const mine = withField({ name: "city", type: "string", default: "" });
+  await checkText(mine);
+  await page.getByText("Compatible under BACKWARD").waitFor();
+  const theirs = withField({ name: "zip", type: "int", default: 0 });
+  const after = { version: 2, id: 2 };
+  await served.api.schemas.register.$post({
+    json: { subject: "orders-value", type: "AVRO", text: theirs, references: [], after },
+  });
+  await press("Register");
+  await page.getByText("has changed since the check").waitFor();
+  await page.reload();
+  expect(await editor.inputValue()).toBe(mine);
+  await press("Check compatibility");
+  await page.getByText("You started from version 2").waitFor();
+  await tab.screenshot("schemas-overtaken");
+  await press("Register");
+  await page.getByText("Registered version 4 of orders-value").waitFor();
+
+  await tab.go("new-schema");
+  await page.getByLabel("Subject").fill("batch");
+  await press("Add a reference");
+  await page.getByLabel("Type name").fill("Order");
+  await page.getByLabel("In subject").fill("orders-value");
+  await checkText('{"type":"array","items":"Order"}');
+  await see("--reference Order=orders-value:4", "schemas-new-subject");
+  await press("Register");
+  await page.getByRole("link", { name: "orders-value, version 4" }).click();
+  await page.getByRole("link", { name: "batch, version 1" }).waitFor();
+  await tab.go("schemas?id=1");
+  await see("orders-value, version 1", "schemas-by-id");
+  await page.getByRole("link", { name: "orders-value, version 1" }).click();
+
+  await page.getByRole("link", { name: "orders", exact: true }).click();
   await page.getByText('{"id":2,"tax":19}').click();
   await see("Avro id 2", "schemas-record");
   await tab.go("subject?name=gone");

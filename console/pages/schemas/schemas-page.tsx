@@ -3,14 +3,16 @@ import type { ReactNode } from "react";
 import type { SubjectRow } from "../../server/schemas/routes.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { Filter } from "../ui/controls.tsx";
+import { Button, Filter } from "../ui/controls.tsx";
 import { Card, Empty, Page } from "../ui/layout.tsx";
-import { NamedLink } from "../ui/links.tsx";
+import { NamedLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
-import { useParameter } from "../ui/view.ts";
+import { navigate, useParameter } from "../ui/view.ts";
+import { SchemaByIdPage } from "./schema-by-id.tsx";
+import { typeNames } from "./schema-text.tsx";
 
-export const typeNames = { AVRO: "Avro", JSON: "JSON Schema", PROTOBUF: "Protobuf" } as const;
+export { typeNames };
 
 const columns: readonly Column<SubjectRow>[] = [
   {
@@ -18,7 +20,13 @@ const columns: readonly Column<SubjectRow>[] = [
     sortBy: ({ subject }) => subject,
     cell: ({ subject }) => <NamedLink page="subject" name={subject} />,
   },
-  { title: "Format", width: 130, sortBy: ({ type }) => type, cell: ({ type }) => typeNames[type] },
+  {
+    title: "Topic",
+    isMinor: true,
+    sortBy: ({ topic }) => topic,
+    cell: ({ topic }) => (topic === null ? "–" : <TopicLink name={topic} />),
+  },
+  { title: "Format", width: 120, sortBy: ({ type }) => type, cell: ({ type }) => typeNames[type] },
   {
     title: "Latest version",
     width: 130,
@@ -30,9 +38,19 @@ const columns: readonly Column<SubjectRow>[] = [
 ];
 
 export function SchemasPage(): ReactNode {
+  const [id] = useParameter("id");
+  return id === "" ? <SubjectsPage /> : <SchemaByIdPage id={id} />;
+}
+
+function SubjectsPage(): ReactNode {
   const list = usePolled(["schemas"], () => api.schemas.list.$get());
+  const add = list.data && (
+    <Button look="primary" icon="plus" onClick={() => navigate("new-schema")}>
+      New subject
+    </Button>
+  );
   return (
-    <Page title="Schemas">
+    <Page title="Schemas" actions={add}>
       <Loaded from={list}>{(subjects) => <Subjects subjects={subjects} />}</Loaded>
     </Page>
   );

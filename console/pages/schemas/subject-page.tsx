@@ -1,29 +1,28 @@
 // adapter: one subject: a version of its schema, and how that differs from another version.
-import "./schemas.css";
-import { type ReactNode, useMemo } from "react";
-import { indentJson } from "../../../base/indent-json.ts";
+import type { ReactNode } from "react";
 import { showSchema } from "../../commands/schemas.ts";
-import type { SchemaVersion, Subject } from "../../server/schemas/routes.ts";
+import type { SchemaVersion } from "../../server/schemas/registering.ts";
+import type { Subject } from "../../server/schemas/routes.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { counted } from "../ui/amounts.ts";
 import { Command } from "../ui/command.tsx";
-import { CopyButton, Field, Select } from "../ui/controls.tsx";
-import { Badge, Card, Facts, Notice, Page } from "../ui/layout.tsx";
+import { Button, CopyButton, Field, Select } from "../ui/controls.tsx";
+import { Badge, Card, Facts, Page } from "../ui/layout.tsx";
+import { TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { Text } from "../ui/text.tsx";
-import { href, setParameters, useParameter } from "../ui/view.ts";
-import { lineDiff } from "./line-diff.ts";
-import { typeNames } from "./schemas-page.tsx";
-
-/** Laying out more lines than this would freeze the tab. */
-const linesMax = 5_000;
+import { navigate, setParameters, useParameter } from "../ui/view.ts";
+import { changesIn, placeLinks, SchemaLines, typeNames, useDiff } from "./schema-text.tsx";
 
 export function SubjectPage(): ReactNode {
   const [name] = useParameter("name");
   const subject = usePolled(["subject", name], () => api.schemas.subject.$get({ query: { name } }));
+  const add = subject.data && (
+    <Button icon="plus" onClick={() => navigate("new-schema", { name })}>
+      New version
+    </Button>
+  );
   return (
-    <Page title={name} parent={{ page: "schemas", title: "Schemas" }}>
+    <Page title={name} parent={{ page: "schemas", title: "Schemas" }} actions={add}>
       <Loaded from={subject}>{(data) => <Versions name={name} subject={data} />}</Loaded>
     </Page>
   );
@@ -75,12 +74,6 @@ function Versions({ name, subject }: { name: string; subject: Subject }): ReactN
   );
 }
 
-function linesOf({ type, text, references }: SchemaVersion): string[] {
-  const readable = type === "PROTOBUF" ? text.trimEnd() : indentJson(text, Number.POSITIVE_INFINITY).text;
-  const imports = references.map((one) => `// ${one.name}: version ${one.version} of ${one.subject}`);
-  return [...imports, ...readable.split("\n")];
-}
-
 interface SchemaProps {
   readonly subject: Subject;
   readonly schema: SchemaVersion;
@@ -88,20 +81,15 @@ interface SchemaProps {
 }
 
 function Schema({ subject, schema, before }: SchemaProps): ReactNode {
-  const lines = useMemo(() => lineDiff(linesOf(before ?? schema), linesOf(schema)), [schema, before]);
-  const countOf = (kind: string): number => lines.filter((line) => line.kind === kind).length;
-  const changes = `${counted(countOf("added"), "line")} added, ${countOf("removed")} removed`;
-  const references = schema.references.map(({ name, subject, version }) => (
-    <div key={name}>
-      <a href={href("subject", { name: subject, version })}>
-        <Text>{name}</Text>
-      </a>
-    </div>
-  ));
+  const lines = useDiff(before, schema);
+  const query = { name: schema.subject, version: String(schema.version) };
+  const referrers = usePolled(["referrers", query], () => api.schemas.referrers.$get({ query }), {
+    everyMs: 30_000,
+  }).data;
   return (
     <Card
       title={`Version ${schema.version}`}
-      note={before && `${changes} compared with version ${before.version}`}
+      note={before && `${changesIn(lines)} compared with version ${before.version}`}
       actions={<CopyButton text={schema.text} label="Copy the schema" />}
     >
       <div className="stack">
@@ -110,26 +98,12 @@ function Schema({ subject, schema, before }: SchemaProps): ReactNode {
             Format: typeNames[schema.type],
             "Schema id": schema.id,
             Compatibility: <Badge>{subject.compatibility}</Badge>,
-            References: references.length > 0 ? references : undefined,
+            Topic: subject.topic === null ? undefined : <TopicLink name={subject.topic} />,
+            References: placeLinks(schema.references),
+            "Referenced by": referrers && placeLinks(referrers.places, referrers.more),
           }}
         />
-        {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls. */}
-        <pre tabIndex={0} className="schema-text">
-          {lines.slice(0, linesMax).map(({ kind, text }, at) => {
-            const Line = kind === "added" ? "ins" : kind === "removed" ? "del" : "span";
-            return (
-              // biome-ignore lint/suspicious/noArrayIndexKey: lines repeat.
-              <Line key={at}>
-                <Text>{text}</Text>
-              </Line>
-            );
-          })}
-        </pre>
-        {lines.length > linesMax && (
-          <Notice tone="info">
-            Only the first {counted(linesMax, "line")} are shown. The command prints all.
-          </Notice>
-        )}
+        <SchemaLines lines={lines} />
         <Command command={showSchema(schema.subject, schema.version, subject.flags)} />
       </div>
     </Card>

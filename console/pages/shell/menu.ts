@@ -10,6 +10,7 @@ import { ConnectorPage } from "../connect/connector-page.tsx";
 import { FailoverPage } from "../failover/failover-page.tsx";
 import { GroupPage } from "../groups/group-page.tsx";
 import { GroupsPage } from "../groups/groups-page.tsx";
+import { NewSchemaPage } from "../schemas/new-schema-page.tsx";
 import { SchemasPage } from "../schemas/schemas-page.tsx";
 import { SubjectPage } from "../schemas/subject-page.tsx";
 import { ApplicationPage } from "../streams/application-page.tsx";
@@ -35,7 +36,11 @@ export const menu: Readonly<Record<string, readonly MenuItem[]>> = {
   ],
   Data: [
     { title: "Topics", icon: "topics", pages: { topics: TopicsPage, topic: TopicPage } },
-    { title: "Schemas", icon: "schemas", pages: { schemas: SchemasPage, subject: SubjectPage } },
+    {
+      title: "Schemas",
+      icon: "schemas",
+      pages: { schemas: SchemasPage, subject: SubjectPage, "new-schema": NewSchemaPage },
+    },
     { title: "Groups", icon: "groups", pages: { groups: GroupsPage, group: GroupPage } },
     { title: "Transactions", icon: "transactions", pages: { transactions: TransactionsPage } },
   ],
