@@ -96,6 +96,7 @@ it("shows versions, their differences and decoded records", {
   await page.getByRole("link", { name: "orders-value, version 1" }).click();
 
   await page.getByRole("link", { name: "orders", exact: true }).click();
+  await page.locator("a[href='#/subject?name=orders-value']", { hasText: "value schema" }).waitFor();
   await page.getByText('{"id":2,"tax":19}').click();
   await see("Avro id 2", "schemas-record");
   await tab.go("subject?name=gone");

@@ -6,6 +6,7 @@ import { useHealth } from "../api/health.ts";
 import { usePolled } from "../api/polling.ts";
 import { TopicGroups } from "../groups/topic-groups.tsx";
 import { RecordsTab } from "../records/records-tab.tsx";
+import { TopicSubjects } from "../schemas/topic-subjects.tsx";
 import { DialogButton } from "../ui/action.tsx";
 import { bytes, count, rate } from "../ui/amounts.ts";
 import { Badge, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
@@ -41,6 +42,7 @@ export function TopicPage(): ReactNode {
     <>
       {polled.data?.problem === null && !isStalled && <Health topic={current} />}
       {current.isInternal && <Badge>Internal</Badge>}
+      <TopicSubjects topic={name} />
     </>
   );
   return (
