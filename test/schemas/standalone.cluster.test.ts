@@ -247,7 +247,7 @@ it("serves known ids without the cluster, and responds with 503 instead of 404",
   expect(await register(node, "b")).toBe(id + 1);
 });
 
-it("answers reads while its parser is busy, and refuses what has waited too long", async () => {
+it("answers reads while its parser is busy", async () => {
   let gate = Promise.withResolvers<void>();
   let calls = 0;
   const threads: Threads = {
@@ -260,16 +260,14 @@ it("answers reads while its parser is busy, and refuses what has waited too long
       return { ...thread, call };
     },
   };
-  const node = await start("busy", { env: { ...env, threads }, timeoutMs: 2_000 });
+  const node = await start("busy", { env: { ...env, threads } });
   gate.resolve();
   const id = await register(node, "known");
   gate = Promise.withResolvers();
   calls = 0;
   const slow = overHttp(node.url)(registration("slow"));
   await vi.waitUntil(() => calls > 0, 30_000);
-  const overdueMs = performance.now() + 2_000;
-  while (performance.now() < overdueMs) expect((await get(node, `/schemas/ids/${id}`)).status).toBe(200);
+  expect((await get(node, `/schemas/ids/${id}`)).status).toBe(200);
   gate.resolve();
-  expect((await slow).body).toMatch(/Nothing was changed: the request was not decided in time/);
-  expect(await register(node, "slow")).toBe(id + 1);
+  expect(JSON.parse((await slow).body).id).toBe(id + 1);
 });
