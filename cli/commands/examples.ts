@@ -24,6 +24,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "schemas check": ["ottla schemas check orders-value order.avsc"],
   "schemas config": ["ottla schemas config orders-value --compatibility FULL"],
   "schemas delete": ["ottla schemas delete orders-value 1 --execute"],
+  "schemas export": ["ottla schemas export registry.json"],
+  "schemas import": ["ottla schemas import registry.json --dry-run"],
   "schemas types": ["ottla schemas types orders-value --out schemas.ts"],
   "schemas serve": ["ottla schemas serve --bootstrap kafka-1:9092"],
 

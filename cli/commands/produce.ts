@@ -21,6 +21,7 @@ import {
   withTopicHelp,
 } from "./options.ts";
 import { withRegistry } from "./registry-flags.ts";
+import { withInclude } from "./schemas.ts";
 
 interface ProduceOptions extends ConnectionFlags {
   input?: string;
@@ -32,6 +33,7 @@ interface ProduceOptions extends ConnectionFlags {
   schema?: string;
   keySchema?: string;
   message?: string;
+  include?: string[];
   skip: number;
   key?: string;
   keySeparator?: string;
@@ -48,7 +50,7 @@ interface ProduceOptions extends ConnectionFlags {
 const MiB = 1024 * 1024;
 
 export function addProduceCommand(program: Command): void {
-  withRegistry(withCluster(program.command("produce <topic>")))
+  withInclude(withRegistry(withCluster(program.command("produce <topic>"))))
     .description("write records from a file or standard input to a topic")
     .option("--input <file>", "CSV with a header, JSON lines, a JSON array or text (default: standard input)")
     .addOption(new Option("--format <name>", "input format (default: detected)").choices(formatNames))
@@ -206,7 +208,9 @@ function checkTransaction({ transactionalId, acks }: ProduceOptions): void {
   if (acks !== "all") throw new UsageError("--transactional-id requires --acks all, the default");
 }
 
-function checkSchemas({ schema, keySchema, keySeparator, message }: ProduceOptions): void {
+function checkSchemas({ schema, keySchema, keySeparator, message, include }: ProduceOptions): void {
+  if (include !== undefined && [schema, keySchema].every((source) => /^(latest|\d*)$/.test(source ?? "")))
+    throw new UsageError("--include requires a file as --schema or --key-schema");
   if (message !== undefined && schema === undefined) throw new UsageError("--message requires --schema");
   if (keySchema !== undefined && keySeparator === undefined)
     throw new UsageError("--key-schema requires --key-separator, with the key as JSON before it");
@@ -219,14 +223,20 @@ async function encodersOf(topic: string, options: ProduceOptions): Promise<Encod
   await withReader(options, (admin) => admin.describeTopics([topic]));
   const { usingRegistry } = await import("../schemas/registry-access.ts");
   const { jsonEncoder } = await import("../schemas/json-encoder.ts");
-  return await usingRegistry(options, async (registry) => ({
-    ...(keySchema !== undefined && {
-      key: await jsonEncoder(registry, { subject: `${topic}-key`, source: keySchema }),
-    }),
-    ...(schema !== undefined && {
-      value: await jsonEncoder(registry, { subject: `${topic}-value`, source: schema, message }),
-    }),
-  }));
+  const { encodingSource } = await import("../schemas/candidates.ts");
+  return await usingRegistry(options, async (registry) => {
+    const encoders: Encoders = {};
+    for (const [part, given] of [
+      ["key", keySchema],
+      ["value", schema],
+    ] as const) {
+      if (given === undefined) continue;
+      const subject = `${topic}-${part}`;
+      const source = await encodingSource(registry.client, subject, given, options);
+      encoders[part] = await jsonEncoder(registry, { subject, source, ...(part === "value" && { message }) });
+    }
+    return encoders;
+  });
 }
 
 function inputOptions(options: ProduceOptions): InputOptions {

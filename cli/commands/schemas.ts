@@ -9,10 +9,11 @@ const levels = ["BACKWARD", "FORWARD", "FULL"].flatMap((level) => [level, `${lev
 const positive = wholeNumber(1, 2 ** 31 - 1);
 
 const subjects = () => import("../schemas/subjects.ts");
+const transfer = () => import("../schemas/transfer.ts");
 const candidates = () => import("../schemas/candidates.ts");
 
 export function addSchemasCommands(program: Command): void {
-  const schemas = program.command("schemas").description("list, register, check and delete schemas");
+  const schemas = program.command("schemas").description("list, register, check, delete and move schemas");
   const command = (name: string): Command => withRegistry(withCluster(schemas.command(name)));
   command("list")
     .description("list the subjects with their latest versions")
@@ -36,13 +37,33 @@ export function addSchemasCommands(program: Command): void {
     .description("show or change the compatibility rules of a subject, or the default ones")
     .addOption(new Option("--compatibility <level>", "set the level").choices([...levels, "NONE"]))
     .addOption(new Option("--policy <name>", "set the policy for JSON Schema").choices(["STRICT", "LENIENT"]))
+    .addOption(
+      new Option("--mode <mode>", "set the mode, which allows or forbids changes").choices([
+        "READWRITE",
+        "READONLY",
+      ]),
+    )
     .action(async (subject, options) => (await subjects()).configure(subject, options));
   withRegistry(withExecute(schemas.command("delete <subject>")))
     .description("delete a subject or one of its versions")
     .argument("[version]", "(default: all versions)", positive)
     .option("--permanent", "also forget the ids, after an ordinary deletion; their records become unreadable")
     .action(async (subject, version, options) => (await subjects()).deleteSchemas(subject, version, options));
-  command("types <source...>")
+  command("export <file>")
+    .description("save all schemas with their ids, and the registry's settings, to a file")
+    .action(async (file, options) => (await transfer()).exportSchemas(file, options));
+  command("import <file>")
+    .description("add the content of an export to a registry, keeping ids and versions; can be repeated")
+    .option("--dry-run", "check and show the changes without applying them")
+    .addOption(
+      new Option(
+        "--prefer <side>",
+        "which wins where the registry has another setting, or has deleted a version (default: refuse)",
+      ).choices(["file", "registry"]),
+    )
+    .option("--skip-validation", "also import schemas that Ottla cannot parse")
+    .action(async (file, options) => (await transfer()).importSchemas(file, options));
+  withInclude(command("types <source...>"))
     .description(
       "write a TypeScript module for Avro schemas; a source is an .avsc or .json file, or a subject",
     )
@@ -55,8 +76,16 @@ export function addSchemasCommands(program: Command): void {
   addSchemasServeCommand(schemas);
 }
 
+export function withInclude(command: Command): Command {
+  return command.option(
+    "--include <path>",
+    "a folder or file with Avro types or Protobuf imports; may be repeated (default: the schema's folder)",
+    (path: string, before: readonly string[] = []) => [...before, path],
+  );
+}
+
 function withSchemaFile(command: Command): Command {
-  return command
+  return withInclude(command)
     .addOption(
       new Option("--type <format>", "(default: by the extension .avsc, .json or .proto)").choices([
         "avro",
@@ -64,7 +93,11 @@ function withSchemaFile(command: Command): Command {
         "protobuf",
       ]),
     )
-    .option("--reference <name=subject:version>", "a schema that it refers to; may be repeated", reference)
+    .option(
+      "--reference <name=subject:version>",
+      "a registered schema that it refers to; may be repeated",
+      reference,
+    )
     .option("--normalize", "ignore differences that do not change the meaning");
 }
 

@@ -1,63 +1,103 @@
-// adapter: `ottla schemas register | check`.
+// adapter: `ottla schemas register | check`, and the schema files of `ottla produce`.
 import { RegistryError } from "../../client/errors.ts";
-import type { NewSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import type { SchemaText } from "../../proto/schemas/types.ts";
+import { contextOf, qualified } from "../../registry/core/subject-names.ts";
 import { logicalChanges } from "../../registry/formats/avro/compatibility.ts";
 import { parseAvro } from "../../registry/formats/avro/parse.ts";
 import { SchemaError } from "../../registry/formats/schema-error.ts";
 import type { ConnectionFlags } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
-import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { UsageError } from "../usage-error.ts";
+import { type LinkedSchema, type LinkOptions, linkFiles } from "./linked-files.ts";
+import { checkFiles, incompatibility, type Registering, registerReferences } from "./register-files.ts";
 import { usingRegistry } from "./registry-access.ts";
 import { readSchemaFile, type SchemaFileFlags } from "./schema-file.ts";
 
 interface CandidateOptions extends ConnectionFlags, SchemaFileFlags {
   normalize?: boolean;
+  include?: string[];
 }
 
 const invalidSchema = 42201;
 
 export async function register(subject: string, file: string, options: CandidateOptions): Promise<void> {
-  const { normalize } = options;
-  const { id, version } = await withCandidate(subject, file, options, async (client, schema) => {
-    const registered = await client.register(subject, schema, { normalize });
-    const found = registered.version ? registered : await client.lookUp(subject, schema, { normalize });
-    return found ?? registered;
-  });
+  const { id, version } = await withCandidate(subject, file, options, registerAll);
   if (options.json) printJson({ subject, version, id });
   else print(`${file} is version ${version} of ${visible(subject)}, with the id ${id}`);
 }
 
 export async function check(subject: string, file: string, options: CandidateOptions): Promise<void> {
-  const { isCompatible, messages } = await withCandidate(subject, file, options, async (client, schema) => {
+  const { isCompatible, messages } = await withCandidate(subject, file, options, async (client, request) => {
     // Any schema fits a new subject, so a mistyped name would always pass.
     if (!(await client.subjects({ subjectPrefix: subject })).includes(subject))
       progress(`note: ${visible(subject)} does not exist yet, so every valid schema is compatible`);
-    return await client.checkCompatibility(subject, schema, { normalize: options.normalize });
+    return await checkFiles(client, request);
   });
   if (options.json) printJson({ subject, compatible: isCompatible, messages });
   else if (isCompatible) print(`${file} is compatible with ${visible(subject)}`);
-  if (isCompatible) return;
-  const reasons = messages.map((text) => /description:'(.*)'\}$/s.exec(text)?.[1] ?? text);
-  throw new ClusterFailure([`${file} is not compatible:`, ...reasons.map(visible)].join("\n  "));
+  if (!isCompatible) throw incompatibility(file, messages);
+}
+
+/** Registers a file that refers to others, and returns its id. Returns any other source as it is. */
+export async function encodingSource(
+  client: RegistryClient,
+  subject: string,
+  source: string,
+  { include }: LinkOptions,
+): Promise<string> {
+  if (/^(latest|\d+)$/.test(source)) return source;
+  const linked = await linkFiles(source, await readSchemaFile(source), { include });
+  if (linked.files.length === 0 && linked.hint === "") return source;
+  return String((await blamingFile(linked, registerAll(client, { subject, linked }))).id);
+}
+
+async function registerAll(
+  client: RegistryClient,
+  request: Registering,
+): Promise<{ id: number; version: number | null }> {
+  const { subject, normalize } = request;
+  const schema = await registerReferences(client, request, (file, own, version) =>
+    progress(visible(`${file.path} is version ${version} of ${own}`)),
+  );
+  const registered = await client.register(subject, schema, { normalize });
+  return registered.version
+    ? registered
+    : ((await client.lookUp(subject, schema, { normalize })) ?? registered);
 }
 
 async function withCandidate<T>(
   subject: string,
   file: string,
   options: CandidateOptions,
-  work: (client: RegistryClient, schema: NewSchema) => Promise<T>,
+  work: (client: RegistryClient, request: Registering) => Promise<T>,
 ): Promise<T> {
   const schema = await readSchemaFile(file, options);
+  const { normalize, include } = options;
+  return await usingRegistry(options, async ({ client }) => {
+    const given: NonNullable<LinkOptions["given"]>[number][] = [];
+    for (const reference of schema.references ?? []) {
+      const references = [{ ...reference, subject: qualified(reference.subject, contextOf(subject)) }];
+      const found = await client.withImports({ ...schema, references }).catch((error: unknown) => {
+        // The registry is about to say what is wrong.
+        if (error instanceof RegistryError) return { imports: [{ name: reference.name, text: "" }] };
+        throw error;
+      });
+      given.push({ reference, imports: found.imports });
+    }
+    const linked = await linkFiles(file, schema, { include, given });
+    if (schema.type === "AVRO") await warnOfLogicalChanges(client, subject, linked.schema);
+    return await blamingFile(linked, work(client, { subject, linked, normalize }));
+  });
+}
+
+async function blamingFile<T>({ root, hint }: LinkedSchema, work: Promise<T>): Promise<T> {
   try {
-    return await usingRegistry(options, async ({ client }) => {
-      if (schema.type === "AVRO") await warnOfLogicalChanges(client, subject, schema);
-      return await work(client, schema);
-    });
+    return await work;
   } catch (error) {
     if (!(error instanceof RegistryError) || error.errorCode !== invalidSchema) throw error;
-    throw new UsageError(`${file}: ${error.reason}`);
+    throw new UsageError(`${root.path}: ${error.reason}${hint}`);
   }
 }
 
@@ -65,13 +105,13 @@ async function withCandidate<T>(
 async function warnOfLogicalChanges(
   client: RegistryClient,
   subject: string,
-  schema: NewSchema,
+  schema: SchemaText,
 ): Promise<void> {
-  const rootOf = async (one: NewSchema) => parseAvro(await client.withImports(one), { isStrict: false }).root;
   try {
     const latest = await client.version(subject);
     if (latest.type !== "AVRO") return;
-    for (const change of logicalChanges(await rootOf(latest), await rootOf(schema)))
+    const before = parseAvro(await client.withImports(latest)).root;
+    for (const change of logicalChanges(before, parseAvro(schema).root))
       progress(`warning: ${visible(change)}; readers other than Ottla's get wrong values from older records`);
   } catch (error) {
     // The subject is new, or the registry is about to say what is wrong.

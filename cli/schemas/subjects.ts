@@ -58,23 +58,33 @@ function readable({ type, text }: StoredSchema): string {
 interface ConfigOptions extends ConnectionFlags {
   compatibility?: string;
   policy?: string;
+  mode?: string;
 }
 
 export async function configure(subject: string | undefined, options: ConfigOptions): Promise<void> {
-  const { compatibility, policy } = options;
+  const { compatibility, policy, mode } = options;
   const changes: RegistryConfig = {
     ...(compatibility && { compatibility }),
     ...(policy && { compatibilityPolicy: policy }),
   };
   const config = await usingRegistry(options, async ({ client }) => {
-    if (compatibility || policy) await client.setConfig(subject ?? null, changes);
-    return { ...(await client.config(null)), ...(subject !== undefined && (await client.config(subject))) };
+    const scope = subject ?? null;
+    // A config can be changed only while the mode allows it.
+    if (mode === "READWRITE") await client.setMode(scope, mode);
+    if (compatibility || policy) await client.setConfig(scope, changes);
+    if (mode === "READONLY") await client.setMode(scope, mode);
+    const rules = {
+      ...(await client.config(null)),
+      ...(subject !== undefined && (await client.config(subject))),
+    };
+    return { ...rules, ...(mode && { mode }) };
   });
   if (options.json) return printJson(config);
   const { compatibility: level = "BACKWARD", compatibilityPolicy = "STRICT" } = config;
   print(
     table(["SUBJECT", "COMPATIBILITY", "POLICY"], [[subject ?? "(default)", level, compatibilityPolicy]]),
   );
+  if (mode) print(`the mode is ${mode}`);
 }
 
 const runningProducers =

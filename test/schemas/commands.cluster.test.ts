@@ -104,6 +104,35 @@ it("writes and prints exact values, and copies their bytes", slow, async () => {
   expect([values(copy.out), copy.out.includes("decoded")]).toEqual([values(lines.out), false]);
 });
 
+it("takes schemas in several files, and exports and imports them", slow, async () => {
+  await cluster.createTopic("parcels", { partitions: 1 });
+  const type = (name: string, field: string): object => ({
+    type: "record",
+    name,
+    fields: [{ name: "to", type: field }],
+  });
+  const address = file("address.avsc", type("post.Address", "string"));
+  const parcel = file("parcel.avsc", type("post.Parcel", "Address"));
+  expect((await run("schemas", "types", parcel, address)).out).toMatch(
+    /interface Parcel .*interface Address /s,
+  );
+  const line = '{"to":{"to":"Ulm"}}';
+  const written = await run("produce", "parcels", "--schema", parcel, "--input", file("parcels.jsonl", line));
+  expect([written.code, written.err]).toEqual([0, expect.stringContaining("is version 1 of post.Address")]);
+
+  const saved = join(folder, "registry.json");
+  expect((await run("schemas", "export", saved)).out).toContain("exported");
+  for (const subject of ["parcels-value", "post.Address"]) {
+    for (const query of ["", "?permanent=true"])
+      await fetch(`${cluster.schemaRegistry}/subjects/${subject}${query}`, { method: "DELETE" });
+  }
+  expect((await run("schemas", "import", saved, "--dry-run")).out).toContain(
+    'add version 1 of "post.Address"',
+  );
+  expect((await run("schemas", "import", saved)).out).toContain("with 2 changes");
+  expect((await run("consume", "parcels", "--from-beginning", "--max", "1")).out).toContain(line);
+});
+
 it("commits nothing while it waits for a registry, and can be stopped", slow, async () => {
   await cluster.createTopic("waits", { partitions: 1 });
   await using producer = cluster.producer();
