@@ -88,8 +88,8 @@ export async function configure(subject: string | undefined, options: ConfigOpti
 }
 
 const runningProducers =
-  "warning: stop the producers first. A running one keeps writing with a deleted id, and its records " +
-  "cannot be read until you register the schema under that id again, in the mode IMPORT";
+  "warning: stop the producers first. A running one may keep writing with a deleted id, and its records " +
+  "cannot be read until you import an earlier export of the registry";
 
 export async function deleteSchemas(
   subject: string,
