@@ -7,8 +7,9 @@ import { ask, batchOf, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { flag } from "./routes.ts";
 import type { Scene } from "./scene.ts";
-import { isSameReferences } from "./schema-content.ts";
-import type { Bodies, JobResult, Steps } from "./schema-jobs.ts";
+import { isSameContent, isSameReferences } from "./schema-content.ts";
+import type { Bodies, JobResult, KeyKind, Steps } from "./schema-jobs.ts";
+import { sketchOf } from "./sketch.ts";
 import {
   effectiveConfig,
   effectiveMode,
@@ -19,6 +20,13 @@ import {
   versionsOf,
 } from "./state.ts";
 import { contextOf, qualified } from "./subject-names.ts";
+
+function sortedReferences(content: SchemaContent): SchemaContent {
+  return {
+    ...content,
+    references: content.references.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
+  };
+}
 
 export class Candidate {
   readonly #scene: Scene;
@@ -48,12 +56,15 @@ export class Candidate {
       (effectiveConfig(state, call.subject).normalize === true &&
         effectiveMode(state, call.subject) !== "IMPORT");
     const references = sent.references.map((each) => this.#pinned(each));
-    if (this.#normalizes) references.sort((one, other) => (one.name < other.name ? -1 : 1));
-    this.#sent = { ...sent, references };
+    this.#sent = this.#normalizes ? sortedReferences({ ...sent, references }) : { ...sent, references };
   }
 
   get type(): string {
     return this.#sent.type;
+  }
+
+  get sentText(): string {
+    return this.#sent.text;
   }
 
   /** With all that it refers to. Throws SchemaError. */
@@ -100,24 +111,42 @@ export class Candidate {
     const identical = withText((yield* this.#examine()).text) ?? asSent;
     if (identical !== undefined) return identical;
     // Java's serializers spell out what a schema refers to, and send no references.
-    return yield* this.#search(
-      possible.filter(({ schema }) => sent.references.length === 0 || hasReferences(schema)).reverse(),
+    const wanted = sortedReferences(sent);
+    const alike = possible.filter(
+      ({ schema }) => sent.references.length === 0 || isSameReferences(sortedReferences(schema), wanted),
     );
+    const newest = yield* this.#search(alike.reverse(), "lookup");
+    if (newest === undefined) return undefined;
+    // Another registry may have kept several equivalent versions apart.
+    const { schema: found } = newest;
+    const similar = new Set(this.#scene.state.sketches.get(sketchOf(found, found.context)));
+    const rivals = alike.filter(({ schema }) => similar.has(schema));
+    return rivals.length < 2 ? newest : ((yield* this.#search(rivals, "id")) ?? newest);
   }
 
-  /** The first that a lookup treats as this schema. One that does not parse is no match. */
-  *#search(versions: readonly Version[]): Steps<Version | undefined> {
-    if (versions.length === 0) return undefined;
-    const { state, lookupHashes } = this.#scene;
-    const candidate = this.source();
-    const wanted = yield* ask("hash", { candidate });
-    const open = versions.filter(({ schema }) => (lookupHashes.get(schema) ?? wanted) === wanted);
+  /** The first of `schemas` that is `content` in the print of another registry or release. */
+  *findTwin(schemas: readonly StoredSchema[], content: SchemaContent): Steps<StoredSchema | undefined> {
+    const alike = schemas.filter((schema) => isSameContent(schema, { ...content, text: schema.text }));
+    const holders = alike.map((schema) => ({ schema }));
+    return (yield* this.#search(holders, "id"))?.schema;
+  }
+
+  /** The first whose key equals that of this schema. One that does not parse is no match. */
+  *#search<Holder extends Pick<Version, "schema">>(
+    holders: readonly Holder[],
+    by: KeyKind,
+  ): Steps<Holder | undefined> {
+    if (holders.length === 0) return undefined;
+    const { state, keyHashes } = this.#scene;
+    const search = { candidate: this.source(), by, normalizes: this.#normalizes };
+    const wanted = yield* ask("hash", search);
+    const open = holders.filter(({ schema }) => (keyHashes[by].get(schema) ?? wanted) === wanted);
     for (let at = 0; at < open.length; ) {
-      for (const result of yield* ask("search", { candidate, olds: batchOf(state, open, at) })) {
-        const version = open[at++]!;
+      for (const result of yield* ask("search", { ...search, olds: batchOf(state, open, at) })) {
+        const holder = open[at++]!;
         if ("invalid" in result) continue;
-        lookupHashes.set(version.schema, result.hash);
-        if (result.isEquivalent) return version;
+        keyHashes[by].set(holder.schema, result.hash);
+        if (result.isEquivalent) return holder;
       }
     }
     return undefined;

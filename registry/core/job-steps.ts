@@ -49,7 +49,11 @@ export function* ask<Kind extends JobKind>(kind: Kind, input: JobInput<Kind>): S
 }
 
 /** The schemas of some versions from position `from` on, for one job. */
-export function batchOf(state: RegistryState, versions: readonly Version[], from: number): OldSchema[] {
+export function batchOf(
+  state: RegistryState,
+  versions: readonly Pick<Version, "schema">[],
+  from: number,
+): OldSchema[] {
   const batch: OldSchema[] = [];
   let text = 0;
   let schemas = 0;

@@ -16,6 +16,7 @@ import {
 } from "./scene.ts";
 import { guidOf, isSameContent } from "./schema-content.ts";
 import type { Bodies, Steps } from "./schema-jobs.ts";
+import { sketchOf } from "./sketch.ts";
 import {
   effectiveMode,
   idKey,
@@ -88,7 +89,7 @@ export function* register(scene: Scene): Steps<Outcome> {
   }
   checkWritable(state, subject);
   const isImport = effectiveMode(state, subject) === "IMPORT";
-  if (isImport && id !== null) return yield* importSchema(scene, candidate, id, version);
+  if (isImport && id !== null) return yield* importSchema(scene, candidate, id, version, body.guid);
   if (!isImport && id === null) return yield* addVersion(scene, candidate, version);
   throw new Refusal(
     "notPermitted",
@@ -119,16 +120,17 @@ function* addVersion(scene: Scene, candidate: Candidate, wanted: number | null):
   const content = yield* candidate.content(live.at(-1)?.schema);
   const context = contextOf(subject);
   const guid = newGuid(scene, content);
-  const same = (state.guids.get(guid) ?? []).filter(
-    (each) => each.context === context && isSameContent(each, content),
-  );
   // An import can give a schema several ids. The lowest does not depend on the order of the log.
-  const id =
-    same.sort((one, other) => one.id - other.id)[0]?.id ?? after(state.highestIds.get(context), "id");
+  const listed = (schemas: readonly StoredSchema[] = []): StoredSchema[] =>
+    schemas.filter((each) => each.context === context).sort((one, other) => one.id - other.id);
+  const known =
+    listed(state.guids.get(guid)).find((each) => isSameContent(each, content)) ??
+    (yield* candidate.findTwin(listed(state.sketches.get(sketchOf(content, context))), content));
+  const id = known?.id ?? after(state.highestIds.get(context), "id");
   const deleted = versionsOf(state, subject, true).filter((each) => each.isDeleted && each.schema.id === id);
   const referred = new Set(referrersOf(state, deleted).flatMap(({ schema }) => referredPlaces(schema)));
   const replaced = deleted.filter((each) => !referred.has(placeOf(each)));
-  return stored(scene, version, { ...content, context, id, guid }, replaced);
+  return stored(scene, version, known ?? { ...content, context, id, guid }, replaced);
 }
 
 function* importSchema(
@@ -136,13 +138,18 @@ function* importSchema(
   candidate: Candidate,
   id: number,
   wanted: number | null,
+  guid: string | null,
 ): Steps<Outcome> {
   const { state, call } = scene;
   const { subject } = call;
   const context = contextOf(subject);
   const holder = state.ids.get(idKey(context, id))?.schema;
-  const content = yield* candidate.content();
-  if (holder !== undefined && !isSameContent(holder, content)) {
+  const printed = yield* candidate.content();
+  const asSent = { ...printed, text: candidate.sentText };
+  // Records can name their schema by its guid, which depends on how the other registry printed the text.
+  const content = guid !== null && guid === newGuid(scene, asSent) ? asSent : printed;
+  const isTaken = holder !== undefined && !isSameContent(holder, content);
+  if (isTaken && (yield* candidate.findTwin([holder], content)) === undefined) {
     throw new Refusal("notPermitted", `Id ${id} belongs to another schema. Import into an empty context.`);
   }
   const version = wanted ?? nextVersion(scene);
@@ -154,7 +161,7 @@ function* importSchema(
         "Delete it permanently, or import under another version.",
     );
   }
-  return stored(scene, version, { ...content, context, id, guid: newGuid(scene, content) }, []);
+  return stored(scene, version, holder ?? { ...content, context, id, guid: newGuid(scene, content) }, []);
 }
 
 function stored(scene: Scene, version: number, schema: StoredSchema, replaced: readonly Version[]): Outcome {

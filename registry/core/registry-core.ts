@@ -15,7 +15,7 @@ import type { Outcome, Scene } from "./scene.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { SchemaParser } from "./schema-parser.ts";
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./settings.ts";
-import type { RegistryState, StoredSchema } from "./state.ts";
+import type { RegistryState } from "./state.ts";
 
 function describeCluster({ deps }: Scene): Outcome {
   const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
@@ -65,7 +65,7 @@ const handlers: Readonly<Record<Route, (scene: Scene) => Outcome | Steps<Outcome
 export class RegistryCore {
   readonly #deps: RegistryDeps;
   readonly #parser: SchemaParser;
-  readonly #lookupHashes = new WeakMap<StoredSchema, string>();
+  readonly #keyHashes: Scene["keyHashes"] = { lookup: new WeakMap(), id: new WeakMap() };
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;
@@ -90,7 +90,7 @@ export class RegistryCore {
   *begin(state: RegistryState, request: RegistryRequest): Steps<RegistryDecision> {
     try {
       const call = readCall(request);
-      const begun = handlers[call.route]({ state, call, lookupHashes: this.#lookupHashes, deps: this.#deps });
+      const begun = handlers[call.route]({ state, call, keyHashes: this.#keyHashes, deps: this.#deps });
       const outcome = "next" in begun ? yield* begun : begun;
       if ("text" in outcome) return { records: [], response: textResponse(200, outcome.text, request) };
       if ("items" in outcome) return { records: [], response: listResponse(outcome.items, request) };

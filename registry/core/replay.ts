@@ -4,6 +4,7 @@ import { canonicalFields, isObject } from "./kept-json.ts";
 import { Refusal } from "./responses.ts";
 import { guidOf, isSameContent, readContent } from "./schema-content.ts";
 import type { DraftMap } from "./shared-map.ts";
+import { sketchOf } from "./sketch.ts";
 import {
   idKey,
   isIdOrVersion,
@@ -13,6 +14,7 @@ import {
   type RegistryState,
   type Setting,
   type Spellings,
+  type StoredSchema,
   type Version,
   versionAt,
 } from "./state.ts";
@@ -23,6 +25,7 @@ function draftOf(state: RegistryState) {
     subjects: state.subjects.draft(),
     ids: state.ids.draft(),
     guids: state.guids.draft(),
+    sketches: state.sketches.draft(),
     configs: state.configs.draft(),
     modes: state.modes.draft(),
     leftovers: state.leftovers.draft(),
@@ -187,7 +190,9 @@ function setVersion(
   }
   draft.leftovers.set(place, undefined);
   const schema = holder?.schema ?? { ...content, context, id, guid: guidOf(content, md5) };
-  if (holder === undefined) draft.guids.set(schema.guid, added(draft, draft.guids.get(schema.guid), schema));
+  for (const [index, key] of holder === undefined ? indexesOf(draft, schema) : []) {
+    index.set(key, added(draft, index.get(key), schema));
+  }
   draft.ids.set(idKey(context, id), { schema, uses: added(draft, holder?.uses, { subject, version }) });
   const versions = draft.subjects.get(subject) ?? [];
   const entry = { subject, version, schema, isDeleted: value.deleted === true, keys };
@@ -205,8 +210,18 @@ function remove(draft: Draft, { subject, version, schema }: Version): void {
   const uses = without(draft, before, at);
   draft.ids.set(key, uses && { schema, uses });
   if (uses !== undefined) return;
-  const same = draft.guids.get(schema.guid)!;
-  draft.guids.set(schema.guid, without(draft, same, same.lastIndexOf(schema)));
+  for (const [index, own] of indexesOf(draft, schema)) {
+    const same = index.get(own)!;
+    index.set(own, without(draft, same, same.lastIndexOf(schema)));
+  }
+}
+
+/** The indexes that list a schema, each with its key. */
+function indexesOf(draft: Draft, schema: StoredSchema): [DraftMap<readonly StoredSchema[]>, string][] {
+  return [
+    [draft.guids, schema.guid],
+    [draft.sketches, sketchOf(schema, schema.context)],
+  ];
 }
 
 function softDelete(draft: Draft, subject: string, upTo: unknown): boolean {

@@ -4,6 +4,7 @@ import type { NewRecord } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
 import type { Call } from "./routes.ts";
 import { contentFields } from "./schema-content.ts";
+import type { KeyKind } from "./schema-jobs.ts";
 import {
   effectiveMode,
   type JsonObject,
@@ -17,8 +18,8 @@ import { splitSubject } from "./subject-names.ts";
 export interface Scene {
   readonly state: RegistryState;
   readonly call: Call;
-  /** Hashes of lookup keys, so that searching a long subject does not parse all its versions each time. */
-  readonly lookupHashes: WeakMap<StoredSchema, string>;
+  /** Hashes of schemas' keys, so that searching a long subject does not parse all its versions each time. */
+  readonly keyHashes: Readonly<Record<KeyKind, WeakMap<StoredSchema, string>>>;
   readonly deps: RegistryDeps;
 }
 

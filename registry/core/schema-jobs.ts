@@ -18,6 +18,7 @@ export interface Bodies {
     readonly content: SchemaContent | Refused;
     readonly mentions: { readonly metadata: boolean; readonly ruleSet: boolean };
     readonly id: unknown;
+    readonly guid: string | null;
     readonly version: unknown;
   };
   /** As `canonicalFields` returns them. A KeptJson may have lost its class. */
@@ -39,6 +40,16 @@ export interface Comparison {
   readonly forward: readonly Incompatibility[];
 }
 
+/** Which key of a ParsedSchema is compared: `lookupKey` or `idKey`. */
+export type KeyKind = "lookup" | "id";
+
+interface Search {
+  readonly candidate: SchemaText;
+  readonly by: KeyKind;
+  /** Compares the candidate's normalized form. */
+  readonly normalizes: boolean;
+}
+
 /**
  * A job with `olds` has one result for each in turn. It stops at the first that settles the question, and
  * earlier if it has used up its time.
@@ -53,10 +64,10 @@ interface Jobs {
     input: { readonly candidate: SchemaText; readonly normalizes: boolean };
     result: { readonly text: string; readonly flaw: string | null };
   };
-  /** The hash of the candidate's lookup key. */
-  hash: { input: { readonly candidate: SchemaText }; result: string };
+  /** The hash of the candidate's key. */
+  hash: { input: Search; result: string };
   search: {
-    input: { readonly candidate: SchemaText; readonly olds: readonly OldSchema[] };
+    input: Search & { readonly olds: readonly OldSchema[] };
     result: ({ readonly hash: string; readonly isEquivalent: boolean } | Invalid)[];
   };
   compare: {

@@ -16,6 +16,7 @@ import type {
   JobKind,
   JobOutcome,
   JobResult,
+  KeyKind,
   OldSchema,
   SchemaJob,
 } from "./schema-jobs.ts";
@@ -33,7 +34,8 @@ interface Entry {
 
 interface CandidateEntry extends Entry {
   readonly flaw: string | null;
-  lookupKey?: string;
+  /** By kind, and by whether the schema is normalized. */
+  readonly keys: Map<string, string>;
 }
 
 function formatOf(type: string): SchemaFormat {
@@ -69,6 +71,22 @@ function orInvalid<Result>(run: () => Result): Result | Invalid {
 function bounded<Text extends string | null>(text: Text): Text {
   if (text === null || text.length <= printedMax) return text;
   throw new SchemaError(`printed in full, it has more than ${printedMax} characters`);
+}
+
+function keyOf(parsed: ParsedSchema, by: KeyKind): string {
+  return by === "lookup" ? parsed.lookupKey() : (parsed.idKey?.() ?? parsed.text);
+}
+
+/** Normalizing a Protobuf file can move a message or an enum's default, so that form has its own keys. */
+function candidateKey({ source, parsed, keys }: CandidateEntry, by: KeyKind, normalizes: boolean): string {
+  const name = `${by} ${normalizes}`;
+  if (!keys.has(name)) {
+    const text = normalizes ? parsed.normalizedText() : parsed.text;
+    const form =
+      text === parsed.text ? parsed : formatOf(source.type).parse({ ...source, text }, { isStrict: false });
+    keys.set(name, keyOf(form, by));
+  }
+  return keys.get(name)!;
 }
 
 export class SchemaParser {
@@ -109,12 +127,12 @@ export class SchemaParser {
         "invalid" in one || one.backward.length + one.forward.length > 0;
       return this.#inTurn(job.olds, compare, (result) => isConflict(result) || isTimeUp());
     }
-    candidate.lookupKey ??= parsed.lookupKey();
-    if (job.kind === "hash") return this.#hash(candidate.lookupKey);
+    const wanted = candidateKey(candidate, job.by, job.normalizes);
+    if (job.kind === "hash") return this.#hash(wanted);
     const match = (old: ParsedSchema) =>
       orInvalid(() => {
-        const key = old.lookupKey();
-        return { hash: this.#hash(key), isEquivalent: key === candidate.lookupKey };
+        const key = keyOf(old, job.by);
+        return { hash: this.#hash(key), isEquivalent: key === wanted };
       });
     return this.#inTurn(job.olds, match, (one) => (!("invalid" in one) && one.isEquivalent) || isTimeUp());
   }
@@ -141,8 +159,8 @@ export class SchemaParser {
     const strict = orInvalid(() => format.parse(source, { isStrict: true }));
     this.#candidate =
       "invalid" in strict
-        ? { source, parsed: format.parse(source, { isStrict: false }), flaw: strict.invalid }
-        : { source, parsed: strict, flaw: null };
+        ? { source, parsed: format.parse(source, { isStrict: false }), flaw: strict.invalid, keys: new Map() }
+        : { source, parsed: strict, flaw: null, keys: new Map() };
     return this.#candidate;
   }
 

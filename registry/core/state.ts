@@ -68,6 +68,8 @@ export interface RegistryState {
   /** By `idKey`. */
   readonly ids: SharedMap<IdEntry>;
   readonly guids: SharedMap<readonly StoredSchema[]>;
+  /** By `sketchOf`. */
+  readonly sketches: SharedMap<readonly StoredSchema[]>;
   /** By subject or context. The global one is under "". */
   readonly configs: SharedMap<Setting>;
   readonly modes: SharedMap<Setting>;
@@ -86,6 +88,7 @@ export const emptyState: RegistryState = {
   subjects: new SharedMap(),
   ids: new SharedMap(),
   guids: new SharedMap(),
+  sketches: new SharedMap(),
   configs: new SharedMap(),
   modes: new SharedMap(),
   leftovers: new SharedMap(),

@@ -8,6 +8,7 @@ import type { ProtobufSchema } from "../../registry/formats/protobuf/protobuf-sc
 import { readFields, writeFields } from "../../registry/formats/protobuf/wire.ts";
 import { SchemaError } from "../../registry/formats/schema-error.ts";
 import { damaged, everyProto2Feature, protoFiles, protoText } from "./proto-files.ts";
+import { awkwardTypes, fieldsOf } from "./proto-records.ts";
 
 const parse = (text: string, isStrict = true): ProtobufSchema =>
   protobufFormat.parse(protoText(text), { isStrict });
@@ -22,6 +23,7 @@ function acceptedOrRefused(text: string): void {
     return;
   }
   expect(parse(schema.text).text).toBe(schema.text);
+  schema.lookupKey();
   const normal = schema.normalizedText();
   expect(parse(normal, false).normalizedText()).toBe(normal);
   parse(schema.formatted("serialized")!, false);
@@ -51,6 +53,7 @@ export function protobufProperties(numRuns: number): void {
       const schema = parse(text);
       expect(theirs(schema.text).toJSON()).toEqual(theirs(text).toJSON());
       const back = parse(schema.formatted("serialized")!);
+      expect(back.lookupKey()).toBe(schema.lookupKey());
       expect(back.normalizedText()).toBe(schema.normalizedText());
       expect(back.formatted("serialized")).toBe(schema.formatted("serialized"));
       expect(protobufFormat.problems(back, schema, { candidate: "reader", isLenient: false })).toEqual([]);
@@ -69,6 +72,23 @@ export function protobufProperties(numRuns: number): void {
       expect(read(dynamic.fromJson(json).subarray(1))).toEqual(read(bytes));
     });
     fc.assert(property, { numRuns });
+  });
+
+  it("writes the same bytes again from a record's JSON", () => {
+    const schema = parse(awkwardTypes);
+    const dynamic = dynamicProtobuf.open(protoText(awkwardTypes));
+    const records = fc
+      .constantFrom(...dynamic.messages!())
+      .chain((name) =>
+        fieldsOf(schema.message(name), schema.registry(), 4).map((fields) => ({ name, fields })),
+      );
+    const property = fc.property(records, ({ name, fields }) => {
+      const payload = Buffer.concat([schema.prefixOf(name), writeFields(fields)]);
+      const json = dynamic.toJson(payload);
+      JSON.parse(json);
+      expect(Buffer.from(dynamic.fromJson(json, dynamic.messageOf!(payload))), json).toEqual(payload);
+    });
+    fc.assert(property, { numRuns: numRuns * 40 });
   });
 
   it("refuses a damaged text with a SchemaError, or can store it", () => {
@@ -99,6 +119,7 @@ export function protobufProperties(numRuns: number): void {
     const property = fc.property(damaged([...dynamic.fromJson(json, "a.b.M")], fc.nat(255)), (bytes) => {
       try {
         dynamic.decode(Uint8Array.from(bytes));
+        dynamic.toJson(Uint8Array.from(bytes));
       } catch (error) {
         expect((error as Error).name).toMatch(/^(?:ProtobufData|Framing)Error$/);
       }

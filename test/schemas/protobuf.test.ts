@@ -6,6 +6,7 @@ import { describe, expect, it } from "vitest";
 import type { SchemaSource } from "../../client/core.ts";
 import { Decimal, decimalSchema, type Schema, timestampSchema } from "../../connect/data/schema.ts";
 import { protobuf } from "../../registry/codecs/protobuf.ts";
+import { registered } from "../../registry/codecs/registered.ts";
 import type { SchemaCodecOptions } from "../../registry/codecs/schema-codec.ts";
 import { builtInPaths } from "../../registry/formats/protobuf/built-in-files.ts";
 import { protobufProblems } from "../../registry/formats/protobuf/compatibility.ts";
@@ -15,6 +16,7 @@ import { memorySource } from "../../registry/memory-source.ts";
 import { casesNamed } from "./cases.ts";
 import { converterCases, converterOn, ListedSchemas } from "./converter-cases.ts";
 import { everyProto2Feature, protoText } from "./proto-files.ts";
+import { awkwardTypes } from "./proto-records.ts";
 import { protobufProperties } from "./protobuf-properties.ts";
 
 const parse = (...text: Parameters<typeof protoText>): ProtobufSchema =>
@@ -207,6 +209,45 @@ describe("dynamic records", () => {
     const dynamic = dynamicProtobuf.open(protoText(text));
     const json = '{"d":-0.0,"f":[-0.0,0],"n":0}';
     expect(dynamic.toJson(dynamic.fromJson(json))).toBe(json);
+  });
+
+  const known = dynamicProtobuf.open(protoText(awkwardTypes));
+
+  it.each([
+    '{"any":{"@value":"CAE=","@type":"x/other.Thing"}}',
+    '{"any":{"@value":"/w==","@type":"x/p.Old.In"}}',
+    '{"any":{"n":1,"@type":"x/p.Old.In"}}',
+    '{"any":{"value":"-0.500s","@type":"x/google.protobuf.Duration"}}',
+    '{"at":"0001-01-01T00:00:00.000001Z","mask":"aB,c.d"}',
+    '{"at":{"@protobuf":{"seconds":"253402300800","nanos":0}}}',
+    '{"value":[100000000000000000000,-0.0,null,{"@protobuf":{"number_value":"NaN"}}]}',
+    '{"closed":7,"[p.more]":"-1","@unknown":"+AcB"}',
+  ])("keeps %s", (json) => expect(known.toJson(known.fromJson(json))).toBe(json));
+
+  it.each([
+    ['{"any":{"@type":"x/other.Thing","a":1}}', 'p.Old.any: the schema has no type "x/other.Thing"'],
+    ['{"at":"2026-02-30T00:00:00Z"}', "expected a Timestamp"],
+    ['{"span":"1.0000000001s"}', "expected a Duration"],
+    ['{"value":9007199254740993}', "would round"],
+    ['{"[p.more]":1.5}', "expected an integer"],
+    ['{"closed":1,"@unknown":"OAI="}', 'only one of "closed" and "@unknown"'],
+    ['{"@unknown":"+Ac="}', "ends too early"],
+    ['{"other":1}', 'the key "other" is unknown'],
+  ])("refuses %s", (json, message) => expect(() => known.fromJson(json)).toThrow(message));
+
+  it("passes an Any of an unknown type through both codecs and the converter", async () => {
+    const registry = memorySource();
+    const type = typeOf('import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; }');
+    const codec = await bound(type, registry);
+    const bytes = codec.encode({ a: { typeUrl: "x/other.Thing", value: Uint8Array.of(255) } })!;
+    await codec.readyToDecode(bytes);
+    expect(hex(codec.encode(codec.decode(bytes)))).toBe(hex(bytes));
+    const reader = registered().bind!({ topic: "parcels", part: "value", registry });
+    await reader.readyToDecode(bytes);
+    expect(reader.decode(bytes)).toEqual({ a: { type_url: "x/other.Thing", value: Buffer.of(255) } });
+    const converter = converterOn(registry, "io.confluent.connect.protobuf.ProtobufConverter");
+    const again = await converter.write(await converter.read(bytes));
+    expect(hex(again!.subarray(5))).toBe(hex(bytes.subarray(5)));
   });
 
   it("limits the items of a record", () => {

@@ -20,7 +20,7 @@ export const jsonFormat: SchemaFormat<ParsedJsonSchema> = {
       text,
       name: typeof title === "string" ? title : null,
       normalizedText: () => printJson(json, { sortsKeys: true }),
-      lookupKey: () => text,
+      lookupKey: () => printJson(json, { sortsKeys: true }),
       formatted: () => null,
     };
   },

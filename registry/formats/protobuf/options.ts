@@ -2,7 +2,15 @@
 import type { DescExtension, DescMessage } from "@bufbuild/protobuf";
 import { SchemaError } from "../schema-error.ts";
 import { integerOf, type OptionValue, type ProtoOption, scalarNames, stringValue } from "./syntax.ts";
-import { type AnyField, type Fields, type FindExtension, rangeProblem, readFields, zeroOf } from "./wire.ts";
+import {
+  type AnyField,
+  type Fields,
+  type FindExtension,
+  rangeProblem,
+  readFields,
+  scalarOf,
+  zeroOf,
+} from "./wire.ts";
 
 export type ExtensionNamed = (name: string) => DescExtension | undefined;
 
@@ -10,12 +18,13 @@ const word = (text: string): OptionValue => ({ kind: "word", text });
 
 /**
  * The registry keeps any option in the text, as Confluent's does. A descriptor can hold only those that are
- * defined and valid, so the others are left out.
+ * defined and valid, so the others are left out, and added to `misfits`.
  */
 export function optionFields(
   type: DescMessage,
   options: readonly ProtoOption[],
   extensionNamed: ExtensionNamed,
+  misfits: ProtoOption[] = [],
 ): Fields {
   const fields: Fields = new Map();
   for (const { name, value } of options) {
@@ -28,6 +37,7 @@ export function optionFields(
       setOption(fields, type, { name: first, value: whole }, extensionNamed);
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error;
+      misfits.push({ name, value });
     }
   }
   return fields;
@@ -58,12 +68,17 @@ function setOption(into: Fields, type: DescMessage, option: ProtoOption, named: 
         inner === undefined ? absent : fieldValue(field, inner, undefined, named),
       );
     }
-  } else into.set(field, fieldValue(field, value, into.get(field), named));
+  } else {
+    // Some versions of Confluent's registry print the dotted options of one message as a list of its parts.
+    for (const part of field.message === undefined ? [value] : items) {
+      into.set(field, fieldValue(field, part, into.get(field), named));
+    }
+  }
 }
 
 const byName = new WeakMap<object, Map<string, unknown>>();
 
-function named<Item extends { name: string }>(items: readonly Item[], name: string): Item | undefined {
+export function named<Item extends { name: string }>(items: readonly Item[], name: string): Item | undefined {
   if (!byName.has(items)) byName.set(items, new Map(items.map((item) => [item.name, item])));
   return byName.get(items)!.get(name) as Item | undefined;
 }
@@ -77,9 +92,12 @@ function fieldValue(field: AnyField, value: OptionValue, earlier: unknown, find:
     for (const entry of value.entries) setOption(fields, field.message, entry, find);
     return fields;
   }
-  if (field.enum === undefined) return scalarValue(scalarNames.get(field.scalar!)!, value);
-  const constant = value.kind === "word" ? named(field.enum.values, value.text) : undefined;
-  return constant?.number ?? scalarValue("int32", value);
+  const type = scalarNames.get(scalarOf(field)!)!;
+  if (type === "string" || type === "bytes") return scalarValue(type, value);
+  // Some versions of Confluent's registry put quotes around every value inside braces.
+  const bare = value.kind === "string" ? word(Buffer.from(value.bytes).toString() || '""') : value;
+  const constant = bare.kind === "word" && field.enum ? named(field.enum.values, bare.text) : undefined;
+  return constant?.number ?? scalarValue(type, bare);
 }
 
 /** Throws SchemaError if the value is not one of this scalar type. */

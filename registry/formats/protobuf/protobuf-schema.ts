@@ -12,6 +12,7 @@ import { builtInFile, metaPath } from "./built-in-files.ts";
 import { fromDescriptor } from "./from-descriptor.ts";
 import { library } from "./library.ts";
 import { Names, qualified } from "./link.ts";
+import { meaningOf, outlineOf } from "./meaning.ts";
 import { normalized } from "./normalize.ts";
 import { parseProto } from "./parse.ts";
 import { printProto } from "./print.ts";
@@ -111,7 +112,21 @@ export class ProtobufSchema implements ParsedSchema {
   }
 
   lookupKey(): string {
-    return this.text;
+    let types: FileRegistry | null | undefined;
+    return meaningOf(this.file, this.names, (name) => {
+      try {
+        if (types === undefined) types = this.registry();
+      } catch (error) {
+        // A stored schema may have no descriptor. Its custom options are then compared as they are written.
+        if (!(error instanceof SchemaError)) throw error;
+        types = null;
+      }
+      return types?.getExtension(name) ?? confluentOptions().getExtension(name);
+    });
+  }
+
+  idKey(): string {
+    return outlineOf(this.file) + this.lookupKey();
   }
 
   formatted(format: string): string | null {

@@ -1,6 +1,6 @@
 // core: checks, reads and writes Protobuf's binary encoding for any descriptor. The library's decoder trusts
 // wire types and nested lengths, and has no limit on items, so every payload is checked here first.
-import type { DescExtension, DescField, DescMessage } from "@bufbuild/protobuf";
+import type { DescExtension, DescField, DescMessage, Registry } from "@bufbuild/protobuf";
 import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { limits } from "../../../base/limits.ts";
 import { library } from "./library.ts";
@@ -13,6 +13,9 @@ export type AnyField = DescField | DescExtension;
  * or an array or Map of those.
  */
 export type Fields = Map<AnyField, unknown>;
+
+/** The key under which `Fields` can hold the fields that the type lacks, as a list of their encodings. */
+export const unknownFields = { number: Number.MAX_SAFE_INTEGER } as AnyField;
 
 export type FindExtension = (message: DescMessage, number: number) => DescExtension | undefined;
 
@@ -69,14 +72,25 @@ export function readFields(message: DescMessage, bytes: Uint8Array, findExtensio
   return fields;
 }
 
+/** With extensions and `unknownFields`. Throws ProtobufDataError. */
+export function readAllFields(message: DescMessage, bytes: Uint8Array, registry: Registry): Fields {
+  const fields: Fields = new Map();
+  new Decoder(bytes, (type, number) => registry.getExtensionFor(type, number), true).run(message, fields);
+  return fields;
+}
+
 /** Where its methods get null instead of `Fields`, they only check. */
 class Decoder {
+  readonly #bytes: Uint8Array;
   readonly #reader: BinaryReader;
+  readonly #keepsUnknown: boolean;
   readonly #findExtension: FindExtension | undefined;
   readonly #path: string[] = [];
   #items = 0;
 
-  constructor(bytes: Uint8Array, findExtension: FindExtension | undefined) {
+  constructor(bytes: Uint8Array, findExtension: FindExtension | undefined, keepsUnknown = false) {
+    this.#bytes = bytes;
+    this.#keepsUnknown = keepsUnknown;
     this.#reader = new (library().wire.BinaryReader)(bytes);
     this.#findExtension = findExtension;
   }
@@ -99,6 +113,7 @@ class Decoder {
     this.#count(message.fields.length >> 4);
     const fields = fieldsByNumber(message);
     while (reader.pos < end) {
+      const start = reader.pos;
       const [number, wireType] = reader.tag();
       if (wireType === endGroup) {
         if (number === group) return;
@@ -108,6 +123,9 @@ class Decoder {
       if (field === undefined) {
         this.#count(1);
         reader.skip(wireType, number, depthLeft);
+        if (into === null || !this.#keepsUnknown) continue;
+        if (!into.has(unknownFields)) into.set(unknownFields, []);
+        (into.get(unknownFields) as Uint8Array[]).push(this.#bytes.subarray(start, reader.pos));
       } else {
         this.#path.push(field.name);
         this.#field(field, wireType, into, end);
@@ -172,6 +190,7 @@ class Decoder {
       const [number, type] = this.#reader.tag();
       if (number === 1) key = this.#scalar(field.mapKey, type, into !== null);
       else if (number === 2) value = this.#value(field, type, into !== null, value, end);
+      else if (this.#keepsUnknown) throw new Error(`an entry of the map has a third field, number ${number}`);
       else this.#reader.skip(type, number, limits.schemaDepthMax);
     }
     if (this.#reader.pos > end) throw new RangeError();
@@ -243,7 +262,9 @@ export function writeFields(fields: Fields): Uint8Array {
 
 function writeMessage(writer: BinaryWriter, fields: Fields): void {
   for (const [field, value] of [...fields].sort(([a], [b]) => a.number - b.number)) {
-    if (field.fieldKind === "map") {
+    if (field === unknownFields) {
+      for (const bytes of value as Uint8Array[]) writer.raw(bytes);
+    } else if (field.fieldKind === "map") {
       for (const [key, item] of value as Map<unknown, unknown>) {
         writer.tag(field.number, delimited).fork().tag(1, wireTypes.get(field.mapKey)!);
         writeScalar(writer, field.mapKey, key);
