@@ -34,6 +34,16 @@ it("wrong usage is refused, and says what is wrong", async () => {
     [["a", "--from-offset", "5"], "--from-offset needs --partition"],
     [["a", "--to-end", "--to-time", "5"], "use only one of --to-end"],
     [["a", "--from-time", "9", "--to-time", "5"], "the range ends before it begins"],
+    [["a", "--where", "key = a b"], "needs quotes\n  key = a b\n          ^"],
+    [["a", "--where", "key = a or .b..c exists"], "items[*].id.\n  key = a or .b..c exists\n             ^"],
+    [["a", "--where", "id = 7"], "expected key, value, header.NAME or a path"],
+    [["a", "--where", ".id >= 7"], "expected =, !=, <, >"],
+    [["a", "--where", 'key = "a'], "quote to be closed"],
+    [["a", "--where", "key matches ("], "regular expression cannot be used"],
+    [["a", "--where", "key = a or value = b", "--partition", "key"], "--partition key needs"],
+    [["a", "--partition", "0-1", "--to-offset", "5"], "need a single --partition"],
+    [["a", "--key-decoder", "int64", "--no-decode"], "cannot be combined"],
+    [["a", "--value-decoder", "hex", "--raw"], "--raw prints the stored bytes"],
   ];
   for (const [args, text] of cases) {
     const error = await refusal(...args);
