@@ -1,7 +1,13 @@
 // test: the text form of conditions, and the decoders that need no registry.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Condition, conditionFields, conditionOperators, parseConditions, printConditions } from "./conditions.ts";
+import {
+  type Condition,
+  conditionFields,
+  conditionOperators,
+  parseConditions,
+  printConditions,
+} from "./conditions.ts";
 import { decodePlain, storedForms } from "./decoders.ts";
 
 const parse = (text: string): Condition[] => parseConditions(text).map(({ condition }) => condition);

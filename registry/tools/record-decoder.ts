@@ -32,6 +32,7 @@ export class RecordDecoder {
   /** Null if the registry does not list all its schemas. */
   #listed: Promise<Set<SchemaKey> | null> | undefined;
   #highestId = 0;
+  #mayAskForSubjects = true;
 
   constructor(source: SchemaCache) {
     this.#source = source;
@@ -57,20 +58,38 @@ export class RecordDecoder {
     if ("problem" in opened) return opened;
     const { schema, dynamic } = opened;
     let decoded: Extract<Decoded, { json: string }>;
+    const { payload } = readFrame(bytes!, part, headers);
     try {
-      const { payload } = readFrame(bytes!, part, headers);
       const json = dynamic.toJson(payload);
       const message = dynamic.messageOf?.(payload);
       decoded = { id: schema.id, type: schema.type, json, ...(message !== undefined && { message }) };
     } catch (error) {
       return { problem: `it does not fit schema ${key}: ${(error as Error).message}` };
     }
-    if (topic === null || isInHeader || !plainSizes.includes(bytes!.length)) return decoded;
-    for (const subject of subjectsOf(record, part, topic, decoded.message ?? opened.recordName))
-      if ((await this.#source.versionIn(subject, schema)) !== null) return decoded;
-    const [looks, decoder] = bytes!.length === 8 ? ["a binary number", "int64"] : ["a UUID", "uuid"];
-    const doubt = `it fits schema ${key}, which is not one of this topic, and could also be ${looks}`;
-    return { problem: `${doubt}; choose a ${part} decoder, such as schema or ${decoder}` };
+    const hasPlainSize = plainSizes.includes(bytes!.length);
+    if (topic === null || isInHeader || (!hasPlainSize && schema.type !== "AVRO")) return decoded;
+    const name = decoded.message ?? opened.recordName;
+    const isOwn = await this.#isUnder(subjectsOf(record, part, topic, name), schema);
+    if (isOwn && !hasPlainSize) return decoded;
+    const remedy = `choose a ${part} decoder, such as schema or ${bytes!.length === 16 ? "uuid" : "int64"}`;
+    if (schema.type === "AVRO" && hasUnreadBytes(dynamic, payload, decoded.json))
+      return { problem: `only its start fits schema ${key}; ${remedy}` };
+    if (isOwn || !hasPlainSize) return decoded;
+    return {
+      problem: `it fits schema ${key} of another topic, but may be a binary number or UUID; ${remedy}`,
+    };
+  }
+
+  async #isUnder(subjects: readonly string[], schema: RegisteredSchema): Promise<boolean> {
+    try {
+      for (const subject of this.#mayAskForSubjects ? subjects : [])
+        if ((await this.#source.versionIn(subject, schema)) !== null) return true;
+    } catch (error) {
+      // A login may be allowed to read schemas, but not their subjects.
+      if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
+      this.#mayAskForSubjects = false;
+    }
+    return false;
   }
 
   /** Null if the schema may exist. One list of all schemas takes the place of a request for each id. */
@@ -112,6 +131,15 @@ export class RecordDecoder {
     } catch (error) {
       return { problem: `schema ${key} cannot be used: ${(error as Error).message}` };
     }
+  }
+}
+
+/** Avro ignores what follows a value. If the last byte makes no difference, it was not read. */
+function hasUnreadBytes(dynamic: DynamicSchema, payload: Uint8Array, json: string): boolean {
+  try {
+    return payload.length > 0 && dynamic.toJson(payload.subarray(0, -1)) === json;
+  } catch {
+    return false;
   }
 }
 

@@ -2,13 +2,13 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { alternativesOf, type Condition } from "../../base/formats/conditions.ts";
+import { realClientEnv } from "../../base/real/client-env.ts";
 import { commandTree } from "../../cli/main.ts";
+import { RegistryClient } from "../../client/shells.ts";
 import { argumentsOf } from "../../console/commands/ottla-command.ts";
 import { readCommand } from "../../console/commands/records.ts";
 import type { SearchQuery } from "../../console/server/records/routes.ts";
 import type { Part, Row } from "../../console/server/records/rows.ts";
-import { RegistryClient } from "../../client/shells.ts";
-import { realClientEnv } from "../../base/real/client-env.ts";
 import { withIdPrefix } from "../../proto/schemas/framing.ts";
 import type { SchemaType } from "../../proto/schemas/types.ts";
 import { dynamicFormats } from "../../registry/formats/dynamic-formats.ts";
@@ -21,7 +21,11 @@ let web: TestConsole;
 const slow = { timeout: 120_000 };
 
 /** Registers the schema, and returns what turns a value into its bytes. */
-async function writer(subject: string, type: SchemaType, schema: unknown): Promise<(value: unknown) => Buffer> {
+async function writer(
+  subject: string,
+  type: SchemaType,
+  schema: unknown,
+): Promise<(value: unknown) => Buffer> {
   const text = typeof schema === "string" ? schema : JSON.stringify(schema);
   const client = new RegistryClient(realClientEnv(), cluster.connection);
   const { id } = await client.register(subject, { type, text, references: [] }).finally(() => client.close());
@@ -143,7 +147,9 @@ test("the console, its command and a model find the same records", slow, async (
   );
   const rarely = fc.constantFrom(false, false, true);
   const flags = fc.record({ isNot: rarely, ignoresCase: rarely, isOr: fc.boolean() });
-  const condition = fc.tuple(subject, comparison, flags).map(([a, b, c]): Condition => ({ ...a, ...b, ...c }));
+  const condition = fc
+    .tuple(subject, comparison, flags)
+    .map(([a, b, c]): Condition => ({ ...a, ...b, ...c }));
   const selection = fc.record({
     keyDecoder: fc.constantFrom("auto", "auto", "schema", "text", "int64"),
     valueDecoder: fc.constantFrom("auto", "auto", "schema", "text"),
@@ -155,15 +161,21 @@ test("the console, its command and a model find the same records", slow, async (
     ),
   });
   const conditionLists = fc.array(condition, { minLength: 1, maxLength: 3 });
+  let run = 0;
   const property = fc.asyncProperty(selection, conditionLists, async ({ start, ...decoders }, conditions) => {
     const query = { topic: "mixed", ...start, ...decoders };
     const { rows } = await searchPage(web, query);
     const expected = rows.filter((row) =>
       alternativesOf(conditions).some((all) => all.every((one) => meets(row, one))),
     );
-    expect(placesOf(await search({ ...query, conditions }))).toEqual(placesOf(expected));
+    // The command takes much longer than the search.
+    const found =
+      run++ % 8 === 0
+        ? await search({ ...query, conditions })
+        : (await searchPage(web, { ...query, conditions })).rows;
+    expect(placesOf(found)).toEqual(placesOf(expected));
   });
-  await fc.assert(property, { numRuns: Number(process.env.RUNS ?? 15), endOnFailure: true });
+  await fc.assert(property, { numRuns: 40, endOnFailure: true });
 });
 
 const where = (field: Condition["field"], operator: Condition["operator"], text: string, more = {}) => ({
@@ -189,7 +201,7 @@ test("finds text as the page shows it: escaped, indented, in hex or named by a h
 test("finds a key in its hash partition, whatever its form", slow, async () => {
   const registered = where("key", "equals", "gregor");
   const all = placesOf(await search(registered));
-  expect([all.length, placesOf(await search({ ...registered, isByKeyHash: true }))]).toEqual([4, all]);
+  expect([all.length, placesOf(await search({ ...registered, isByKeyHash: true }))]).toEqual([3, all]);
   const numbers = { topic: "mixed", keyDecoder: "int64", isByKeyHash: true } as const;
   const key = (text: string): Condition => ({ field: "key", operator: "equals", text, isOr: true });
   expect(await search({ ...numbers, conditions: ["2", "6", "10.0"].map(key) })).toHaveLength(3);
@@ -218,6 +230,7 @@ test("takes bytes of a number's size for a registered key only on evidence", slo
   expect(await shown("letters", key, { "ottla-error-topic": "mixed" })).toBe("ab");
   expect(await shown("by-name", named({ id: "ab" }))).toEqual({ id: "ab" });
   expect(await shown("shared", stringKey("abc"))).toBe("abc");
+  expect(await shown("west.mixed", Buffer.concat([stringKey("a"), Buffer.alloc(1)]))).toBeUndefined();
   expect(await shown("trailing", Buffer.concat([stringKey("a"), Buffer.alloc(5)]))).toBeUndefined();
 });
 

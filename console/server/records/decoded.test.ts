@@ -1,7 +1,7 @@
 // test: rows and conditions for records that name a registered schema.
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClientError } from "../../../client/core.ts";
 import { RegistryClient } from "../../../client/shells.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
@@ -40,6 +40,7 @@ test("a row does not keep the whole decoded text in memory", async () => {
   expect(rows).toHaveLength(10);
 });
 
+beforeEach(() => void vi.spyOn(RegistryClient.prototype, "usesOf").mockResolvedValue([]));
 afterEach(() => void vi.restoreAllMocks());
 
 const framed = (id: number) => ({ ...content, value: Buffer.from([0, 0, 0, 0, id, 14]) });
