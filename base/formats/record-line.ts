@@ -4,7 +4,12 @@
 export interface RecordContent {
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
-  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
+  readonly headers: readonly {
+    readonly key: string;
+    /** Only for a name that is not UTF-8. */
+    readonly keyBytes?: Uint8Array;
+    readonly value: Uint8Array | null;
+  }[];
 }
 
 export function recordLine(
@@ -12,14 +17,17 @@ export function recordLine(
   partition: number,
   record: RecordContent & { readonly offset: number; readonly timestamp: number },
 ): object {
+  return { topic, partition, offset: record.offset, timestamp: record.timestamp, ...contentLine(record) };
+}
+
+export function contentLine(record: RecordContent): object {
   return {
-    topic,
-    partition,
-    offset: record.offset,
-    timestamp: record.timestamp,
     ...written("key", record.key),
     ...written("value", record.value),
-    headers: record.headers.map(({ key, value }) => ({ key, ...written("value", value) })),
+    headers: record.headers.map(({ key, keyBytes, value }) => ({
+      ...(keyBytes === undefined ? { key } : written("key", keyBytes)),
+      ...written("value", value),
+    })),
   };
 }
 
@@ -32,20 +40,27 @@ function written(name: "key" | "value", bytes: Uint8Array | null): Record<string
   return { [name]: buffer.toString("base64"), [`${name}Encoding`]: "base64" };
 }
 
-const headerFields = ["key", "value", "valueEncoding"];
-const ignoredFields = ["topic", "partition", "offset", "timestamp", "decodedKey", "decodedValue"];
-const recordFields = [...headerFields, "keyEncoding", "headers", ...ignoredFields];
+const headerFields = ["key", "keyEncoding", "value", "valueEncoding"];
+const decodingFields = ["decodedKey", "decodedValue", "keyProblem", "valueProblem"];
+const ignoredFields = ["topic", "partition", "offset", "timestamp", ...decodingFields];
+const recordFields = [...headerFields, "headers", "transaction", ...ignoredFields];
 
 /** Takes a parsed line. Throws if it is no record. */
 export function contentOfLine(line: unknown): RecordContent {
   const record = fieldsOf(line, "a record", recordFields);
   const { headers = [] } = record;
+  if (record.transaction !== undefined)
+    throw new Error('its transaction was not committed; to write it anyway, remove the field "transaction"');
   if (!Array.isArray(headers)) throw new Error("headers should be a list");
   return {
     key: record.key === undefined ? null : read(record, "key"),
     value: read(record, "value"),
     headers: headers.map((given) => {
       const header = fieldsOf(given, "a header", headerFields);
+      if (header.keyEncoding !== undefined)
+        throw new Error(
+          "the name of a header is not UTF-8, and only text can be written; rename or remove it",
+        );
       if (typeof header.key !== "string" || !header.key.isWellFormed())
         throw new Error("the key of a header should be text");
       return { key: header.key, value: read(header, "value") };

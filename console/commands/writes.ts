@@ -20,6 +20,14 @@ export function writeCommand(to: Target, record: object): OttlaCommand {
   return { ...produce(to, 3 * input.length), input };
 }
 
+/** For a record that has only a value, which is a JSON object, with a schema of the topic's own subject. */
+export function encodeCommand(to: Target, json: string, id: number, message: string | undefined): OttlaCommand {
+  const { flags = [], ...command } = produce(to, 3 * json.length);
+  const schema = ["--schema", `${id}`, ...(message === undefined ? [] : ["--message", message])];
+  const input = json.replace(/\s*[\r\n]\s*/g, " ").trim();
+  return { ...command, flags: [...schema, "--format", "jsonl", ...flags.slice(1)], input };
+}
+
 /** The output of the first is piped into the second. */
 export function copyCommands(
   from: { topic: string; partition: number; offset: number; bytes: number },

@@ -61,7 +61,7 @@ function kindOf(error: unknown): ProblemKind {
 
 function kindOfName(name: string, isTransient: boolean): ProblemKind {
   if (/AUTHORIZATION_FAILED|AUTHENTICATION_FAILED|NOT_AUTHORIZED/.test(name)) return "denied";
-  if (/^UNKNOWN_TOPIC|NOT_FOUND$|^TOPIC_REPLACED$/.test(name)) return "missing";
+  if (/^UNKNOWN_TOPIC|NOT_FOUND$|^TOPIC_REPLACED$|^LOG_TRUNCATED$/.test(name)) return "missing";
   if (/^UNSUPPORTED_(BY_BROKER|VERSION)$|^SECURITY_DISABLED$/.test(name)) return "unsupported";
   if (/^INVALID_|TOO_LARGE$|^POLICY_VIOLATION$|OUT_OF_RANGE$/.test(name)) return "invalid";
   return isTransient ? "unavailable" : "conflict";

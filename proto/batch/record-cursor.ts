@@ -11,6 +11,8 @@ import { ProtocolError } from "../errors.ts";
 
 export interface RecordHeader {
   readonly key: string;
+  /** Only for a name that is not UTF-8, and so has replacement characters in `key`. */
+  readonly keyBytes?: Uint8Array;
   readonly value: Uint8Array | null;
 }
 
@@ -186,10 +188,11 @@ export class RecordCursor {
       const keyAt = this.#take(keyLength, "a header's key");
       const valueLength = this.#varint();
       const valueAt = this.#take(valueLength, "a header's value");
-      headers.push({
-        key: Buffer.from(this.bytes.buffer, this.bytes.byteOffset + keyAt, keyLength).toString("utf8"),
-        value: valueLength < 0 ? null : this.bytes.subarray(valueAt, valueAt + valueLength),
-      });
+      const keyBytes = Buffer.from(this.bytes.buffer, this.bytes.byteOffset + keyAt, keyLength);
+      const key = keyBytes.toString("utf8");
+      const value = valueLength < 0 ? null : this.bytes.subarray(valueAt, valueAt + valueLength);
+      const isExact = !key.includes("\uFFFD") || keyBytes.equals(Buffer.from(key));
+      headers.push(isExact ? { key, value } : { key, keyBytes, value });
     }
     this.#at = after;
     return headers;

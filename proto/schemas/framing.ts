@@ -40,6 +40,13 @@ export function withIdPrefix(id: number, payload: Uint8Array): Buffer {
   return bytes;
 }
 
+/** An id or guid as it stands in a prefix or a header. */
+export function idBytes(key: SchemaKey): Buffer {
+  return typeof key === "number"
+    ? withIdPrefix(key, new Uint8Array(0))
+    : Buffer.from(`01${key.replaceAll("-", "")}`, "hex");
+}
+
 /** The value of the last header that names the schema of this part, or null. */
 export function schemaIdHeader(part: Part, headers: Headers | undefined): Uint8Array | null {
   if (headers === undefined) return null;

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { argumentsOf, type OttlaCommand } from "../../console/commands/ottla-command.ts";
-import { copyCommands } from "../../console/commands/records.ts";
+import { copyCommands } from "../../console/commands/writes.ts";
 import type { FollowLine, Positions } from "../../console/server/records/follow.ts";
 import type { ProblemLine } from "../../console/server/records/reading.ts";
 import { Cluster } from "../../testing/index.ts";

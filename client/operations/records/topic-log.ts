@@ -2,22 +2,20 @@
 // positions, reads nothing ahead and joins no group. So a tool can read backwards, count its work, and carry
 // on while some partitions are offline.
 import type { ClientEnv } from "../../../base/ports/env.ts";
-import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { wholeBatchBytes } from "../../../proto/batch/walk.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import type { FetchResponsePartitionData } from "../../../proto/kafka/generated/messages.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import { listOffsets, listOffsetsAt } from "../../cluster/list-offsets.ts";
-import { BatchBuffer } from "../../consumer/batch-buffer.ts";
 import type { ConsumerSettings } from "../../consumer/consumer-options.ts";
 import { asError, brokerError, ClientError, hasClientCode, isRetriable } from "../../errors.ts";
 import { partitionOfKey } from "../../producer/accumulator.ts";
+import { Anchors } from "./anchors.ts";
+import { LogBatches } from "./log-batches.ts";
+import { Outcomes, type PartitionAccess } from "./outcomes.ts";
 
-export interface LogRecord extends ReadRecord {
-  /** Only for a record of a transaction that has not been committed. */
-  readonly transaction?: "aborted" | "open";
-}
+export type { LogRecord } from "./log-batches.ts";
 
 export interface LogAsk {
   readonly partition: number;
@@ -27,20 +25,30 @@ export interface LogAsk {
 }
 
 export type LogAnswer =
-  | { readonly kind: "batches"; readonly batches: Pick<BatchBuffer, "take" | "skipIf" | "bytes"> }
+  | { readonly kind: "batches"; readonly batches: LogBatches }
   /** The response had room for records and contained none. `end` is how far this reader may read. */
   | { readonly kind: "empty"; readonly end: number }
   /** Other partitions used up the response. */
   | { readonly kind: "crowded" }
   /** The offset has been deleted, and the log now begins at `start`. */
-  | { readonly kind: "deleted"; readonly start: number }
+  | { readonly kind: "deleted"; readonly start: number; readonly leaderEpoch: number }
   /** A later fetch may succeed. */
   | { readonly kind: "failed"; readonly error: Error };
+
+interface PartitionAsk {
+  readonly partition: number;
+  readonly currentLeaderEpoch: number;
+  readonly fetchOffset: number;
+  readonly partitionMaxBytes: number;
+}
 
 const responseBytes = 8 * 1024 * 1024;
 
 export class TopicLog {
   readonly name: string;
+  /** A fetch rejects with LOG_TRUNCATED if the log before one of them has changed. */
+  readonly anchors: Anchors;
+  readonly #outcomes = new Map<number, Outcomes>();
   readonly #env: ClientEnv;
   readonly #settings: ConsumerSettings;
   readonly #cluster: Cluster;
@@ -52,6 +60,7 @@ export class TopicLog {
     this.#env = env;
     this.#settings = settings;
     this.#cluster = new Cluster(env, settings);
+    this.anchors = new Anchors(this.#cluster, name);
   }
 
   get id(): string {
@@ -82,7 +91,8 @@ export class TopicLog {
 
   /**
    * The offset of each partition, or the transient error that prevents finding it. "readable" is the last
-   * stable offset for a reader of committed records. A time after the last record gives -1.
+   * stable offset for a reader of committed records, and becomes the partition's anchor. A time after the last
+   * record gives -1.
    */
   async offsets(
     partitions: readonly number[],
@@ -97,8 +107,11 @@ export class TopicLog {
     const ask = async (group: readonly number[]): Promise<void> => {
       const queries = group.map((partition) => ({ topic: this.name, partition, timestamp }));
       try {
-        for (const { partition, offset } of await listOffsets(this.#env, this.#cluster, queries, lookup))
+        const answers = await listOffsets(this.#env, this.#cluster, queries, lookup);
+        for (const { partition, offset, leaderEpoch: epoch } of answers) {
           found.set(partition, offset);
+          if (at === "readable") this.anchors.set({ partition, offset, epoch });
+        }
       } catch (error) {
         if (!hasClientCode(error, "TIMED_OUT")) throw error;
         for (const partition of group) found.set(partition, asError(asError(error).cause ?? error));
@@ -144,21 +157,13 @@ export class TopicLog {
       fetchOffset: offset,
       partitionMaxBytes: bytes,
     }));
-    const body = {
-      replicaId: -1,
-      maxWaitMs: 0,
-      // With 0, a broker leaves out records that it would have to load from its disk.
-      minBytes: 1,
-      maxBytes: responseBytes,
-      isolationLevel: this.#settings.isolation === "readCommitted" ? 1 : 0,
-      topics: [{ topic: this.name, topicId: this.#id, partitions }],
-    };
     let rows: FetchResponsePartitionData[];
+    let unchecked: Map<number, Error>;
     try {
       if (leader < 0) throw new ClientError("NO_LEADER", "no leader");
-      const response = await this.#cluster.toBroker(leader, "fetch", apis.Fetch, body);
-      if (response.errorCode !== ErrorCode.NONE) throw brokerError(`read ${this.name}`, response.errorCode);
-      rows = response.responses.flatMap((topic) => topic.partitions);
+      unchecked = await this.anchors.check(leader, partitions);
+      const checked = partitions.filter(({ partition }) => !unchecked.has(partition));
+      rows = await this.#request(leader, checked, this.#settings.isolation === "readCommitted");
     } catch (error) {
       if (leader >= 0 && !isRetriable(error)) throw error;
       return asks.map(({ partition }) => [partition, { kind: "failed", error: asError(error) }]);
@@ -166,10 +171,61 @@ export class TopicLog {
     const byPartition = new Map(rows.map((row) => [row.partitionIndex, row]));
     const hasRecords = rows.some(({ records }) => records !== null && records.length > 0);
     const answers = await Promise.all(
-      asks.map((ask) => this.#answerOf(ask, byPartition.get(ask.partition), hasRecords)),
+      partitions.map((ask): LogAnswer | Promise<LogAnswer> => {
+        const error = unchecked.get(ask.partition);
+        if (error !== undefined) return { kind: "failed", error };
+        return this.#answerOf(leader, ask, byPartition.get(ask.partition), hasRecords);
+      }),
     );
     if (asks.length > 1) await this.#confirmGaps(leader, asks, answers);
     return asks.map(({ partition }, at) => [partition, answers[at]!]);
+  }
+
+  async #request(
+    leader: number,
+    partitions: PartitionAsk[],
+    isCommittedOnly: boolean,
+  ): Promise<FetchResponsePartitionData[]> {
+    if (partitions.length === 0) return [];
+    const response = await this.#cluster.toBroker(leader, "fetch", apis.Fetch, {
+      replicaId: -1,
+      maxWaitMs: 0,
+      // With 0, a broker leaves out records that it would have to load from its disk.
+      minBytes: 1,
+      maxBytes: responseBytes,
+      isolationLevel: isCommittedOnly ? 1 : 0,
+      topics: [{ topic: this.name, topicId: this.#id, partitions }],
+    });
+    if (response.errorCode !== ErrorCode.NONE) throw brokerError(`read ${this.name}`, response.errorCode);
+    return response.responses.flatMap((topic) => topic.partitions);
+  }
+
+  #batchesOf(row: FetchResponsePartitionData, isCommittedOnly: boolean): LogBatches | null {
+    if (row.records === null || wholeBatchBytes(row.records, 0) === 0) return null;
+    const aborted = isCommittedOnly ? (row.abortedTransactions ?? []) : null;
+    return new LogBatches(`${this.name}-${row.partitionIndex}`, this.#env.codecs, row.records, aborted);
+  }
+
+  /** For further questions to the leader that has answered `ask`, in the same epoch. */
+  #accessTo(leader: number, ask: PartitionAsk): PartitionAccess {
+    return {
+      fetch: async (fetchOffset, partitionMaxBytes, isCommittedOnly) => {
+        const again = { ...ask, fetchOffset, partitionMaxBytes };
+        const [row] = await this.#request(leader, [again], isCommittedOnly);
+        if (row?.errorCode === ErrorCode.NONE) return { row, batches: this.#batchesOf(row, isCommittedOnly) };
+        // The next fetch meets the same error, and knows what to do about it.
+        throw brokerError(`read ${this.name}-${ask.partition}`, ErrorCode.OFFSET_NOT_AVAILABLE);
+      },
+      openSince: async () => {
+        const body = { topics: [{ name: this.name, partitionIndexes: [ask.partition] }] };
+        const response = await this.#cluster
+          .toBroker(leader, "control", apis.DescribeProducers, body)
+          .catch(() => null);
+        const producers = response?.topics[0]?.partitions[0]?.activeProducers ?? [];
+        const open = producers.filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0);
+        return new Map(open.map((one) => [one.producerId, one.currentTxnStartOffset]));
+      },
+    };
   }
 
   /**
@@ -187,17 +243,19 @@ export class TopicLog {
   }
 
   async #answerOf(
-    { partition, offset }: LogAsk,
+    leader: number,
+    ask: PartitionAsk,
     row: FetchResponsePartitionData | undefined,
     hasRecords: boolean,
   ): Promise<LogAnswer> {
+    const { partition, fetchOffset: offset } = ask;
     const name = `${this.name}-${partition}`;
     if (row === undefined)
       return { kind: "failed", error: new ClientError("TIMED_OUT", "a quota is throttling the reads") };
     if (row.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       const start = (await this.offsets([partition], "start", 1_000)).get(partition)!;
       if (typeof start !== "number") return { kind: "failed", error: start };
-      if (start > offset) return { kind: "deleted", start };
+      if (start > offset) return { kind: "deleted", start, leaderEpoch: ask.currentLeaderEpoch };
       const error = new ClientError("LOG_TRUNCATED", `${name} now ends before offset ${offset}`);
       return { kind: "failed", error };
     }
@@ -208,11 +266,17 @@ export class TopicLog {
       if (!error.retriable && !isStale) throw error;
       return { kind: "failed", error };
     }
-    if (row.records !== null && wholeBatchBytes(row.records, 0) > 0) {
-      const batches = new BatchBuffer(name, this.#env.codecs, true);
-      batches.add(row.records, row.abortedTransactions ?? []);
-      return { kind: "batches", batches };
+    const batches = this.#batchesOf(row, this.#settings.isolation === "readCommitted");
+    if (batches !== null && batches.unfinished.length > 0) {
+      if (!this.#outcomes.has(partition)) this.#outcomes.set(partition, new Outcomes());
+      try {
+        await this.#outcomes.get(partition)!.settle(batches, row, this.#accessTo(leader, ask));
+      } catch (error) {
+        if (!isRetriable(error) && !hasClientCode(error, "TIMED_OUT")) throw error;
+        return { kind: "failed", error: asError(error) };
+      }
     }
+    if (batches !== null) return { kind: "batches", batches };
     const end = this.#settings.isolation === "readCommitted" ? row.lastStableOffset : row.highWatermark;
     return hasRecords && offset < end ? { kind: "crowded" } : { kind: "empty", end };
   }

@@ -10,6 +10,7 @@ import { count, counted } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
 import { Badge, Empty } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
+import { withOutcomes } from "./outcomes.ts";
 import { DownloadButton, OfflineNotice, RecordTable } from "./record-table.tsx";
 
 const rowsMax = 1_000;
@@ -46,7 +47,10 @@ export function LiveResults({
           positions.current = line.positions;
           setSeen((before) => ({
             ...line,
-            rows: [...line.rows.toReversed(), ...(before?.rows ?? [])].slice(0, rowsMax),
+            rows: withOutcomes(
+              [...line.rows.toReversed(), ...(before?.rows ?? [])].slice(0, rowsMax),
+              line.ended,
+            ),
             received: (before?.received ?? 0) + line.rows.length,
             skipped: (before?.skipped ?? 0) + line.skipped,
             deleted: (before?.deleted ?? 0) + line.deleted,

@@ -1,51 +1,34 @@
-// adapter: the dialogs that write a new record, and that write an existing one again.
+// adapter: the dialogs that write a new record, and that write an existing one again, as it is or edited.
 import { type ReactNode, useState } from "react";
-import { commandText } from "../../commands/ottla-command.ts";
-import { copyCommands, type Target, writeCommand } from "../../commands/writes.ts";
+import { commandText, type OttlaCommand } from "../../commands/ottla-command.ts";
+import { copyCommands, encodeCommand, type Target, writeCommand } from "../../commands/writes.ts";
 import type { Origin, WholeRecord } from "../../server/records/rows.ts";
-import { api, json } from "../api/client.ts";
+import type { Expectation } from "../../server/records/topic-schemas.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionDialog } from "../ui/action.tsx";
-import { Button, CopyButton, Field, Input, Select } from "../ui/controls.tsx";
+import { CopyButton, Field, Input } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
+import { Loading } from "../ui/loaded.tsx";
+import { openRecord, requestOf, type Typed, type TypedRecord } from "./typed-parts.ts";
+import { bytesOf } from "./views.ts";
+import { RecordFields } from "./write-fields.tsx";
+import { usePreview } from "./write-preview.tsx";
+import "./write-dialogs.css";
 
 export interface Place {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
   readonly offset: number;
-}
-
-const forms = { text: "Text", hex: "Hex", base64: "Base64", null: "Null" };
-
-interface Typed {
-  readonly form: keyof typeof forms;
-  readonly text: string;
-}
-
-/** The fields of a record's line. Null if the text is not valid in its form. */
-function encoded(name: "key" | "value", { form, text }: Typed): object | null {
-  if (form === "null" || form === "text") return { [name]: form === "null" ? null : text };
-  const digits = text.replace(/\s/g, "");
-  if (form === "hex" && (digits.length % 2 === 1 || /[^0-9a-f]/i.test(digits))) return null;
-  try {
-    const binary =
-      form === "hex"
-        ? digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)))
-        : atob(digits);
-    return { [name]: btoa(binary), [`${name}Encoding`]: "base64" };
-  } catch {
-    return null;
-  }
+  readonly leaderEpoch?: number | undefined;
 }
 
 function targetOf(topic: string, partition: string): Target | null {
   if (topic === "" || !/^\d{0,9}$/.test(partition)) return null;
   return { topic, partition: partition === "" ? undefined : Number(partition) };
 }
-
-const report = ({ topic, partition, offset }: Omit<Place, "topicId">): string =>
-  `Wrote the record to ${topic}, partition ${partition}${offset < 0 ? "" : `, offset ${offset}`}.`;
 
 function PartitionField(props: { value: string; onChange: (value: string) => void }): ReactNode {
   return (
@@ -55,34 +38,22 @@ function PartitionField(props: { value: string; onChange: (value: string) => voi
   );
 }
 
-interface TypedProps {
-  readonly label: string;
-  readonly value: Typed;
-  readonly onChange: (value: Typed) => void;
-  readonly rows?: number;
-}
+const useSchemas = (topic: string) =>
+  usePolled(["topic schemas", topic], () => api.records.schemas.$get({ query: { topic } }), { everyMs: false });
 
-function TypedField({ label, value, onChange, rows = 1 }: TypedProps): ReactNode {
-  const { form, text } = value;
-  return (
-    <div className="record-input">
-      <Field label={label} hint={encoded("value", value) === null && `This is not valid ${form}.`}>
-        <textarea
-          rows={rows}
-          spellCheck={false}
-          placeholder={form === "null" ? "null" : "empty"}
-          value={form === "null" ? "" : text}
-          onChange={({ target }) => onChange({ form: form === "null" ? "text" : form, text: target.value })}
-        />
-      </Field>
-      <Select
-        aria-label={`Form of the ${label.toLowerCase()}`}
-        options={forms}
-        value={form}
-        onChange={(form) => onChange({ form, text })}
-      />
-    </div>
-  );
+const emptyPart = (expected: Expectation | undefined, form: "null" | "text"): Typed =>
+  expected?.kind === "schema" ? { form: "schema", text: "", schema: expected.choice } : { form, text: "" };
+
+/** `produce --schema` is easier to read and to reuse, but it cannot write every record. */
+function commandOf(to: Target, { key, value, headers }: TypedRecord, line: object): OttlaCommand {
+  const { schema } = value;
+  const isOwnSubject = typeof schema === "object" && schema.subject === `${to.topic}-value` && !schema.isInHeader;
+  const isAlone = key.form === "null" && headers.length === 0 && /^\s*\{/.test(value.text);
+  if (value.form !== "schema" || !isOwnSubject || !isAlone) return writeCommand(to, line);
+  const { value: text, valueEncoding } = line as { value: string; valueEncoding?: string };
+  const prefix = valueEncoding === undefined ? new TextEncoder().encode(text.slice(0, 5)) : bytesOf(text.slice(0, 8));
+  if (prefix.length < 5) return writeCommand(to, line);
+  return encodeCommand(to, value.text, new DataView(prefix.buffer).getInt32(1), schema.message);
 }
 
 export function WriteDialog({
@@ -94,78 +65,106 @@ export function WriteDialog({
   onWritten: () => void;
   onClose: () => void;
 }): ReactNode {
-  const [key, setKey] = useState<Typed>({ form: "null", text: "" });
-  const [value, setValue] = useState<Typed>({ form: "text", text: "" });
-  const [headers, setHeaders] = useState<(Typed & { name: string })[]>([]);
+  const { data: known, isFetchedAfterMount: isKnown } = useSchemas(topic);
+  const [typed, setTyped] = useState<Partial<TypedRecord>>({});
   const [partition, setPartition] = useState("");
+  const record = { key: emptyPart(known?.key, "null"), value: emptyPart(known?.value, "text"), headers: [], ...typed };
   const to = targetOf(topic, partition);
-  const parts = [
-    encoded("key", key),
-    encoded("value", value),
-    ...headers.map((one) => encoded("value", one)),
-  ];
-  const lines = headers.map(({ name }, at) => ({ key: name, ...parts[at + 2] }));
-  const record = { ...parts[0], ...parts[1], ...(lines.length > 0 && { headers: lines }) };
-  const isReady = to !== null && !parts.includes(null);
+  const { line, ...schemas } = requestOf(record) ?? {};
+  const isWaiting = !isKnown || [record.key, record.value].some(({ form, text }) => form === "schema" && text === "");
+  const preview = usePreview(to && line && !isWaiting ? { to, record: line, ...schemas } : null);
   const run = async (): Promise<string> => {
-    const written = await json(api.records.write.$post({ json: { to: to!, record } }));
+    const report = await preview.write();
     onWritten();
-    return report(written);
+    return report;
   };
   return (
     <ActionDialog
       title={`Write a record to ${topic}`}
       verb="Write"
       isWide
-      {...{ run, isReady, onClose }}
-      command={isReady ? writeCommand(to, record) : null}
+      {...{ run, onClose }}
+      isReady={preview.isReady}
+      command={to && preview.record && commandOf(to, record, preview.record)}
     >
-      <TypedField label="Key" value={key} onChange={setKey} />
-      <TypedField label="Value" value={value} onChange={setValue} rows={6} />
-      {value.form === "null" && (
-        <Notice tone="info">In a compacted topic, a null value deletes the key.</Notice>
+      {isKnown ? (
+        <RecordFields {...{ topic, known, record }} onChange={(changes) => setTyped((all) => ({ ...all, ...changes }))}>
+          <PartitionField value={partition} onChange={setPartition} />
+        </RecordFields>
+      ) : (
+        <Loading>Looking for the topic's schemas…</Loading>
       )}
-      {headers.map((header, at) => {
-        const change = (changes: object): void => setHeaders(headers.with(at, { ...header, ...changes }));
-        return (
-          // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat.
-          <div key={at} className="record-input">
-            <Field label={`Header ${at + 1} name`}>
-              <Input value={header.name} onChange={(name) => change({ name })} />
-            </Field>
-            <TypedField label={`Header ${at + 1} value`} value={header} onChange={change} />
-            <Button
-              look="quiet"
-              icon="close"
-              aria-label={`Remove header ${at + 1}`}
-              onClick={() => setHeaders(headers.toSpliced(at, 1))}
-            />
-          </div>
-        );
-      })}
-      <div className="record-input">
-        <PartitionField value={partition} onChange={setPartition} />
-        <Button icon="plus" onClick={() => setHeaders([...headers, { name: "", form: "text", text: "" }])}>
-          Add a header
-        </Button>
-      </div>
+      {preview.notices}
     </ActionDialog>
   );
 }
 
-interface CopyProps {
+interface ResendProps {
   readonly place: Place;
   readonly record: WholeRecord;
-  /** Null proposes the record's own topic and partition. */
-  readonly origin: Origin | null;
   readonly onClose: () => void;
 }
 
-export function CopyDialog({ place, record, origin, onClose }: CopyProps): ReactNode {
+function sourceOf({ topic, topicId, partition, offset }: Place, { leaderEpoch }: WholeRecord): Place {
+  return { topic, topicId, partition, offset, leaderEpoch };
+}
+
+function TransactionNotice({ record: { transaction } }: { record: WholeRecord }): ReactNode {
+  if (transaction === undefined) return null;
+  const isAborted = transaction === "aborted";
+  return (
+    <Notice tone="warning" title={`This record's transaction ${isAborted ? "was aborted" : "is still open"}.`}>
+      The copy is part of no transaction, so every consumer receives it
+      {isAborted ? "." : ", whether that one commits or not."}
+    </Notice>
+  );
+}
+
+export function EditDialog({ place, record: original, onClose }: ResendProps): ReactNode {
+  const { data: known } = useSchemas(place.topic);
+  const [record, setRecord] = useState(() => openRecord(original));
+  const [topic, setTopic] = useState(place.topic);
+  const [partition, setPartition] = useState<string | null>(null);
+  // Another key or topic has its own partition.
+  const isInPlace = topic === place.topic && record.key.text === record.key.opened?.text;
+  const shownPartition = partition ?? (isInPlace ? `${place.partition}` : "");
+  const to = targetOf(topic, shownPartition);
+  const { line: changes, ...schemas } = requestOf(record) ?? {};
+  const preview = usePreview(to && changes ? { ...sourceOf(place, original), to, changes, ...schemas } : null);
+  return (
+    <ActionDialog
+      title="Edit and resend the record"
+      verb="Write"
+      isWide
+      run={preview.write}
+      isReady={preview.isReady}
+      command={to && preview.record && writeCommand(to, preview.record)}
+      onClose={onClose}
+    >
+      <p>Writes a new record with the current time. What you leave as it is keeps its bytes.</p>
+      <TransactionNotice record={original} />
+      <RecordFields
+        topic={place.topic}
+        {...{ known, record }}
+        onChange={(changes) => setRecord((all) => ({ ...all, ...changes }))}
+      >
+        <Field label="Topic">
+          <Input value={topic} onChange={setTopic} />
+        </Field>
+        <PartitionField value={shownPartition} onChange={setPartition} />
+      </RecordFields>
+      {preview.notices}
+    </ActionDialog>
+  );
+}
+
+/** An `origin` of null proposes the record's own topic and partition. */
+export function CopyDialog({ place, record, origin, onClose }: ResendProps & { origin: Origin | null }): ReactNode {
   const { commandLine } = useSession();
   const [topic, setTopic] = useState((origin ?? place).topic);
   const [partition, setPartition] = useState(`${(origin ?? place).partition ?? ""}`);
   const to = targetOf(topic, partition);
+  const preview = usePreview(to && { ...sourceOf(place, record), to });
   const bytes = record.headers.reduce(
     (sum, { key, value }) => sum + key.length + (value?.size ?? 0),
     (record.key?.size ?? 0) + (record.value?.size ?? 0),
@@ -179,9 +178,9 @@ export function CopyDialog({ place, record, origin, onClose }: CopyProps): React
     <ActionDialog
       title={origin ? "Write the record to its origin" : "Write the record again"}
       verb="Write"
-      run={async () => report(await json(api.records.copy.$post({ json: { ...place, to: to! } })))}
+      run={preview.write}
       command={null}
-      isReady={to !== null}
+      isReady={preview.isReady}
       onClose={onClose}
     >
       <p>
@@ -189,12 +188,14 @@ export function CopyDialog({ place, record, origin, onClose }: CopyProps): React
         byte, with the current time. The original stays.
         {origin && " The origin below comes from the record's headers, so check it."}
       </p>
+      <TransactionNotice record={record} />
       <div className="fields">
         <Field label="Topic">
           <Input value={topic} onChange={setTopic} />
         </Field>
         <PartitionField value={partition} onChange={setPartition} />
       </div>
+      {preview.notices}
       {pipe && (
         <div className="command">
           <code>{pipe}</code>

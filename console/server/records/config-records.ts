@@ -6,9 +6,9 @@ import type { ReadRecord } from "../../../proto/batch/read.ts";
 /** Each of these records contains it. A search must not skip their batches by what else they contain. */
 export const configMark = Buffer.from('.class"');
 
-const maskedRecords = new WeakSet<ReadRecord>();
+const maskedRecords = new WeakSet<object>();
 
-export const isMasked = (record: ReadRecord): boolean => maskedRecords.has(record);
+export const isMasked = (record: object): boolean => maskedRecords.has(record);
 
 function settingsIn({ key, value }: ReadRecord): Record<string, unknown> | null {
   // This runs for every record of a search, so it first checks for the "c" or "t" of the key.
@@ -23,7 +23,7 @@ function settingsIn({ key, value }: ReadRecord): Record<string, unknown> | null 
 }
 
 /** No worker says what the options are, so only the settings of Connect itself stay visible. */
-export function withoutSecrets(record: ReadRecord): ReadRecord {
+export function withoutSecrets<Read extends ReadRecord>(record: Read): Read {
   const settings = settingsIn(record);
   if (settings === null) return record;
   const texts = Object.entries(settings).map(([name, value]) => [
@@ -31,8 +31,7 @@ export function withoutSecrets(record: ReadRecord): ReadRecord {
     typeof value === "string" ? value : JSON.stringify(value),
   ]);
   const value = Buffer.from(JSON.stringify({ properties: masked(new Map(), Object.fromEntries(texts)) }));
-  const { offset, timestamp, key, headers } = record;
-  const shown = { offset, timestamp, key, headers, value };
+  const shown = { ...record, value };
   maskedRecords.add(shown);
   return shown;
 }

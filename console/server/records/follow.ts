@@ -3,29 +3,47 @@
 
 import { pause } from "../../../base/real/pause.ts";
 import { hasClientCode } from "../../../client/core.ts";
-import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
-import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { truncated } from "../../../client/operations/records/anchors.ts";
+import type { Marker } from "../../../client/operations/records/log-batches.ts";
+import type { LogAnswer, LogRecord, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import type { Filter } from "../../../registry/tools/filter.ts";
-import { list, object, text, type ValueOf, whole } from "../input.ts";
+import { flag, list, object, optional, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
-import { ProblemError } from "../problem.ts";
 import { withoutSecrets } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
 import { type Offline, type Send, Turns } from "./reading.ts";
 import { type Row, rowOf } from "./rows.ts";
 import { partitionsMax } from "./search-range.ts";
 
+/** Twice as many as a page keeps, or as can wait. */
+const openMax = 2_000;
+
+const openShape = object({ partition: whole(), offset: whole(), producerId: whole() });
+
 /** An offset of -1 stands for the end of a partition that could not be reached yet. */
 export const positionsShape = object({
   topicId: text(64),
-  offsets: list(object({ partition: whole(), offset: whole(-1) }), partitionsMax),
+  offsets: list(
+    object({ partition: whole(), offset: whole(-1), epoch: optional(whole()), hasRecord: optional(flag) }),
+    partitionsMax,
+  ),
+  /** The rows that were sent while their transaction was open, until it ends. */
+  open: optional(list(openShape, openMax)),
 });
 
 export type Positions = ValueOf<typeof positionsShape>;
 
+export interface Ended {
+  readonly partition: number;
+  readonly offset: number;
+  readonly outcome: Marker["outcome"];
+}
+
 export interface FollowLine {
   /** Since the last line, oldest first. */
   readonly rows: readonly Row[];
+  /** Rows of this or an earlier line that are marked as open, and whose transaction has ended. */
+  readonly ended: readonly Ended[];
   /** Matches that were dropped since the last line, and offsets that were deleted before they were read. */
   readonly skipped: number;
   readonly deleted: number;
@@ -34,7 +52,6 @@ export interface FollowLine {
   readonly positions: Positions;
 }
 
-const startAgain = "Reload the page to follow it from its new end.";
 const tickMs = 200;
 const rowsPerTick = 20;
 const quietMs = 2_000;
@@ -51,6 +68,8 @@ export class Follow {
   readonly #offsets = new Map<number, number>();
   readonly #offline = new Map<number, string>();
   #waiting: Row[] = [];
+  #open: ValueOf<typeof openShape>[] = [];
+  #ended: Ended[] = [];
   #waitingMax = waitingMax.live;
   #skipped = 0;
   #deleted = 0;
@@ -70,6 +89,9 @@ export class Follow {
     const known = new Map(resumed?.offsets.map(({ partition, offset }) => [partition, offset]));
     for (const partition of partitions)
       this.#offsets.set(partition, known.get(partition) ?? (resumed ? 0 : -1));
+    for (const { epoch = -1, ...position } of resumed?.offsets ?? [])
+      if (position.offset >= 0) this.#log.anchors.set({ ...position, epoch });
+    this.#open = resumed?.open ?? [];
     if (resumed) this.#waitingMax = waitingMax.resumed;
     await this.#findEnds();
     await send(this.#line());
@@ -84,7 +106,8 @@ export class Follow {
       if (isAtEnd && (this.#hasOverflowed || this.#waiting.length <= waitingMax.live))
         this.#waitingMax = waitingMax.live;
       const sinceMs = performance.now() - sentMs;
-      const hasNews = retries || this.#waiting.length + this.#skipped + this.#deleted > 0;
+      const hasNews =
+        retries || this.#waiting.length + this.#ended.length + this.#skipped + this.#deleted > 0;
       if (sinceMs >= (hasNews ? tickMs : quietMs)) {
         await send(this.#line());
         sentMs = performance.now();
@@ -115,12 +138,14 @@ export class Follow {
     for (const [partition, answer] of answers) {
       // Waiting until the log is long enough again would skip the records that take the lost offsets.
       if (answer.kind === "failed" && hasClientCode(answer.error, "LOG_TRUNCATED"))
-        throw new ProblemError("missing", `Partition ${partition} has lost its last records. ${startAgain}`);
+        throw truncated(partition);
       if (answer.kind === "failed") this.#offline.set(partition, answer.error.message);
       else this.#offline.delete(partition);
       if (answer.kind === "deleted") {
         this.#deleted += answer.start - this.#offsets.get(partition)!;
         this.#offsets.set(partition, answer.start);
+        // The epoch of the last record that was read has ended before the new start.
+        this.#log.anchors.set({ partition, offset: answer.start, epoch: answer.leaderEpoch });
       }
       if (answer.kind === "crowded" || answer.kind === "deleted") isAtEnd = false;
       if (answer.kind !== "batches") continue;
@@ -131,10 +156,10 @@ export class Follow {
   }
 
   async #examine(partition: number, { batches }: LogAnswer & { kind: "batches" }): Promise<void> {
-    let matches: ReadRecord[] = [];
+    let matches: LogRecord[] = [];
     while (batches.bytes > 0) {
       const offset = this.#offsets.get(partition)!;
-      const { records, nextOffset } = batches.take(offset, null)!;
+      const { records, nextOffset, leaderEpoch: epoch } = batches.take(offset, null)!;
       for (const record of records.map(withoutSecrets)) {
         const verdict = this.#filter(record);
         if (verdict === true || (verdict !== false && (await verdict))) matches.push(record);
@@ -142,12 +167,30 @@ export class Follow {
       }
       matches = this.#newest(matches);
       this.#offsets.set(partition, Math.max(offset, nextOffset));
+      if (nextOffset > offset)
+        this.#log.anchors.set({ partition, offset: nextOffset, epoch, hasRecord: true });
     }
+    this.#end(partition, batches.markers);
     for (const record of matches) {
       this.#waiting.push(await rowOf(partition, record, this.#decoding));
+      const { offset, transaction, producerId } = record;
+      if (transaction === "open") this.#open.push({ partition, offset, producerId: producerId! });
       if (this.#turns.isOver) await this.#turns.giveWay();
     }
     this.#waiting = this.#newest(this.#waiting);
+    this.#open = this.#open.slice(-openMax);
+  }
+
+  #end(partition: number, markers: readonly Marker[]): void {
+    if (this.#open.length === 0 || markers.length === 0) return;
+    const byProducer = Map.groupBy(markers, ({ producerId }) => producerId);
+    this.#open = this.#open.filter(({ offset, producerId, ...row }) => {
+      const marker =
+        row.partition === partition && byProducer.get(producerId)?.find((one) => one.offset > offset);
+      if (!marker) return true;
+      this.#ended.push({ partition, offset, outcome: marker.outcome });
+      return false;
+    });
   }
 
   #newest<T>(matches: T[]): T[] {
@@ -161,9 +204,18 @@ export class Follow {
   #line(): FollowLine {
     this.#waiting = byTime(this.#waiting);
     const rows = this.#waiting.splice(0, rowsPerTick);
-    const resumeAt = new Map(this.#offsets);
-    for (const { partition, offset } of this.#waiting.toReversed()) resumeAt.set(partition, offset);
-    const offsets = [...resumeAt].map(([partition, offset]) => ({ partition, offset }));
+    const unsent = new Map(this.#waiting.toReversed().map((row) => [row.partition, row]));
+    const offsets = [...this.#offsets].map(([partition, offset]) => {
+      const row = unsent.get(partition);
+      if (row === undefined) return { ...this.#log.anchors.get(partition), partition, offset };
+      const { leaderEpoch: epoch = -1 } = row;
+      return { partition, offset: row.offset, ...(epoch >= 0 && { epoch, hasRecord: true }) };
+    });
+    const isSent = ({ partition, offset }: { partition: number; offset: number }): boolean =>
+      offset < (unsent.get(partition)?.offset ?? Infinity);
+    const open = this.#open.filter(isSent);
+    const ended = this.#ended.filter(isSent);
+    this.#ended = this.#ended.filter((one) => !isSent(one));
     const offline = [...this.#offline].map(([partition, reason]) => ({
       partition,
       reason: offlineReason(reason),
@@ -171,7 +223,7 @@ export class Follow {
     const counts = { skipped: this.#skipped, deleted: this.#deleted };
     this.#skipped = 0;
     this.#deleted = 0;
-    return { rows, ...counts, offline, positions: { topicId: this.#log.id, offsets } };
+    return { rows, ended, ...counts, offline, positions: { topicId: this.#log.id, offsets, open } };
   }
 }
 

@@ -16,7 +16,7 @@ const unreadMsMax = 30_000;
 const turnMs = 8;
 const untimedBytesMax = 8_192;
 
-/** Resolves when the browser has room for more. Rejects when it is gone. */
+/** A string is JSON already. Resolves when the browser has room for more. Rejects when it is gone. */
 export type Send<Line> = (line: Line) => Promise<void>;
 
 /** The last line of a response that failed after it had begun. */
@@ -68,7 +68,7 @@ export class Readings {
       const timer = setTimeout(leave, unreadMsMax);
       await new Promise<void>((resolve) => {
         wake = resolve;
-        writer.write(Buffer.from(`${JSON.stringify(line)}\n`)).then(resolve, leave);
+        writer.write(Buffer.from(`${typeof line === "string" ? line : JSON.stringify(line)}\n`)).then(resolve, leave);
       });
       clearTimeout(timer);
       signal.throwIfAborted();

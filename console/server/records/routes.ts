@@ -82,11 +82,18 @@ export function recordsRoutes(context: ConsoleContext) {
     })
     .get(
       "/records/one",
-      query({ topic, topicId, partition: digits(), offset: digits(), ...decoderFields }),
+      query({
+        topic,
+        topicId,
+        partition: digits(),
+        offset: digits(),
+        leaderEpoch: optional(digits(-1)),
+        ...decoderFields,
+      }),
       async (c) => {
         const given = c.req.valid("query");
         const shown = await readings.run(wholeRecords, c.req.raw, async (signal) => {
-          const record = await recordAt(await readings.open(given, signal), given.partition, given.offset);
+          const record = await recordAt(await readings.open(given, signal), given);
           return await wholeOf(given.partition, record, readings.decoding(signal, given));
         });
         return c.json(shown);
@@ -127,7 +134,9 @@ async function search(
     isBackward: from === "newest",
     isCommittedOnly,
     spans: range.spans,
+    anchors: range.spans.flatMap(([number, low, high]) => (low < high && log.anchors.get(number)) || []),
   };
+  for (const anchor of cursor.anchors ?? []) log.anchors.set(anchor);
   const limits = {
     matches: given.matchesMax ?? 100,
     bytes: given.bytesMax ?? bytesMax,

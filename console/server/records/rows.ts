@@ -20,6 +20,8 @@ export interface Row {
   readonly timestamp: number;
   readonly key: Part | null;
   readonly value: Part | null;
+  /** Requests about this record pass it on, since a truncation can give its offset to another. */
+  readonly leaderEpoch?: number | undefined;
   /** Only for a record of a transaction that has not been committed. */
   readonly transaction?: "aborted" | "open";
 }
@@ -63,9 +65,9 @@ export async function rowOf(
     if ("text" in decoded) return { ...part, decoded: { ...decoded, text: cut(decoded.text) } };
     return { ...part, decoded: { ...decoded, json: cut(decoded.json) } };
   };
-  const { offset, timestamp, transaction } = record;
+  const { offset, timestamp, leaderEpoch, transaction } = record;
   const parts = { key: await shown("key"), value: await shown("value") };
-  return { partition, offset, timestamp, ...parts, ...(transaction && { transaction }) };
+  return { partition, offset, timestamp, leaderEpoch, ...parts, ...(transaction && { transaction }) };
 }
 
 export async function wholeOf(

@@ -2,7 +2,7 @@
 // so the server keeps nothing, and pages neither skip nor repeat while producers write.
 
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
-import { flag, list, object, refuse, type Shape, text, type ValueOf, whole } from "../input.ts";
+import { flag, list, object, optional, refuse, type Shape, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
 import type { Span } from "./lane.ts";
 import type { Offline } from "./reading.ts";
@@ -19,6 +19,8 @@ export const cursorShape = object({
   isBackward: flag,
   isCommittedOnly: flag,
   spans: list(spanShape, partitionsMax),
+  /** Where the range ended, to notice a truncation. */
+  anchors: optional(list(object({ partition: whole(), offset: whole(), epoch: whole() }), partitionsMax)),
 });
 
 export type Cursor = ValueOf<typeof cursorShape>;

@@ -2,11 +2,10 @@
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { hasClientCode } from "../../../client/core.ts";
-import { Producer } from "../../../client/index.ts";
-import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
-import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { BrokerError, Producer } from "../../../client/index.ts";
+import type { LogRecord, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import { type ConsoleContext, patience } from "../context.ts";
-import { refuse, type Shape, text, whole } from "../input.ts";
+import { optional, refuse, type Shape, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { withoutSecrets } from "./config-records.ts";
 import { chosenPartitions } from "./reading.ts";
@@ -19,14 +18,23 @@ export const wholeRecords = "reads and writes of whole records";
 
 const attemptsMax = 8;
 
+export const placeFields = { partition, offset: whole(), leaderEpoch: optional(whole(-1)) };
+
+interface Place {
+  readonly offset: number;
+  /** Of the record that is meant. */
+  readonly leaderEpoch?: number | undefined;
+}
+
 /** Yields the records in the order of their offsets. Throws if one of them is not in the log. */
 export async function* recordsAt(
   log: TopicLog,
   partition: number,
-  offsets: readonly number[],
-): AsyncGenerator<ReadRecord> {
+  places: readonly (Place | number)[],
+): AsyncGenerator<LogRecord> {
   chosenPartitions(log, [partition]);
-  const wanted = [...new Set(offsets)].sort((a, b) => b - a);
+  const epochs = new Map(places.map((one) => (typeof one === "number" ? [one, undefined] : [one.offset, one.leaderEpoch])));
+  const wanted = [...epochs.keys()].sort((a, b) => b - a);
   const missing = (): Error => {
     const place = `Partition ${partition} has no record at offset ${wanted.at(-1)}.`;
     return new ProblemError("missing", `${place} Retention or compaction may have removed it.`);
@@ -48,6 +56,10 @@ export async function* recordsAt(
       const { records, nextOffset } = answer.batches.take(wanted.at(-1)!, null)!;
       for (const record of records) {
         if (record.offset !== wanted.at(-1)) continue;
+        if ((epochs.get(record.offset) ?? record.leaderEpoch) !== record.leaderEpoch) {
+          const lost = `Partition ${partition} has lost the record that was listed at offset ${record.offset}`;
+          throw new ProblemError("missing", `${lost}, and another has taken its place. Search again.`);
+        }
         wanted.pop();
         yield withoutSecrets(record);
       }
@@ -56,9 +68,36 @@ export async function* recordsAt(
   }
 }
 
-export async function recordAt(log: TopicLog, partition: number, offset: number): Promise<ReadRecord> {
-  const [record] = await Array.fromAsync(recordsAt(log, partition, [offset]));
+export async function recordAt(log: TopicLog, place: Place & { partition: number }): Promise<LogRecord> {
+  const [record] = await Array.fromAsync(recordsAt(log, place.partition, [place]));
   return record!;
+}
+
+/**
+ * A few of the last records of a few partitions, newest first. It leaves out what cannot be read at present,
+ * and everything if the login may only write.
+ */
+export async function latestRecords(log: TopicLog): Promise<LogRecord[]> {
+  const all = chosenPartitions(log, undefined);
+  const records: LogRecord[] = [];
+  try {
+    const [starts, ends] = await Promise.all([log.offsets(all, "start", 500), log.offsets(all, "end", 500)]);
+    const asks = all.flatMap((partition) => {
+      const [start, end] = [starts.get(partition), ends.get(partition)];
+      if (typeof start !== "number" || typeof end !== "number" || start >= end) return [];
+      return { partition, offset: Math.max(start, end - 20), bytes: 256 * 1024 };
+    });
+    const some = asks.slice(0, 8);
+    const answers = await log.fetch(some);
+    for (const { partition, offset } of some) {
+      const answer = answers.get(partition)!;
+      while (answer.kind === "batches" && answer.batches.bytes > 0)
+        records.push(...answer.batches.take(offset, offset + 20)!.records);
+    }
+  } catch (error) {
+    if (!(error instanceof BrokerError)) throw error;
+  }
+  return records.reverse().sort((a, b) => b.timestamp - a.timestamp);
 }
 
 /** The topic's `max.message.bytes` decides. */
