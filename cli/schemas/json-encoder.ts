@@ -1,8 +1,7 @@
 // adapter: for `ottla produce --schema`: finds or registers a schema, and encodes JSON text with it.
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import type { WriterRequest } from "../../client/schemas/schema-source.ts";
-import { withIdPrefix } from "../../proto/schemas/framing.ts";
-import { dynamicFormats } from "../../registry/formats/dynamic-formats.ts";
+import { RecordEncoder } from "../../registry/tools/record-encoder.ts";
 import { UsageError } from "../usage-error.ts";
 import { readSchemaFile } from "./schema-file.ts";
 
@@ -17,8 +16,8 @@ export async function jsonEncoder(
   const schema = await registry.writer(await requestOf(subject, source));
   if (message !== undefined && schema.type !== "PROTOBUF")
     throw new UsageError(`--message is for Protobuf, but schema ${schema.id} is ${schema.type}`);
-  const dynamic = dynamicFormats[schema.type]!.open(schema);
-  return (json) => withIdPrefix(schema.id, dynamic.fromJson(json, message));
+  const encoder = new RecordEncoder(schema);
+  return (json) => encoder.encode(schema.id, json, message);
 }
 
 async function requestOf(subject: string, source: string): Promise<WriterRequest> {

@@ -21,7 +21,12 @@ export function writeCommand(to: Target, record: object): OttlaCommand {
 }
 
 /** For a record that has only a value, which is a JSON object, with a schema of the topic's own subject. */
-export function encodeCommand(to: Target, json: string, id: number, message: string | undefined): OttlaCommand {
+export function encodeCommand(
+  to: Target,
+  json: string,
+  id: number,
+  message: string | undefined,
+): OttlaCommand {
   const { flags = [], ...command } = produce(to, 3 * json.length);
   const schema = ["--schema", `${id}`, ...(message === undefined ? [] : ["--message", message])];
   const input = json.replace(/\s*[\r\n]\s*/g, " ").trim();

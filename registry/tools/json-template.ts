@@ -87,7 +87,8 @@ class Template {
       const members = [...node.properties].map(([name, one]) => [name, this.json(one, inside)] as const);
       return new Map(members.filter(([name, value]) => value !== null || node.required.has(name)));
     }
-    if (node.type === "integer" || node.type === "number") return new JsonNumber(`${node.limits.minimum ?? 0}`);
+    if (node.type === "integer" || node.type === "number")
+      return new JsonNumber(`${node.limits.minimum ?? 0}`);
     return { string: "", boolean: false, array: [], null: null }[node.type ?? "null"];
   }
 
@@ -96,7 +97,9 @@ class Template {
     if (type.typeName.startsWith("google.protobuf."))
       return { Timestamp: epoch, Duration: "0s" }[type.name] ?? null;
     if (!this.#enters(type, path)) return null;
-    const fields = type.fields.filter((field) => field.oneof === undefined || field.oneof.fields[0] === field);
+    const fields = type.fields.filter(
+      (field) => field.oneof === undefined || field.oneof.fields[0] === field,
+    );
     return new Map(fields.map((field) => [field.name, this.#field(field, [...path, type])]));
   }
 

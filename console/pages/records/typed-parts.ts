@@ -66,7 +66,8 @@ export function openPart(part: Part | null): Typed {
   const isBinary = part !== null && atob(part.base64).includes("\0");
   for (const form of ["null", "schema", "text", "escaped", "hex"] as const) {
     const text = form === "escaped" && isBinary ? null : textIn(form, part);
-    if (text !== null) return { form, text, opened: { part, text }, ...(form === "schema" && { schema: "own" }) };
+    if (text !== null)
+      return { form, text, opened: { part, text }, ...(form === "schema" && { schema: "own" }) };
   }
   throw new Error("hex shows any bytes");
 }
@@ -75,7 +76,11 @@ export function openRecord({ key, value, headers }: WholeRecord): TypedRecord {
   return {
     key: openPart(key),
     value: openPart(value),
-    headers: headers.map(({ key: name, value }, index) => ({ ...openPart(value), name, origin: { index, name } })),
+    headers: headers.map(({ key: name, value }, index) => ({
+      ...openPart(value),
+      name,
+      origin: { index, name },
+    })),
   };
 }
 
@@ -92,7 +97,9 @@ export function inForm(typed: Typed, form: Form, schema: SchemaChoice | undefine
 }
 
 function unescaped(text: string): string {
-  const quoted = text.replace(/\\[\s\S]|["\n\t]/g, (one) => (one.length > 1 ? one : JSON.stringify(one).slice(1, -1)));
+  const quoted = text.replace(/\\[\s\S]|["\n\t]/g, (one) =>
+    one.length > 1 ? one : JSON.stringify(one).slice(1, -1),
+  );
   return JSON.parse(`"${quoted}"`);
 }
 

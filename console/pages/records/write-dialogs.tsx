@@ -12,9 +12,8 @@ import { CopyButton, Field, Input } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { Loading } from "../ui/loaded.tsx";
 import { openRecord, requestOf, type Typed, type TypedRecord } from "./typed-parts.ts";
-import { bytesOf } from "./views.ts";
 import { RecordFields } from "./write-fields.tsx";
-import { usePreview } from "./write-preview.tsx";
+import { type Preview, usePreview } from "./write-preview.tsx";
 import "./write-dialogs.css";
 
 export interface Place {
@@ -39,21 +38,22 @@ function PartitionField(props: { value: string; onChange: (value: string) => voi
 }
 
 const useSchemas = (topic: string) =>
-  usePolled(["topic schemas", topic], () => api.records.schemas.$get({ query: { topic } }), { everyMs: false });
+  usePolled(["topic schemas", topic], () => api.records.schemas.$get({ query: { topic } }), {
+    everyMs: false,
+  });
 
 const emptyPart = (expected: Expectation | undefined, form: "null" | "text"): Typed =>
   expected?.kind === "schema" ? { form: "schema", text: "", schema: expected.choice } : { form, text: "" };
 
 /** `produce --schema` is easier to read and to reuse, but it cannot write every record. */
-function commandOf(to: Target, { key, value, headers }: TypedRecord, line: object): OttlaCommand {
-  const { schema } = value;
-  const isOwnSubject = typeof schema === "object" && schema.subject === `${to.topic}-value` && !schema.isInHeader;
-  const isAlone = key.form === "null" && headers.length === 0 && /^\s*\{/.test(value.text);
-  if (value.form !== "schema" || !isOwnSubject || !isAlone) return writeCommand(to, line);
-  const { value: text, valueEncoding } = line as { value: string; valueEncoding?: string };
-  const prefix = valueEncoding === undefined ? new TextEncoder().encode(text.slice(0, 5)) : bytesOf(text.slice(0, 8));
-  if (prefix.length < 5) return writeCommand(to, line);
-  return encodeCommand(to, value.text, new DataView(prefix.buffer).getInt32(1), schema.message);
+function commandOf(to: Target, { key, value, headers }: TypedRecord, preview: Preview): OttlaCommand | null {
+  const { form, text, schema } = value;
+  const { record, schemaId } = preview;
+  const isAlone = key.form === "null" && headers.length === 0 && /^\s*\{/.test(text);
+  const choice = form === "schema" && typeof schema === "object" ? schema : {};
+  if (isAlone && schemaId !== null && choice.subject === `${to.topic}-value` && !choice.isInHeader)
+    return encodeCommand(to, text, schemaId, choice.message);
+  return record && writeCommand(to, record);
 }
 
 export function WriteDialog({
@@ -68,10 +68,16 @@ export function WriteDialog({
   const { data: known, isFetchedAfterMount: isKnown } = useSchemas(topic);
   const [typed, setTyped] = useState<Partial<TypedRecord>>({});
   const [partition, setPartition] = useState("");
-  const record = { key: emptyPart(known?.key, "null"), value: emptyPart(known?.value, "text"), headers: [], ...typed };
+  const record = {
+    key: emptyPart(known?.key, "null"),
+    value: emptyPart(known?.value, "text"),
+    headers: [],
+    ...typed,
+  };
   const to = targetOf(topic, partition);
   const { line, ...schemas } = requestOf(record) ?? {};
-  const isWaiting = !isKnown || [record.key, record.value].some(({ form, text }) => form === "schema" && text === "");
+  const isWaiting =
+    !isKnown || [record.key, record.value].some(({ form, text }) => form === "schema" && text === "");
   const preview = usePreview(to && line && !isWaiting ? { to, record: line, ...schemas } : null);
   const run = async (): Promise<string> => {
     const report = await preview.write();
@@ -85,10 +91,13 @@ export function WriteDialog({
       isWide
       {...{ run, onClose }}
       isReady={preview.isReady}
-      command={to && preview.record && commandOf(to, record, preview.record)}
+      command={to && commandOf(to, record, preview)}
     >
       {isKnown ? (
-        <RecordFields {...{ topic, known, record }} onChange={(changes) => setTyped((all) => ({ ...all, ...changes }))}>
+        <RecordFields
+          {...{ topic, known, record }}
+          onChange={(changes) => setTyped((all) => ({ ...all, ...changes }))}
+        >
           <PartitionField value={partition} onChange={setPartition} />
         </RecordFields>
       ) : (
@@ -113,7 +122,10 @@ function TransactionNotice({ record: { transaction } }: { record: WholeRecord })
   if (transaction === undefined) return null;
   const isAborted = transaction === "aborted";
   return (
-    <Notice tone="warning" title={`This record's transaction ${isAborted ? "was aborted" : "is still open"}.`}>
+    <Notice
+      tone="warning"
+      title={`This record's transaction ${isAborted ? "was aborted" : "is still open"}.`}
+    >
       The copy is part of no transaction, so every consumer receives it
       {isAborted ? "." : ", whether that one commits or not."}
     </Notice>
@@ -130,7 +142,9 @@ export function EditDialog({ place, record: original, onClose }: ResendProps): R
   const shownPartition = partition ?? (isInPlace ? `${place.partition}` : "");
   const to = targetOf(topic, shownPartition);
   const { line: changes, ...schemas } = requestOf(record) ?? {};
-  const preview = usePreview(to && changes ? { ...sourceOf(place, original), to, changes, ...schemas } : null);
+  const preview = usePreview(
+    to && changes ? { ...sourceOf(place, original), to, changes, ...schemas } : null,
+  );
   return (
     <ActionDialog
       title="Edit and resend the record"
@@ -159,7 +173,12 @@ export function EditDialog({ place, record: original, onClose }: ResendProps): R
 }
 
 /** An `origin` of null proposes the record's own topic and partition. */
-export function CopyDialog({ place, record, origin, onClose }: ResendProps & { origin: Origin | null }): ReactNode {
+export function CopyDialog({
+  place,
+  record,
+  origin,
+  onClose,
+}: ResendProps & { origin: Origin | null }): ReactNode {
   const { commandLine } = useSession();
   const [topic, setTopic] = useState((origin ?? place).topic);
   const [partition, setPartition] = useState(`${(origin ?? place).partition ?? ""}`);

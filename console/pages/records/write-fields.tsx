@@ -7,7 +7,15 @@ import { usePolled } from "../api/polling.ts";
 import { Button, Field, Input, Select } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
-import { type Form, fieldsOf, forms, inForm, type Typed, type TypedHeader, type TypedRecord } from "./typed-parts.ts";
+import {
+  type Form,
+  fieldsOf,
+  forms,
+  inForm,
+  type Typed,
+  type TypedHeader,
+  type TypedRecord,
+} from "./typed-parts.ts";
 
 export interface KnownSchemas {
   readonly key: Expectation;
@@ -54,7 +62,10 @@ function TypedField({ label, value, onChange, rows = 1, schemas }: TypedProps): 
             placeholder={form === "null" ? "null" : "empty"}
             value={form === "null" ? "" : text}
             onChange={({ target }) =>
-              onChange({ ...(form === "null" ? inForm(value, "text", undefined) : value), text: target.value })
+              onChange({
+                ...(form === "null" ? inForm(value, "text", undefined) : value),
+                text: target.value,
+              })
             }
           />
         </Field>
@@ -96,7 +107,10 @@ function SchemaFields(props: Required<Omit<TypedProps, "rows">> & { choice: Sche
   return (
     <>
       <div className="record-schema">
-        <Field label={`${label} subject`} hint={data && `${typeNames[data.type]}${isInHeader ? ", named in a header" : ""}`}>
+        <Field
+          label={`${label} subject`}
+          hint={data && `${typeNames[data.type]}${isInHeader ? ", named in a header" : ""}`}
+        >
           <Select<string>
             options={{ ...unnamed, ...subjects }}
             value={choice.subject ?? ""}
@@ -105,7 +119,7 @@ function SchemaFields(props: Required<Omit<TypedProps, "rows">> & { choice: Sche
         </Field>
         {data && data.versions.length > 0 && (
           <Field label={`${label} version`}>
-            <Select
+            <Select<string>
               options={optionsOf(data.versions)}
               value={`${data.version}`}
               onChange={(version) => choose({ ...choice, version: Number(version) })}
@@ -165,7 +179,11 @@ export function RecordFields({ topic, known, record, onChange, children }: Recor
           <div key={at} className="record-input record-input-header">
             <Field label={`Header ${at + 1} name`}>
               {/* An input drops line breaks. */}
-              <Input value={header.name} readOnly={/[\r\n]/.test(header.name)} onChange={(name) => change({ name })} />
+              <Input
+                value={header.name}
+                readOnly={/[\r\n]/.test(header.name)}
+                onChange={(name) => change({ name })}
+              />
             </Field>
             <TypedField label={`Header ${at + 1} value`} value={header} onChange={change} />
             <Button

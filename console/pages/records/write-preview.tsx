@@ -12,14 +12,17 @@ import { Text } from "../ui/text.tsx";
 interface Answer {
   readonly asked: string;
   readonly record?: object | null;
+  readonly schemaId?: number | null;
   readonly doubts?: readonly string[];
   readonly problem?: Problem;
 }
 
-interface Preview {
+export interface Preview {
   readonly isReady: boolean;
   /** The record's line, once it is known. */
   readonly record: object | null;
+  /** That of the value. */
+  readonly schemaId: number | null;
   readonly notices: ReactNode;
   /** Resolves with a sentence that reports it. */
   write(): Promise<string>;
@@ -40,7 +43,10 @@ export function usePreview(request: WriteRequest | CopyRequest | null): Preview 
     const options = { init: { signal: stop.signal } };
     const { write, copy } = api.read.records;
     const ask = async (): Promise<void> => {
-      const call = "record" in request ? write.$post({ json: request }, options) : copy.$post({ json: request }, options);
+      const call =
+        "record" in request
+          ? write.$post({ json: request }, options)
+          : copy.$post({ json: request }, options);
       const result = await json(call).catch((error) => ({ problem: asProblem(error) }));
       if (!stop.signal.aborted) setAnswer({ asked, ...result });
     };
@@ -56,7 +62,8 @@ export function usePreview(request: WriteRequest | CopyRequest | null): Preview 
   const again = (): void => setAttempt(attempt + 1);
   const write = async (): Promise<string> => {
     const given = { ...request!, isConfirmed };
-    const call = "record" in given ? api.records.write.$post({ json: given }) : api.records.copy.$post({ json: given });
+    const call =
+      "record" in given ? api.records.write.$post({ json: given }) : api.records.copy.$post({ json: given });
     const { topic, partition, offset } = await json(call).catch((error) => {
       // The topic may have got a schema since the preview.
       if (asProblem(error).kind === "conflict") again();
@@ -85,5 +92,6 @@ export function usePreview(request: WriteRequest | CopyRequest | null): Preview 
     </>
   );
   const record = (request !== null && answer?.record) || null;
-  return { isReady: isCurrent && (doubts === "" || isConfirmed), record, notices, write };
+  const schemaId = (record && answer?.schemaId) ?? null;
+  return { isReady: isCurrent && (doubts === "" || isConfirmed), record, schemaId, notices, write };
 }

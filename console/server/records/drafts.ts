@@ -59,7 +59,10 @@ export function changed(original: RecordContent, changes: Record<string, unknown
   );
   if (headers.some(({ keyBytes }) => keyBytes !== undefined)) {
     const remedy = "Rename or remove it with Edit and resend.";
-    throw new ProblemError("conflict", `A header's name is not UTF-8, so a copy would not be exact. ${remedy}`);
+    throw new ProblemError(
+      "conflict",
+      `A header's name is not UTF-8, so a copy would not be exact. ${remedy}`,
+    );
   }
   const partOf = (part: PartName): Uint8Array | null => (part in changes ? typed : original)[part];
   return { key: partOf("key"), value: partOf("value"), headers };

@@ -68,7 +68,9 @@ export class Readings {
       const timer = setTimeout(leave, unreadMsMax);
       await new Promise<void>((resolve) => {
         wake = resolve;
-        writer.write(Buffer.from(`${typeof line === "string" ? line : JSON.stringify(line)}\n`)).then(resolve, leave);
+        writer
+          .write(Buffer.from(`${typeof line === "string" ? line : JSON.stringify(line)}\n`))
+          .then(resolve, leave);
       });
       clearTimeout(timer);
       signal.throwIfAborted();

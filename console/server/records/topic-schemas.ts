@@ -75,7 +75,10 @@ export class TopicSchemas {
   async chosen({ subject, version, id, guid }: SchemaChoice): Promise<OpenedSchema> {
     const isValid = [subject, id, guid].filter((one) => one !== undefined).length === 1;
     if (!isValid || (version !== undefined && subject === undefined))
-      throw new ProblemError("invalid", "A schema is chosen by a subject and version, by an id, or by a guid.");
+      throw new ProblemError(
+        "invalid",
+        "A schema is chosen by a subject and version, by an id, or by a guid.",
+      );
     if (subject === undefined) return writable(await this.named((id ?? guid)!), (id ?? guid)!);
     const stored = await this.client.version(subject, version);
     return writable({ key: stored.id, stored, text: await this.client.withImports(stored) }, stored.id);
@@ -131,7 +134,11 @@ export class TopicSchemas {
     );
   }
 
-  async #choice(part: PartName, filled: RecordContent[], framed: RecordContent[]): Promise<SchemaChoice | null> {
+  async #choice(
+    part: PartName,
+    filled: RecordContent[],
+    framed: RecordContent[],
+  ): Promise<SchemaChoice | null> {
     const subjects = await (this.#subjects ??= this.client.subjects({ subjectPrefix: `${this.#topic}-` }));
     const own = `${this.#topic}-${part}`;
     const seen = await this.#seen(part, filled, framed);
@@ -190,7 +197,8 @@ export class TopicSchemas {
     for (const subject of subjects.filter((one) => !/-(key|value)$/.test(one)).slice(0, 10)) {
       const schema = await this.client.withImports(await this.client.version(subject));
       const name = nameIn(subject);
-      if (namesOf(schema).includes(name)) return { subject, ...(schema.type === "PROTOBUF" && { message: name }) };
+      if (namesOf(schema).includes(name))
+        return { subject, ...(schema.type === "PROTOBUF" && { message: name }) };
     }
     return null;
   }

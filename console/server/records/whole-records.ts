@@ -33,7 +33,9 @@ export async function* recordsAt(
   places: readonly (Place | number)[],
 ): AsyncGenerator<LogRecord> {
   chosenPartitions(log, [partition]);
-  const epochs = new Map(places.map((one) => (typeof one === "number" ? [one, undefined] : [one.offset, one.leaderEpoch])));
+  const epochs = new Map(
+    places.map((one) => (typeof one === "number" ? [one, undefined] : [one.offset, one.leaderEpoch])),
+  );
   const wanted = [...epochs.keys()].sort((a, b) => b - a);
   const missing = (): Error => {
     const place = `Partition ${partition} has no record at offset ${wanted.at(-1)}.`;
@@ -83,7 +85,8 @@ export async function latestRecords(log: TopicLog): Promise<LogRecord[]> {
   try {
     const [starts, ends] = await Promise.all([log.offsets(all, "start", 500), log.offsets(all, "end", 500)]);
     const asks = all.flatMap((partition) => {
-      const [start, end] = [starts.get(partition), ends.get(partition)];
+      const start = starts.get(partition);
+      const end = ends.get(partition);
       if (typeof start !== "number" || typeof end !== "number" || start >= end) return [];
       return { partition, offset: Math.max(start, end - 20), bytes: 256 * 1024 };
     });

@@ -2,6 +2,7 @@
 import { Hono } from "hono";
 import { contentLine } from "../../../base/formats/record-line.ts";
 import { RegistryError } from "../../../client/core.ts";
+import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import { jsonTemplate } from "../../../registry/tools/json-template.ts";
 import { RecordEncoder } from "../../../registry/tools/record-encoder.ts";
 import type { ConsoleContext } from "../context.ts";
@@ -49,7 +50,9 @@ export function writeRoutes(context: ConsoleContext) {
     work: (schemas: TopicSchemas, signal: AbortSignal) => Promise<T>,
   ): Promise<T> =>
     readings.run(wholeRecords, request, (signal) =>
-      work(new TopicSchemas(context, name, () => readings.open({ topic: name }, signal)), signal).catch(explain),
+      work(new TopicSchemas(context, name, () => readings.open({ topic: name }, signal)), signal).catch(
+        explain,
+      ),
     );
   const draft = async (given: WriteRequest | CopyRequest, schemas: TopicSchemas, signal: AbortSignal) => {
     if ("record" in given) return await draftOf(contentOf(given.record), given, schemas, null);
@@ -59,8 +62,10 @@ export function writeRoutes(context: ConsoleContext) {
   const preview = (given: WriteRequest | CopyRequest, request: Request) =>
     withSchemas(given.to.topic, request, async (...access) => {
       const { record, doubts } = await draft(given, ...access);
+      const named = schemaKeyOf(record.value, "value", record.headers);
+      const schemaId = typeof named === "number" ? named : null;
       const isCopy = !("record" in given) && given.changes === undefined;
-      return { record: isCopy ? null : contentLine(record), doubts };
+      return { record: isCopy ? null : contentLine(record), schemaId, doubts };
     });
   const write = (given: WriteRequest | CopyRequest, request: Request) =>
     withSchemas(given.to.topic, request, async (schemas, signal) => {
@@ -91,12 +96,22 @@ export function writeRoutes(context: ConsoleContext) {
     })
     .post("/read/records/template", body({ topic, schema: choiceShape }), async (c) => {
       const given = c.req.valid("json");
-      return c.json(await withSchemas(given.topic, c.req.raw, (schemas) => templateOf(given.schema, schemas)));
+      return c.json(
+        await withSchemas(given.topic, c.req.raw, (schemas) => templateOf(given.schema, schemas)),
+      );
     })
-    .post("/read/records/write", body(writeFields), async (c) => c.json(await preview(c.req.valid("json"), c.req.raw)))
-    .post("/read/records/copy", body(copyFields), async (c) => c.json(await preview(c.req.valid("json"), c.req.raw)))
-    .post("/records/write", body(writeFields), async (c) => c.json(await write(c.req.valid("json"), c.req.raw)))
-    .post("/records/copy", body(copyFields), async (c) => c.json(await write(c.req.valid("json"), c.req.raw)));
+    .post("/read/records/write", body(writeFields), async (c) =>
+      c.json(await preview(c.req.valid("json"), c.req.raw)),
+    )
+    .post("/read/records/copy", body(copyFields), async (c) =>
+      c.json(await preview(c.req.valid("json"), c.req.raw)),
+    )
+    .post("/records/write", body(writeFields), async (c) =>
+      c.json(await write(c.req.valid("json"), c.req.raw)),
+    )
+    .post("/records/copy", body(copyFields), async (c) =>
+      c.json(await write(c.req.valid("json"), c.req.raw)),
+    );
 }
 
 function confirmed({ record, doubts }: Draft, isConfirmed = false): Draft["record"] {

@@ -1,0 +1,226 @@
+// test: writing to topics with schemas, editing a record, and decoded downloads.
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { RegistryClient } from "../../client/shells.ts";
+import { inForm, openRecord, requestOf, type TypedRecord } from "../../console/pages/records/typed-parts.ts";
+import { downloadLine } from "../../console/server/records/download.ts";
+import type { WriteRequest } from "../../console/server/records/write-routes.ts";
+import { RecordCursor } from "../../proto/batch/record-cursor.ts";
+import { idBytes } from "../../proto/schemas/framing.ts";
+import type { SchemaType } from "../../proto/schemas/types.ts";
+import { Cluster } from "../../testing/index.ts";
+import { registryRelay } from "../schemas/connect-fixture.ts";
+import { type TestConsole, testConsole } from "./api-client.ts";
+import { searchPage } from "./records-fixture.ts";
+
+let cluster: Cluster;
+let web: TestConsole;
+let registry: RegistryClient;
+beforeAll(async () => {
+  cluster = await Cluster.start({ brokers: 1 });
+  web = await testConsole({ connection: cluster.connection });
+  registry = new RegistryClient(realClientEnv(), cluster.connection);
+});
+afterAll(async () => {
+  registry.close();
+  await web[Symbol.asyncDispose]();
+  await cluster.stop();
+});
+
+const slow = { timeout: 60_000 };
+const invoice = '{"type":"record","name":"shop.Invoice","fields":[{"name":"number","type":"long"}]}';
+const parcels =
+  'syntax = "proto3"; package p; message A { int32 a = 1; } message B { int32 n = 1; string s = 2; }';
+const hex = (digits: string): Buffer => Buffer.from(digits.replaceAll(" ", ""), "hex");
+const framed = (id: number, digits: string): Buffer => Buffer.concat([idBytes(id), hex(digits)]);
+const binary = (bytes: Buffer) => ({ value: bytes.toString("base64"), valueEncoding: "base64" });
+const register = async (subject: string, type: SchemaType, text: string): Promise<number> =>
+  (await registry.register(subject, { type, text })).id;
+
+async function filled(topic: string, ...records: Partial<RecordContent>[]): Promise<void> {
+  await cluster.createTopic(topic, { partitions: 1 });
+  await using producer = cluster.producer();
+  for (const record of records) await producer.send({ topic, value: null, ...record });
+}
+
+/** "written", or the message of the refusal. */
+async function outcomeOf(call: Promise<Pick<Response, "ok" | "text">>): Promise<string> {
+  const response = await call;
+  const { message = "written" } = JSON.parse(await response.text());
+  return message;
+}
+
+const write = (topic: string, given: Omit<WriteRequest, "to">, { api } = web): Promise<string> =>
+  outcomeOf(api.records.write.$post({ json: { to: { topic }, ...given } }));
+
+async function newest(topic: string) {
+  const { rows, cursor } = await searchPage(web, { topic, matchesMax: 1 });
+  const place = { topic, topicId: cursor.topicId, partition: 0, offset: rows[0]!.offset };
+  const query = { ...place, partition: "0", offset: `${place.offset}` };
+  const file = await web.api.read.records.download.$post({
+    json: { topic, topicId: place.topicId, places: [{ partition: 0, offset: place.offset }] },
+  });
+  const whole = await (await web.api.records.one.$get({ query })).json();
+  return { place, whole, content: contentOfLine(JSON.parse(await file.text())) };
+}
+
+/** Edits the newest record as the dialog does. */
+async function resend(topic: string, edit: (opened: TypedRecord) => Partial<TypedRecord>): Promise<string> {
+  const { place, whole } = await newest(topic);
+  const opened = openRecord(whole);
+  const { line: changes, ...schemas } = requestOf({ ...opened, ...edit(opened) })!;
+  return await outcomeOf(
+    web.api.records.copy.$post({ json: { ...place, to: { topic }, changes, ...schemas } }),
+  );
+}
+
+const replacing =
+  (from: string, to: string) =>
+  ({ value }: TypedRecord) => ({
+    value: { ...value, text: value.text.replace(from, to) },
+  });
+
+const schemasOf = async (topic: string) =>
+  await (await web.api.records.schemas.$get({ query: { topic } })).json();
+
+test("encodes with the topic's schema, and writes other bytes only when confirmed", slow, async () => {
+  await Promise.all([filled("invoices"), filled("loose", { value: Buffer.from("plain") })]);
+  const id = await register("invoices-value", "AVRO", invoice);
+  const valueSchema = { subject: "invoices-value" };
+  expect(await schemasOf("invoices")).toMatchObject({
+    key: { kind: "plain" },
+    value: { choice: valueSchema },
+  });
+  const record = { key: "k", value: '{"number":2}' };
+  expect(await write("invoices", { record })).toMatch(
+    /have a schema \(invoices-value\), but this value is not/,
+  );
+  expect(await write("invoices", { record: binary(framed(id, "0202")) })).toMatch(/does not fit schema/);
+  expect(await write("invoices", { record: binary(framed(999, "02")) })).toMatch(/names schema 999/);
+  expect(await write("invoices", { record: { value: '{"number":"x"}' }, valueSchema })).toMatch(
+    /fit.*number/,
+  );
+  const { place } = await newest("loose");
+  const copy = (isConfirmed: boolean) =>
+    outcomeOf(web.api.records.copy.$post({ json: { ...place, to: { topic: "invoices" }, isConfirmed } }));
+  expect(await copy(false)).toMatch(/have a schema/);
+  expect((await searchPage(web, { topic: "invoices" })).rows).toEqual([]);
+  expect(await write("invoices", { record, valueSchema })).toBe("written");
+  expect((await newest("invoices")).content).toMatchObject({
+    key: Buffer.from("k"),
+    value: framed(id, "04"),
+  });
+  expect(await write("invoices", { record: binary(framed(id, "02")) })).toBe("written");
+  expect(await write("invoices", { record: { key: "k", value: null } })).toBe("written");
+  expect(await copy(true)).toBe("written");
+  const keyId = await register("invoices-key", "AVRO", '"string"');
+  expect(await write("invoices", { record, valueSchema })).toMatch(/The keys of invoices have a schema/);
+  const keySchema = { subject: "invoices-key", version: 1 };
+  expect(await write("invoices", { record: { ...record, key: '"k"' }, keySchema, valueSchema })).toBe(
+    "written",
+  );
+  expect((await newest("invoices")).content.key).toEqual(framed(keyId, "02 6b"));
+});
+
+test(
+  "finds schemas by record names and in headers, and mistakes no other topic's or a number",
+  slow,
+  async () => {
+    const id = await register("shop.Invoice", "AVRO", invoice);
+    const protoId = await register("parcels-p.B", "PROTOBUF", parcels);
+    const guid = (await registry.schema(protoId))!.guid!;
+    const header = { key: "__value_schema_id", value: Buffer.concat([idBytes(guid), hex("02 02")]) };
+    await register("counts-eu-value", "AVRO", invoice);
+    await register("counts-v2", "AVRO", invoice);
+    await filled("named", { value: framed(id, "02") }, { value: Buffer.from("a mistake") });
+    await filled("parcels");
+    await filled("apart", { value: hex("08 01"), headers: [header] });
+    await filled("counts", { value: framed(id, "808001") }, { value: hex("00000000 00000001") });
+    const record = { value: '{"n":7}' };
+    for (const topic of ["named", "parcels", "apart"])
+      expect(await write(topic, { record })).toMatch(/have a schema/);
+    expect(await write("counts", { record })).toBe("written");
+    expect((await schemasOf("parcels")).value).toMatchObject({
+      choice: { subject: "parcels-p.B", message: "p.B" },
+    });
+    const valueSchema = { guid, message: "p.B", isInHeader: true };
+    expect((await schemasOf("apart")).value).toEqual({ kind: "schema", choice: valueSchema });
+    expect(await write("apart", { record, valueSchema })).toBe("written");
+    expect((await newest("apart")).content).toEqual({ key: null, value: hex("08 07"), headers: [header] });
+    expect(await resend("apart", replacing("7", "8"))).toBe("written");
+    expect((await newest("apart")).content).toEqual({ key: null, value: hex("08 08"), headers: [header] });
+    expect(await resend("apart", () => ({ headers: [] }))).toMatch(/is not encoded/);
+  },
+);
+
+test("does not guess while the registry is away", slow, async () => {
+  const id = await register("away-value", "AVRO", invoice);
+  await Promise.all([filled("away"), filled("texts", { value: Buffer.from("plain") })]);
+  await using relay = await registryRelay(cluster.schemaRegistry);
+  relay.state = "failing";
+  await using cut = await testConsole({ connection: { ...cluster.connection, schemaRegistry: relay.url } });
+  const record = { value: '{"number":2}' };
+  expect(await write("away", { record }, cut)).toMatch(/The registry cannot say/);
+  expect(await write("away", { record, valueSchema: { subject: "away-value" } }, cut)).toMatch(/503/);
+  expect(await write("away", { record: binary(framed(id, "02")) }, cut)).toBe("written");
+  expect(await write("away", { record }, cut)).toMatch(/The registry cannot say/);
+  expect(await write("texts", { record }, cut)).toBe("written");
+  const { topicId } = (await newest("away")).place;
+  const json = { topic: "away", topicId, places: [{ partition: 0, offset: 0 }], isDecoded: true };
+  expect((await cut.api.read.records.download.$post({ json })).status).toBe(503);
+});
+
+test("an edit changes only what was edited, or is refused", slow, async () => {
+  const headers = [
+    { key: "a\nb", value: null },
+    { key: "\uFFFD", value: Buffer.alloc(0) },
+    { key: "\uFFFD", value: hex("ff00") },
+  ];
+  const text = '\uFEFFone\r\ntwo\n\r"\\r\t';
+  await filled("edits", { key: Buffer.alloc(0), value: Buffer.from(text), headers });
+  expect(await resend("edits", replacing("two", "2"))).toBe("written");
+  const value = Buffer.from(text.replace("two", "2"));
+  expect((await newest("edits")).content).toEqual({ key: Buffer.alloc(0), value, headers });
+  const opened = openRecord((await newest("edits")).whole);
+  expect(opened.value.text).not.toContain("\r");
+  expect(requestOf({ ...opened, value: inForm(opened.value, "hex", undefined) })).toEqual({
+    line: { headers: [0, 1, 2] },
+  });
+  const id = await register("wires-value", "PROTOBUF", parcels);
+  await filled("wires", { value: framed(id, "0202 120161 0801") });
+  expect(await resend("wires", replacing('"a"', '"b"'))).toBe("written");
+  expect((await newest("wires")).content.value).toEqual(framed(id, "0202 0801 120162"));
+  const withUnknownField = framed(id, "0202 0801 1805");
+  expect(await write("wires", { record: binary(withUnknownField) })).toBe("written");
+  expect(await resend("wires", replacing("1", "2"))).toMatch(/does not show all that is stored/);
+  expect(await resend("wires", ({ key }) => ({ key: inForm(key, "text", undefined) }))).toBe("written");
+  expect((await newest("wires")).content).toMatchObject({ key: Buffer.alloc(0), value: withUnknownField });
+});
+
+test("a download says what it has not decoded, and what cannot be written back", slow, async () => {
+  await filled("mixed", { key: hex("0020000000000001"), value: framed(999, "02") });
+  const { topicId } = (await newest("mixed")).place;
+  const file = await web.api.read.records.download.$post({
+    json: {
+      topic: "mixed",
+      topicId,
+      places: [{ partition: 0, offset: 0 }],
+      isDecoded: true,
+      keyDecoder: "int64",
+    },
+  });
+  const line = await file.text();
+  expect(line).toContain('"decodedKey":9007199254740993,"valueProblem":"the registry has no schema 999"');
+  expect(contentOfLine(JSON.parse(line)).value).toEqual(framed(999, "02"));
+  // No key, no value, and a header whose name is the byte ff.
+  const stored = hex("12 00 00 00 01 01 02 02 ff 01");
+  const cursor = new RecordCursor(stored, 0, stored.length);
+  cursor.next();
+  const record = { offset: 0, timestamp: 0, key: null, value: null, headers: cursor.headers() };
+  const odd = JSON.parse(await downloadLine("t", 0, record, null));
+  expect(odd.headers).toEqual([{ key: "/w==", keyEncoding: "base64", value: null }]);
+  expect(() => contentOfLine(odd)).toThrow(/not UTF-8/);
+  const aborted = await downloadLine("t", 0, { ...record, headers: [], transaction: "aborted" }, null);
+  expect(() => contentOfLine(JSON.parse(aborted))).toThrow(/was not committed/);
+});
