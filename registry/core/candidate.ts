@@ -9,10 +9,10 @@ import { flag } from "./routes.ts";
 import type { Scene } from "./scene.ts";
 import { isSameContent, isSameReferences } from "./schema-content.ts";
 import type { Bodies, JobResult, KeyKind, Steps } from "./schema-jobs.ts";
-import { sketchOf } from "./sketch.ts";
 import {
   effectiveConfig,
   effectiveMode,
+  idKey,
   type SchemaContent,
   type StoredSchema,
   type Version,
@@ -118,8 +118,8 @@ export class Candidate {
     const newest = yield* this.#search(alike.reverse(), "lookup");
     if (newest === undefined) return undefined;
     // Another registry may have kept several equivalent versions apart.
-    const { schema: found } = newest;
-    const similar = new Set(this.#scene.state.sketches.get(sketchOf(found, found.context)));
+    const { ids, sketches } = this.#scene.state;
+    const similar = new Set(sketches.get(ids.get(idKey(newest.schema.context, newest.schema.id))!.sketch));
     const rivals = alike.filter(({ schema }) => similar.has(schema));
     return rivals.length < 2 ? newest : ((yield* this.#search(rivals, "id")) ?? newest);
   }

@@ -190,10 +190,15 @@ function setVersion(
   }
   draft.leftovers.set(place, undefined);
   const schema = holder?.schema ?? { ...content, context, id, guid: guidOf(content, md5) };
-  for (const [index, key] of holder === undefined ? indexesOf(draft, schema) : []) {
+  const sketch = holder?.sketch ?? sketchOf(content, context);
+  for (const [index, key] of holder === undefined ? indexesOf(draft, schema.guid, sketch) : []) {
     index.set(key, added(draft, index.get(key), schema));
   }
-  draft.ids.set(idKey(context, id), { schema, uses: added(draft, holder?.uses, { subject, version }) });
+  draft.ids.set(idKey(context, id), {
+    schema,
+    sketch,
+    uses: added(draft, holder?.uses, { subject, version }),
+  });
   const versions = draft.subjects.get(subject) ?? [];
   const entry = { subject, version, schema, isDeleted: value.deleted === true, keys };
   draft.subjects.set(subject, added(draft, versions, entry, positionOf(versions, version)));
@@ -205,22 +210,26 @@ function remove(draft: Draft, { subject, version, schema }: Version): void {
   const versions = draft.subjects.get(subject)!;
   draft.subjects.set(subject, without(draft, versions, positionOf(versions, version)));
   const key = idKey(schema.context, schema.id);
-  const before = draft.ids.get(key)!.uses;
+  const { sketch, uses: before } = draft.ids.get(key)!;
   const at = before.findLastIndex((use) => use.version === version && use.subject === subject);
   const uses = without(draft, before, at);
-  draft.ids.set(key, uses && { schema, uses });
+  draft.ids.set(key, uses && { schema, sketch, uses });
   if (uses !== undefined) return;
-  for (const [index, own] of indexesOf(draft, schema)) {
+  for (const [index, own] of indexesOf(draft, schema.guid, sketch)) {
     const same = index.get(own)!;
     index.set(own, without(draft, same, same.lastIndexOf(schema)));
   }
 }
 
 /** The indexes that list a schema, each with its key. */
-function indexesOf(draft: Draft, schema: StoredSchema): [DraftMap<readonly StoredSchema[]>, string][] {
+function indexesOf(
+  draft: Draft,
+  guid: string,
+  sketch: string,
+): [DraftMap<readonly StoredSchema[]>, string][] {
   return [
-    [draft.guids, schema.guid],
-    [draft.sketches, sketchOf(schema, schema.context)],
+    [draft.guids, guid],
+    [draft.sketches, sketch],
   ];
 }
 

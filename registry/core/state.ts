@@ -52,6 +52,8 @@ export interface Leftover {
 
 export interface IdEntry {
   readonly schema: StoredSchema;
+  /** Its key in `sketches`. One record can remove all schemas, which must not read all their texts again. */
+  readonly sketch: string;
   /** Never empty. Includes soft-deleted versions. */
   readonly uses: readonly { readonly subject: string; readonly version: number }[];
 }
