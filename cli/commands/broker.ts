@@ -4,8 +4,13 @@ import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
 import type { Admin } from "../../client/index.ts";
-import { type BalancePlan, planBalance } from "../../client/operations/balance/plan.ts";
-import { type ClusterPicture, pictureOf } from "../../client/operations/balance/reassignment.ts";
+import type { BalancePlan } from "../../client/operations/balance/plan.ts";
+import { drainRefusal, nodeOf, planDrain, rackWarning } from "../../client/operations/balance/planning.ts";
+import {
+  type ClusterPicture,
+  pictureOf,
+  registryWarning,
+} from "../../client/operations/balance/reassignment.ts";
 import { warn } from "../access/acl-changes.ts";
 import { portsOf } from "../launch/ports.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
@@ -46,12 +51,11 @@ function moreIds(text: string, before: readonly number[] = []): number[] {
 async function drain(ids: readonly number[], options: DrainOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
     const picture = await pictureOf(admin);
-    const plan = emptied(picture, ids);
-    if (await areLastWithRegistry(admin, picture, ids)) {
-      const remedy =
-        "set ottla.schemas.listener on brokers that stay, and restart those, before you stop these";
-      warn(`no other running broker serves the schema registry; ${remedy}`);
-    }
+    const refusal = drainRefusal(picture, ids);
+    if (refusal !== null) throw new ClusterFailure(refusal);
+    const plan = planDrain(picture, ids);
+    for (const warning of [await registryWarning(admin, picture, ids), rackWarning(picture, plan)])
+      if (warning !== null) warn(warning);
     if (options.dryRun && options.json) return printJson(plan);
     if (!options.json) showPlan(plan);
     if (options.dryRun) return;
@@ -63,67 +67,14 @@ async function drain(ids: readonly number[], options: DrainOptions): Promise<voi
   });
 }
 
-/** New brokers do not inherit the registry, so replacing all brokers would end it. False if in doubt. */
-async function areLastWithRegistry(
-  admin: Admin,
-  { brokers }: ClusterPicture,
-  ids: readonly number[],
-): Promise<boolean> {
-  const serves = async (id: number): Promise<boolean> => {
-    const [own] = await admin.describeConfigs([{ type: "broker", id }]);
-    return own!.configs.some(({ name, value }) => name === "ottla.schemas.listener" && Boolean(value));
-  };
-  // An extra broker inherits the setting, but only the first of its node listens.
-  const firsts = brokers.filter(({ id, parentId }) => (parentId ?? id) === id).map(({ id }) => id);
-  const anyServes = async (some: number[]): Promise<boolean> =>
-    (await Promise.all(some.map(serves))).includes(true);
-  try {
-    const leaving = firsts.filter((id) => ids.includes(id));
-    return (await anyServes(leaving)) && !(await anyServes(firsts.filter((id) => !ids.includes(id))));
-  } catch {
-    return false;
-  }
-}
-
 /** A node stops as a whole, so it must not be stopped for good while another of its brokers has replicas. */
-function nextStep(
-  { brokers, away, awayParents }: ClusterPicture,
-  ids: readonly number[],
-  id: number,
-): string {
-  const all = [...brokers, ...away.map((one) => ({ id: one, parentId: awayParents.get(one) }))];
-  const node = all.find((one) => one.id === id)?.parentId ?? id;
-  const ofNode = all.filter((one) => (one.parentId ?? one.id) === node).map((one) => one.id);
+function nextStep(picture: ClusterPicture, ids: readonly number[], id: number): string {
+  const { node, brokers: ofNode } = nodeOf(picture, id);
   const remove = `then run: ${ottlaCommand(`broker remove ${id}`)}`;
   if (ofNode.every((one) => ids.includes(one))) return `stop it, ${remove}`;
   if (node !== id) return `lower ottla.brokers.per.node and restart node ${node}, ${remove}`;
   const drainAll = ottlaCommand(`broker drain ${ofNode.join(" ")}`);
   return `its node has more brokers, so before you remove the node, run: ${drainAll}`;
-}
-
-function emptied(
-  { brokers, partitions, away, awayParents }: ClusterPicture,
-  ids: readonly number[],
-): BalancePlan {
-  const unknown = ids.find((id) => !brokers.some((one) => one.id === id) && !away.includes(id));
-  if (unknown !== undefined) {
-    const known = brokers.map((one) => one.id).join(", ");
-    throw new ClusterFailure(
-      `there is no broker ${unknown}, and no replica is assigned to it; the brokers are ${known}`,
-    );
-  }
-  const standing = (one: number): "takes" | "gives" => (ids.includes(one) ? "gives" : "takes");
-  return planBalance({
-    brokers: [
-      ...brokers.map((one) => ({ ...one, standing: standing(one.id) })),
-      // Other brokers that are down keep their replicas and get none.
-      ...away
-        .filter((one) => !ids.includes(one))
-        .map((one) => ({ id: one, rack: null, parentId: awayParents.get(one), standing: "keeps" as const })),
-    ],
-    partitions,
-    onlyEmpty: true,
-  });
 }
 
 /** Fails if a broker still holds replicas: stuck ones, or those of topics that were created meanwhile. */

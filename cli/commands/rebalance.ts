@@ -5,8 +5,10 @@ import type { Command } from "commander";
 import { readTextFile } from "../../base/formats/read-input.ts";
 import type { Admin } from "../../client/index.ts";
 import { type BalancePlan, planBalance } from "../../client/operations/balance/plan.ts";
+import { planRebalance } from "../../client/operations/balance/planning.ts";
 import {
   type ClusterPicture,
+  cancelMoves,
   carryOut,
   type Progress,
   pictureOf,
@@ -75,14 +77,15 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
   });
 }
 
-function evened({ brokers, partitions, away }: ClusterPicture): BalancePlan {
+function evened(picture: ClusterPicture): BalancePlan {
+  const { away } = picture;
   if (away.length > 0) {
     throw new ClusterFailure(
       `broker ${away.join(", ")} is down and holds replicas; restart it first, or move its replicas ` +
         `to other brokers with: ${ottlaCommand(`broker drain ${away[0]}`)}`,
     );
   }
-  return planBalance({ brokers: brokers.map((one) => ({ ...one, standing: "takes" })), partitions });
+  return planRebalance(picture);
 }
 
 async function planFrom(file: string, { brokers, partitions }: ClusterPicture): Promise<BalancePlan> {
@@ -115,21 +118,9 @@ async function planFrom(file: string, { brokers, partitions }: ClusterPicture): 
 }
 
 async function cancel(admin: Admin, { json }: ConnectionFlags): Promise<void> {
-  const moving = await admin.listPartitionReassignments();
-  const asked = moving.map(({ topic, partition }) => ({ topic, partition, replicas: null }));
-  const outcomes = asked.length === 0 ? [] : await admin.alterPartitionReassignments(asked);
-  const refused = outcomes.filter(
-    // These errors mean that the move has finished or that the topic was deleted.
-    ({ error }) =>
-      error !== null &&
-      !["NO_REASSIGNMENT_IN_PROGRESS", "UNKNOWN_TOPIC_OR_PARTITION"].includes(error.errorName),
-  );
-  const { brokers } = await admin.describeCluster();
-  const topics = (await admin.listTopics({ internal: true })).map(({ name }) => name);
-  await unthrottle(admin, { brokers: brokers.map(({ id }) => id), topics });
-  const cancelled = outcomes.filter(({ error }) => error === null);
+  const { cancelled, refused } = await cancelMoves(admin);
   if (json) printJson({ cancelled: cancelled.map(({ topic, partition }) => ({ topic, partition })) });
-  else if (moving.length === 0) print("no reassignment is in progress");
+  else if (cancelled.length + refused.length === 0) print("no reassignment is in progress");
   else print(`${cancelled.length} reassignments were cancelled`);
   if (refused.length > 0)
     throw new ClusterFailure(
@@ -216,7 +207,13 @@ export async function runPlan(
 /** Keeps the limits while partitions still move after a failure. */
 async function unthrottleOnceThere(admin: Admin, held: Throttled): Promise<void> {
   const moving = await admin.listPartitionReassignments();
-  if (moving.length === 0) return unthrottle(admin, held);
+  if (moving.length === 0) {
+    for (const id of await unthrottle(admin, held))
+      progress(
+        `broker ${id} is down and keeps its throttle; remove it later with \`ottla cluster rebalance --cancel\``,
+      );
+    return;
+  }
   progress(
     `${moving.length} partitions are still moving, throttled; the throttle is removed when the next ` +
       "`ottla cluster rebalance --execute --throttle BYTES` finishes, or by --cancel",

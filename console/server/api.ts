@@ -5,6 +5,7 @@ import { Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
 import { accessRoutes } from "./access/routes.ts";
 import { benchmarkRoutes } from "./benchmark/routes.ts";
+import { brokersRoutes } from "./brokers/routes.ts";
 import { clusterRoutes } from "./cluster/routes.ts";
 import { connectRoutes } from "./connect/routes.ts";
 import type { ConsoleContext } from "./context.ts";
@@ -28,6 +29,7 @@ function routes(context: ConsoleContext) {
   return new Hono()
     .route("/", sessionRoutes(context))
     .route("/", clusterRoutes(context))
+    .route("/", brokersRoutes(context))
     .route("/", failoverRoutes(context))
     .route("/", topicsRoutes(context))
     .route("/", recordsRoutes(context))

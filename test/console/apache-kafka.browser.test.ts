@@ -2,6 +2,7 @@
 // Chromium. The tests build on each other, so that the pages have something to show.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as client from "../../client/index.ts";
+import { throttle } from "../../client/operations/balance/reassignment.ts";
 import { builtPages } from "../../console/built-pages.ts";
 import type { FollowLine } from "../../console/server/records/follow.ts";
 import type { SearchQuery } from "../../console/server/records/routes.ts";
@@ -229,6 +230,17 @@ describe("the broker on Apache Kafka", suite, () => {
     expect(await done(api.cluster["elect-leaders"].$post({ json: {} }))).toEqual({ elected: 0, failed: 0 });
   });
 
+  it("plans moves, and finds and removes a throttle", async () => {
+    const plan = (drain: number[]) => done(api.read.brokers.plan.$post({ json: { drain } }));
+    expect(await plan([])).toMatchObject({ moves: [], stuck: [] });
+    expect((await plan([1])).stuck).not.toEqual([]);
+    await throttle(admin, { brokers: [1], topics: ["lines"] }, 5_000);
+    const throttles = async () => (await read(api.brokers.moves.$get())).throttles;
+    await expect.poll(throttles, { timeout: 30_000 }).toMatchObject([{ id: 1 }]);
+    await done(api.brokers["remove-throttle"].$post({ json: {} }));
+    await expect.poll(throttles, { timeout: 30_000 }).toEqual([]);
+  });
+
   it("runs the canary, and counts its records as traffic", async () => {
     await done(api.failover.canary.$post({ json: { isOn: true } }));
     await expect
@@ -262,6 +274,7 @@ const views: readonly (readonly [string, string | RegExp])[] = [
   ["failover", "Apache Kafka has no timelines"],
   ["brokers", "Active controller"],
   ["broker?name=1", "Log directories"],
+  ["rebalance", "Nothing needs to move"],
   ["benchmark", "ottla dev"],
   ["topics", "copies"],
   ["topic?name=orders", "zstd 3"],

@@ -1,4 +1,5 @@
 // test: the overview, the partition map and the brokers' pages in Chromium, on real broker processes.
+import { randomBytes } from "node:crypto";
 import { describe, it } from "vitest";
 import { devControls } from "../../cli/console/dev-controls.ts";
 import { Producer } from "../../client/index.ts";
@@ -50,6 +51,35 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
       await tab.screenshot("cluster-busy");
       await tab.screenshot("cluster-narrow", { isDark: true, isNarrow: true });
     }
+
+    await tab.go("broker?name=3");
+    await page.getByRole("button", { name: "Drain" }).click();
+    await text(/\d+ replicas cannot be moved/);
+    await tab.screenshot("cluster-drain-impossible");
+    await admin.createTopics([{ name: "uneven", assignments: [[1], [1], [1], [1], [1], [1]] }]);
+    await admin.waitForTopic("uneven");
+    {
+      await using producer = new Producer({ bootstrap: cluster.bootstrap });
+      for (let sent = 0; sent < 30; sent++)
+        await producer.send({ topic: "uneven", partition: sent % 6, value: randomBytes(500_000) });
+    }
+    await page.getByLabel("Broker 3").uncheck();
+    await page.getByRole("table", { name: "Moves" }).waitFor();
+    await tab.screenshot("cluster-plan");
+    await tab.check();
+    await page.getByRole("button", { name: "Start moving" }).click();
+    await page.getByLabel("Throttle").fill("0.001");
+    await text("ottla cluster rebalance --execute --throttle 0.001M");
+    await tab.screenshot("cluster-plan-start");
+    await page.getByRole("button", { name: "Start", exact: true }).click();
+    await text(/left to copy, throttled to 1 kB\/s/);
+    await tab.screenshot("cluster-moving");
+    await tab.check();
+    await page.getByRole("button", { name: "Cancel moves" }).click();
+    await page.getByRole("button", { name: "Stop moving" }).click();
+    await text(/^Cancelled \d moves/);
+    await admin.deleteTopics(["uneven"]);
+    await tab.go("");
 
     await admin.createTopics([{ name: "scratch", partitions: 3, replicationFactor: 1 }]);
     await admin.waitForTopic("scratch");

@@ -6,10 +6,11 @@
 // replicas are where the plan puts them, not merely when no reassignment is listed.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../admin/admin.ts";
-import type { MovingPartition } from "../../admin/replica-calls.ts";
+import type { MovingPartition, PartitionMoveOutcome } from "../../admin/replica-calls.ts";
 import type { TopicDescription } from "../../admin/topic-calls.ts";
 import { ClientError } from "../../errors.ts";
-import type { PlanBroker, PlannedMove, PlanPartition } from "./plan.ts";
+import type { PlannedMove } from "./plan.ts";
+import type { ClusterLayout } from "./planning.ts";
 
 export type MovesAdmin = Pick<
   AdminClient,
@@ -28,6 +29,10 @@ interface CarryOutOptions {
   onProgress(progress: Progress): void;
   /** Time between two checks. */
   readonly pollIntervalMs?: number;
+  /** `startMoves` has sent them all, so they are only followed. Such a call can be repeated after a failure. */
+  readonly areStarted?: boolean;
+  /** Stops following, and rejects. */
+  readonly signal?: AbortSignal;
 }
 
 export interface Progress {
@@ -61,7 +66,7 @@ interface ActiveMove {
  * counts as done.
  */
 export async function carryOut(options: CarryOutOptions): Promise<Refusal[]> {
-  const { admin, moves, atOnce, onProgress, pollIntervalMs = 200 } = options;
+  const { admin, moves, atOnce, onProgress, pollIntervalMs = 200, areStarted, signal } = options;
   const waiting = [...moves];
   const inProgress = new Map<string, ActiveMove>();
   const refused: Refusal[] = [];
@@ -73,7 +78,9 @@ export async function carryOut(options: CarryOutOptions): Promise<Refusal[]> {
   };
   while (waiting.length + inProgress.size > 0) {
     const next = waiting.splice(0, atOnce - inProgress.size);
-    if (next.length > 0) refused.push(...(await begin(admin, next, inProgress)));
+    const begun = areStarted ? { started: next, refused: [] } : await startMoves(admin, next);
+    for (const move of begun.started) inProgress.set(nameOf(move), { move, idleChecks: 0 });
+    refused.push(...begun.refused);
     const { arrived, cancelled } = await checkMoves(admin, inProgress);
     for (const { move } of [...arrived, ...cancelled]) inProgress.delete(nameOf(move));
     for (const { move } of arrived) bytes += move.bytes;
@@ -81,7 +88,7 @@ export async function carryOut(options: CarryOutOptions): Promise<Refusal[]> {
     // Somebody who cancels one move does not want further moves to start.
     if (cancelled.length > 0) refused.push(...waiting.splice(0).map(notSent));
     report();
-    if (inProgress.size > 0) await sleep(pollIntervalMs);
+    if (inProgress.size > 0) await sleep(pollIntervalMs, undefined, { signal });
   }
   await leadAgain(admin, moves);
   return refused;
@@ -133,21 +140,40 @@ function notSent({ topic, partition }: PlannedMove): Refusal {
   };
 }
 
-async function begin(
+/** Moves of deleted topics are in neither list. */
+export async function startMoves(
   admin: MovesAdmin,
   moves: readonly PlannedMove[],
-  inProgress: Map<string, ActiveMove>,
-): Promise<Refusal[]> {
+): Promise<{ started: PlannedMove[]; refused: Refusal[] }> {
+  if (moves.length === 0) return { started: [], refused: [] };
+  const started: PlannedMove[] = [];
   const asked = moves.map(({ topic, partition, to }) => ({ topic, partition, replicas: to }));
   const refused: Refusal[] = [];
   const byName = new Map(moves.map((move) => [nameOf(move), move]));
   for (const { topic, partition, error } of await admin.alterPartitionReassignments(asked)) {
     const name = nameOf({ topic, partition });
-    if (error === null) inProgress.set(name, { move: byName.get(name)!, idleChecks: 0 });
+    if (error === null) started.push(byName.get(name)!);
     else if (error.errorName !== "UNKNOWN_TOPIC_OR_PARTITION")
       refused.push({ topic, partition, reason: error.message });
   }
-  return refused;
+  return { started, refused };
+}
+
+/** Cancels all reassignments, whoever started them, and removes the throttle. */
+export async function cancelMoves(
+  admin: AdminClient,
+): Promise<Record<"cancelled" | "refused", PartitionMoveOutcome[]>> {
+  const moving = await admin.listPartitionReassignments();
+  const asked = moving.map(({ topic, partition }) => ({ topic, partition, replicas: null }));
+  const outcomes = asked.length === 0 ? [] : await admin.alterPartitionReassignments(asked);
+  const refused = outcomes.filter(
+    // These errors mean that the move has finished or that the topic was deleted.
+    ({ error }) =>
+      error !== null &&
+      !["NO_REASSIGNMENT_IN_PROGRESS", "UNKNOWN_TOPIC_OR_PARTITION"].includes(error.errorName),
+  );
+  await unthrottleAll(admin);
+  return { cancelled: outcomes.filter(({ error }) => error === null), refused };
 }
 
 /** Makes the preferred replicas leaders at once, without waiting for the controller's regular check. */
@@ -161,16 +187,11 @@ function nameOf({ topic, partition }: { topic: string; partition: number }): str
   return `${topic}-${partition}`;
 }
 
-export interface ClusterPicture {
-  /** Registered and unfenced brokers. */
-  readonly brokers: readonly Omit<PlanBroker, "standing">[];
-  readonly partitions: readonly PlanPartition[];
+export interface ClusterPicture extends ClusterLayout {
   /** Reassignments that are already in progress. */
   readonly moving: readonly MovingPartition[];
-  /** Brokers that hold replicas and are down. */
-  readonly away: readonly number[];
-  /** The first broker of the node, for each extra broker in `away`. */
-  readonly awayParents: ReadonlyMap<number, number | undefined>;
+  /** Partitions on the brokers' disks whose topics the login may not describe, or that were just deleted. */
+  readonly unseen: number;
 }
 
 export async function pictureOf(admin: AdminClient): Promise<ClusterPicture> {
@@ -195,6 +216,8 @@ export async function pictureOf(admin: AdminClient): Promise<ClusterPicture> {
     brokers: brokers.map(({ host, port, ...broker }) => broker),
     partitions,
     moving,
+    unseen:
+      bytes.size - partitions.filter(({ topic, partition }) => bytes.has(`${topic} ${partition}`)).length,
     away,
     awayParents: new Map(registered.map(({ id, parentId }) => [id, parentId])),
   };
@@ -246,13 +269,64 @@ export async function throttle(admin: AdminClient, what: Throttled, bytesPerSeco
   ]);
 }
 
-/** Removes the limits. Does nothing for topics without limits and for deleted topics. */
-export async function unthrottle(admin: AdminClient, what: Throttled): Promise<void> {
+/**
+ * Removes the limits. Does nothing for topics without limits and for deleted topics. Returns the brokers that
+ * keep theirs because they are down: only a broker itself accepts changes of its settings.
+ */
+export async function unthrottle(admin: AdminClient, what: Throttled): Promise<number[]> {
   const there = new Set((await admin.listTopics({ internal: true })).map(({ name }) => name));
+  const up = new Set((await admin.describeCluster()).brokers.map(({ id }) => id));
   await admin.alterConfigs([
-    ...what.brokers.map((id) => ({ subject: { type: "broker", id } as const, delete: rates })),
+    ...what.brokers
+      .filter((id) => up.has(id))
+      .map((id) => ({ subject: { type: "broker", id } as const, delete: rates })),
     ...what.topics
       .filter((name) => there.has(name))
       .map((name) => ({ subject: { type: "topic", name } as const, delete: lists })),
   ]);
+  return what.brokers.filter((id) => !up.has(id));
+}
+
+export async function unthrottleAll(admin: AdminClient): Promise<void> {
+  const { brokers } = await admin.describeCluster();
+  const topics = (await admin.listTopics({ internal: true })).map(({ name }) => name);
+  await unthrottle(admin, { brokers: brokers.map(({ id }) => id), topics });
+}
+
+export interface BrokerThrottle {
+  readonly id: number;
+  /** Null if the broker does not reveal it, as some versions of Apache Kafka. */
+  readonly bytesPerSecond: number | null;
+}
+
+/** The limit that `unthrottle` would remove from a broker; null if there is none. */
+export async function throttleOf(admin: AdminClient, id: number): Promise<BrokerThrottle | null> {
+  const [own] = await admin.describeConfigs([{ type: "broker", id }]);
+  const set = own!.configs.find(({ name, source }) => rates.includes(name) && source === "dynamicBroker");
+  return set === undefined ? null : { id, bytesPerSecond: set.value === null ? null : Number(set.value) };
+}
+
+/** New brokers do not inherit the registry, so replacing all brokers would end it. Null if in doubt. */
+export async function registryWarning(
+  admin: AdminClient,
+  { brokers }: ClusterPicture,
+  ids: readonly number[],
+): Promise<string | null> {
+  const serves = async (id: number): Promise<boolean> => {
+    const [own] = await admin.describeConfigs([{ type: "broker", id }]);
+    return own!.configs.some(({ name, value }) => name === "ottla.schemas.listener" && Boolean(value));
+  };
+  // An extra broker inherits the setting, but only the first of its node listens.
+  const firsts = brokers.filter(({ id, parentId }) => (parentId ?? id) === id).map(({ id }) => id);
+  const anyServes = async (some: number[]): Promise<boolean> =>
+    (await Promise.all(some.map(serves))).includes(true);
+  try {
+    const leaving = firsts.filter((id) => ids.includes(id));
+    const staying = firsts.filter((id) => !ids.includes(id));
+    if (!(await anyServes(leaving)) || (await anyServes(staying))) return null;
+  } catch {
+    return null;
+  }
+  const remedy = "set ottla.schemas.listener on brokers that stay, and restart those, before you stop these";
+  return `no other running broker serves the schema registry; ${remedy}`;
 }

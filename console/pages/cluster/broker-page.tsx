@@ -5,11 +5,13 @@ import type { Overview } from "../../server/cluster/overview-watch.ts";
 import { BrokerButtons } from "../failover/broker-buttons.tsx";
 import { Settings } from "../topics/settings.tsx";
 import { byteRate, bytes, count, duration } from "../ui/amounts.ts";
+import { Button } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Facts, Figure, Figures, Notice, Page } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text, visible } from "../ui/text.tsx";
-import { useParameter } from "../ui/view.ts";
+import { navigate, useParameter } from "../ui/view.ts";
+import { Moves } from "./moves.tsx";
 import {
   DiskBar,
   Measured,
@@ -43,7 +45,14 @@ export function BrokerPage(): ReactNode {
       title={`Broker ${name}`}
       parent={{ page: "brokers", title: "Brokers" }}
       status={broker && <StateBadges broker={broker} />}
-      actions={broker && <BrokerButtons id={broker.id} />}
+      actions={
+        broker && (
+          <>
+            <Button onClick={() => navigate("rebalance", { drain: broker.id })}>Drain</Button>
+            <BrokerButtons id={broker.id} />
+          </>
+        )
+      }
     >
       <Loaded from={polled}>
         {(overview) => {
@@ -87,6 +96,7 @@ function Broker({ broker, overview }: { broker: BrokerRow; overview: Overview })
         {figure("Memory", bytes(load?.memoryBytes), "resident")}
         {figure("Longest stall", duration(load?.stallMs), "in the last minute")}
       </Figures>
+      <Moves />
       <MissingMetrics problem={load === null && reason === null ? problems.metrics : null} />
       <div className="columns level">
         <Card title="Node">

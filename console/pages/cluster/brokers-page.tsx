@@ -1,4 +1,4 @@
-// adapter: the list of brokers, the controller quorum, and the election of preferred leaders.
+// adapter: the list of brokers, moves in progress, the quorum, and the election of preferred leaders.
 import type { ReactNode } from "react";
 import { electLeadersCommand } from "../../commands/cluster.ts";
 import type { BrokerRow, QuorumView } from "../../server/cluster/overview.ts";
@@ -6,11 +6,14 @@ import type { Overview } from "../../server/cluster/overview-watch.ts";
 import { api, json } from "../api/client.ts";
 import { ActionDialog, DialogButton } from "../ui/action.tsx";
 import { byteRate, bytes, count, counted, duration } from "../ui/amounts.ts";
+import { Button } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
+import { navigate } from "../ui/view.ts";
+import { Moves } from "./moves.tsx";
 import {
   BrokerLink,
   BrokersFigure,
@@ -98,8 +101,14 @@ export function BrokersPage(): ReactNode {
       Elect preferred leaders
     </DialogButton>
   );
+  const actions = (
+    <>
+      <Button onClick={() => navigate("rebalance")}>Rebalance or drain</Button>
+      {elect}
+    </>
+  );
   return (
-    <Page title="Brokers" actions={elect}>
+    <Page title="Brokers" actions={actions}>
       <Loaded from={polled}>
         {(overview) => (
           <>
@@ -115,6 +124,7 @@ export function BrokersPage(): ReactNode {
                 </code>
               </Figure>
             </Figures>
+            <Moves />
             <Card isFlush>
               <Table
                 label="Brokers"

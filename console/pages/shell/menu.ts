@@ -5,6 +5,7 @@ import { BenchmarkPage } from "../benchmark/benchmark-page.tsx";
 import { BrokerPage } from "../cluster/broker-page.tsx";
 import { BrokersPage } from "../cluster/brokers-page.tsx";
 import { OverviewPage } from "../cluster/overview-page.tsx";
+import { PlanPage } from "../cluster/plan-page.tsx";
 import { ConnectPage } from "../connect/connect-page.tsx";
 import { ConnectorPage } from "../connect/connector-page.tsx";
 import { FailoverPage } from "../failover/failover-page.tsx";
@@ -31,7 +32,11 @@ export const menu: Readonly<Record<string, readonly MenuItem[]>> = {
   Cluster: [
     { title: "Overview", icon: "overview", pages: { "": OverviewPage } },
     { title: "Failover", icon: "failover", pages: { failover: FailoverPage } },
-    { title: "Brokers", icon: "brokers", pages: { brokers: BrokersPage, broker: BrokerPage } },
+    {
+      title: "Brokers",
+      icon: "brokers",
+      pages: { brokers: BrokersPage, broker: BrokerPage, rebalance: PlanPage },
+    },
     { title: "Benchmark", icon: "benchmark", pages: { benchmark: BenchmarkPage } },
   ],
   Data: [
