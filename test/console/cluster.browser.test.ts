@@ -56,7 +56,7 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     await page.getByRole("button", { name: "Drain" }).click();
     await text(/\d+ replicas cannot be moved/);
     await tab.screenshot("cluster-drain-impossible");
-    await admin.createTopics([{ name: "uneven", assignments: [[1], [1], [1], [1], [1], [1]] }]);
+    await admin.createTopics([{ name: "uneven", replicaAssignments: [[1], [1], [1], [1], [1], [1]] }]);
     await admin.waitForTopic("uneven");
     {
       await using producer = new Producer({ bootstrap: cluster.bootstrap });

@@ -26,12 +26,12 @@ async function fill(partitions: readonly number[]): Promise<void> {
       await producer.send({ topic: "orders", partition, value: randomBytes(500_000) });
 }
 
-async function create(name: string, assignments: number[][]): Promise<void> {
-  await cluster.createTopic(name, { assignments });
+async function create(name: string, replicaAssignments: number[][]): Promise<void> {
+  await cluster.createTopic(name, { replicaAssignments });
 }
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ brokers: 3, schemaRegistry: false });
+  cluster = await Cluster.start({ brokers: 3 });
   admin = cluster.admin();
   served = await testConsole({ connection: cluster.connection });
   await create("orders", [[1], [1], [1]]);
