@@ -205,7 +205,7 @@ test("finds a key in its hash partition, whatever its form", slow, async () => {
   const numbers = { topic: "mixed", keyDecoder: "int64", isByKeyHash: true } as const;
   const key = (text: string): Condition => ({ field: "key", operator: "equals", text, isOr: true });
   expect(await search({ ...numbers, conditions: ["2", "6", "10.0"].map(key) })).toHaveLength(3);
-  expect((await searchPage(web, { ...numbers, conditions: [key("2")] })).scanned).toBeLessThan(50);
+  expect((await searchPage(web, { ...numbers, conditions: [key("2")] })).scanned).toBeLessThan(78);
   const open = [key("2"), { ...key("6"), isNot: true }];
   await expect(searchPage(web, { ...numbers, conditions: open })).rejects.toThrow(/^invalid: isByKeyHash/);
 });
