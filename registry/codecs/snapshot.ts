@@ -1,5 +1,6 @@
 // core: a deep copy of a value that has to wait for its schema, because the caller may change the original.
 import { limits } from "../../base/limits.ts";
+import { withMarksOf } from "../formats/avro/branches.ts";
 
 /** Instances of classes other than Date, Map and Uint8Array are shared: copying them is not safe. */
 export function snapshotOf<T>(root: T): T {
@@ -7,10 +8,14 @@ export function snapshotOf<T>(root: T): T {
   const copy = (value: unknown, depth: number): unknown => {
     // Nothing that deep is ever written.
     if (typeof value !== "object" || value === null || depth > 2 * limits.schemaDepthMax) return value;
-    if (!copies.has(value)) copies.set(value, value).set(value, copyObject(value, depth + 1));
+    if (!copies.has(value)) {
+      copies.set(value, value);
+      const made = copyObject(value, depth + 1);
+      if (made !== value) copies.set(value, withMarksOf(value, made));
+    }
     return copies.get(value);
   };
-  const copyObject = (value: object, depth: number): unknown => {
+  const copyObject = (value: object, depth: number): object => {
     if (value instanceof Uint8Array) return Buffer.from(value);
     if (value instanceof Date) return new Date(value.getTime());
     if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, copy(item, depth)]));

@@ -125,7 +125,8 @@ export class AvroWriters {
     };
   }
 
-  #branch(schema: Schema, type: AvroType): Write {
+  /** `member` is the field of a union's struct, which is named after its branch. */
+  #branch(schema: Schema, type: AvroType, member?: string): Write {
     const branches = type.kind === "union" ? type.branches : [type];
     const fitting = kindsFor[schema.type].flatMap((kind) => branches.filter((one) => one.kind === kind));
     const fullName =
@@ -134,8 +135,10 @@ export class AvroWriters {
         .map((part) => this.#name(part))
         .join(".") ?? "";
     const branch =
+      fitting.find((one) => (isNamed(one) ? one.name : one.kind) === member) ??
       fitting.find((one) => isNamed(one) && one.name === fullName) ??
       fitting.find((one) => isNamed(one) && one.shortName === simpleAvroName(fullName)) ??
+      fitting.find((one) => isNamed(one) && one.shortName === member) ??
       fitting[0];
     if (branch === undefined) {
       throw new DataError(
@@ -152,7 +155,7 @@ export class AvroWriters {
   }
 
   #union({ fields = [] }: Schema, type: AvroType): Write {
-    const members = fields.map(({ field, schema }) => ({ field, write: this.#branch(schema, type) }));
+    const members = fields.map(({ field, schema }) => ({ field, write: this.#branch(schema, type, field) }));
     return (output, value) => {
       if (!isObject(value)) throw typeMismatch(value, "struct");
       const set = members.filter(({ field }) => !isNull(getField(value, field)));

@@ -1,4 +1,5 @@
 // core: the primitives of Avro's binary encoding, and the limits on one value.
+import { isUtf8 } from "node:buffer";
 import { limits } from "../../../base/limits.ts";
 import { AvroValueError } from "./messages.ts";
 
@@ -41,6 +42,8 @@ function endsEarly(): AvroValueError {
 export class AvroInput {
   readonly bytes: Buffer;
   at: number;
+  /** The union's branch of the primitive that was just read, if its container must keep that. */
+  mark: string | null = null;
   private itemsLeft: number = limits.schemaItemsMax;
   private stepsLeft: number;
   private itemsForSize: number = limits.schemaItemsMax;
@@ -167,7 +170,9 @@ export class AvroInput {
       for (let i = start; i < end; i++) bits |= bytes[i]!;
       if (bits <= 0x7f) return (this.latin1 ??= bytes.toString("latin1")).slice(start, end);
     }
-    return bytes.toString("utf8", start, end);
+    const text = bytes.toString("utf8", start, end);
+    if (!text.includes("\ufffd") || isUtf8(bytes.subarray(start, end))) return text;
+    throw new AvroValueError("it is not valid UTF-8, so a string cannot hold it. Read it as bytes");
   }
 
   /** The number of items in the next block of an array or map. 0 ends it. */

@@ -1,8 +1,9 @@
 // core: whether one Avro schema can read all that another can write, and what changes meaning if it does.
 import type { ComparisonOptions, Incompatibility } from "../format.ts";
+import { binaryMeaning, writtenScale } from "./logical.ts";
 import { kindsMatch, matchFields, namesMatch, type Pair, visitPairs } from "./matching.ts";
 import { fieldPath, listText, nameText, typeText } from "./messages.ts";
-import { type AvroType, decimalOf, isNamed, timeOf } from "./schema.ts";
+import { type AvroType, isNamed, timeOf } from "./schema.ts";
 
 const reportedMax = 100;
 
@@ -86,7 +87,7 @@ function checkPair({ reader, writer, path }: Pair, isReaderNew: boolean, report:
 }
 
 /**
- * The decimal scales and time units that differ, such as "sum changes its scale from 2 to 3". The
+ * The scales, time units and meanings of bytes that differ, such as "sum changes its scale from 2 to 3". The
  * compatibility check lets them pass, but most readers then get wrong values. Throws as that check does.
  */
 export function logicalChanges(before: AvroType, after: AvroType): string[] {
@@ -103,8 +104,10 @@ export function logicalChanges(before: AvroType, after: AvroType): string[] {
 }
 
 function changeOf(before: AvroType, after: AvroType): string | null {
-  const scales = [before, after].map((type) => decimalOf(type)?.scale);
-  if (!scales.includes(undefined) && scales[0] !== scales[1]) {
+  const meanings = [before, after].map(binaryMeaning);
+  if (!meanings.includes(null) && meanings[0] !== meanings[1]) return `from ${meanings[0]} to ${meanings[1]}`;
+  const scales = [before, after].map(writtenScale);
+  if (!scales.includes(null) && scales[0] !== scales[1]) {
     return `its scale from ${scales[0]} to ${scales[1]}`;
   }
   const units = [before, after].map((type) => timeOf(type)?.name);

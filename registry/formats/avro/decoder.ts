@@ -3,9 +3,19 @@
 // Reading is more tolerant than the compatibility check: names of types need not match outside a union, and a
 // mismatch fails only the values that reach it.
 import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
+import { ambiguityTest, type Fields, markItem, markObject } from "./branches.ts";
 import { defaultBytes } from "./json-values.ts";
-import { convertTime, dayMs, readDecimal } from "./logical.ts";
-import { kindsMatch, matchBranch, matchFields } from "./matching.ts";
+import {
+  binaryMeaning,
+  convertTime,
+  dayMs,
+  decimalOfText,
+  exactFloat,
+  fitsPrecision,
+  readDecimal,
+  writtenScale,
+} from "./logical.ts";
+import { branchKey, kindsMatch, matchBranch, matchFields } from "./matching.ts";
 import { AvroValueError, inField, inItem, nameText, typeText } from "./messages.ts";
 import {
   type AvroEnum,
@@ -21,7 +31,6 @@ import {
 } from "./schema.ts";
 
 type Read = (input: AvroInput, depth: number) => unknown;
-type Fields = Record<string, unknown>;
 
 /** Throws DataError, which names the field. As in Java, bytes after the value are ignored. */
 export type AvroDecode = (bytes: Uint8Array, start?: number) => unknown;
@@ -36,7 +45,10 @@ export function datumReader(
   form: ValueForm,
 ): (input: AvroInput) => unknown {
   const read = new Compiler(form).reader(writer, reader);
-  return (input) => read(input, 0);
+  return (input) => {
+    input.mark = null;
+    return read(input, 0);
+  };
 }
 
 /** For a Kafka record, in which a schema `"bytes"` has no length before its bytes. */
@@ -81,13 +93,22 @@ function setOwn(object: Fields, key: string, value: unknown): void {
   else Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true });
 }
 
+function keepMark(input: AvroInput, container: object, key: string | number, value: unknown): void {
+  markItem(container, key, value, input.mark!);
+  input.mark = null;
+}
+
 const readNull: Read = () => null;
 const readBoolean: Read = (input) => input.boolean();
 const readInt = (input: AvroInput): number => input.int();
 const readLong = (input: AvroInput): number | bigint => input.long();
 const readFloat: Read = (input) => input.float();
 const readDouble: Read = (input) => input.double();
-const readString: Read = (input) => input.string();
+const readString = (input: AvroInput): string => input.string();
+const skipBytes = (input: AvroInput): string => {
+  input.take(input.length());
+  return "";
+};
 const readBytes: Read = (input) => input.copy(input.length());
 
 function enumReader(writer: AvroEnum, reader: AvroEnum): Read {
@@ -126,9 +147,11 @@ function creator(entries: readonly [string, unknown][], assigned: readonly strin
 class Compiler {
   private readonly form: ValueForm;
   private readonly named = new Map<AvroType, Map<AvroType, [plain?: Read, tagged?: Read]>>();
+  private readonly readText: (input: AvroInput) => string;
   private skipping: Compiler | undefined;
 
-  constructor(form: ValueForm) {
+  constructor(form: ValueForm, readText = readString) {
+    this.readText = readText;
     this.form = form;
   }
 
@@ -151,7 +174,7 @@ class Compiler {
       case "string":
       case "bytes":
       case "fixed":
-        return reader.kind === "string" ? readString : this.bytes(writer, reader);
+        return this.bytes(writer, reader);
       case "array":
         return this.array(writer.items, (reader as typeof writer).items);
       case "map":
@@ -173,8 +196,13 @@ class Compiler {
   private integer(writer: AvroType, reader: AvroType): Read {
     const { form } = this;
     const written = writer.kind === "int" ? readInt : readLong;
-    if (reader.kind === "float") return (input) => Math.fround(Number(written(input)));
-    if (reader.kind === "double") return (input) => Number(written(input));
+    const { kind } = reader;
+    if (kind === "float" || kind === "double") {
+      const round = kind === "float" ? Math.fround : Number;
+      return form === "raw"
+        ? (input) => round(Number(written(input)))
+        : (input) => exactFloat(written(input), kind);
+    }
     if (form === "raw") return written;
     const from = timeOf(writer);
     const to = timeOf(reader);
@@ -205,11 +233,25 @@ class Compiler {
     if (reader.kind === "fixed" && reader.size !== size) {
       return failing(() => `it was written with ${size} bytes, which cannot be read as ${reader.size}`);
     }
+    const from = binaryMeaning(writer);
+    const to = binaryMeaning(reader);
     const decimal = this.form === "raw" ? null : decimalOf(reader);
-    if (decimal === null) return size === null ? readBytes : (input) => input.copy(size);
     // With the reader's scale, 12.34 could become 1.234.
-    const { scale } = decimalOf(writer) ?? decimal;
-    return (input) => readDecimal(input, size ?? input.length(), scale);
+    const scale = writtenScale(writer);
+    if (from === "text" && decimal !== null) return (input) => decimalOfText(input.string());
+    if (scale !== null && to === "text") return (input) => String(readDecimal(input, input.length(), scale));
+    if (from !== null && to !== null && from !== to) {
+      return failing(() => `it was written as ${from}, which cannot be read as ${to}`);
+    }
+    if (to === "text") return this.readText;
+    if (decimal === null) return size === null ? readBytes : (input) => input.copy(size);
+    if (scale !== null) return (input) => readDecimal(input, size ?? input.length(), scale);
+    return (input) => {
+      const value = readDecimal(input, size ?? input.length(), decimal.scale);
+      if (fitsPrecision(value, decimal)) return value;
+      const problem = `it was written as plain bytes, which are no decimal of ${decimal.precision} digits`;
+      throw new AvroValueError(`${problem}. Read it without its logicalType`);
+    };
   }
 
   private writtenUnion(writer: AvroUnion, reader: AvroType): Read {
@@ -230,8 +272,19 @@ class Compiler {
   private branch(writer: AvroType, reader: AvroUnion, hasTags: boolean): Read {
     const branch = matchBranch(reader, writer);
     if (branch < 0) return unreadable(writer, reader);
-    const read = this.reader(writer, reader.branches[branch]!, hasTags);
-    return this.form === "raw" ? (input, depth) => ({ branch, value: read(input, depth) }) : read;
+    const type = reader.branches[branch]!;
+    const read = this.reader(writer, type, hasTags);
+    if (this.form === "raw") return (input, depth) => ({ branch, value: read(input, depth) });
+    const isAmbiguous = ambiguityTest(reader, type);
+    if (isAmbiguous === null) return read;
+    const key = branchKey(type);
+    return (input, depth) => {
+      const value = read(input, depth);
+      if (!isAmbiguous(value)) return value;
+      if (typeof value === "object") markObject(value!, type);
+      else input.mark = key;
+      return value;
+    };
   }
 
   private array(writer: AvroType, reader: AvroType): Read {
@@ -242,7 +295,10 @@ class Compiler {
       const items: unknown[] = [];
       for (let count = input.block(hasBytes); count > 0; count = input.block(hasBytes)) {
         try {
-          for (; count > 0; count--) items.push(read(input, depth + 1));
+          for (; count > 0; count--) {
+            items.push(read(input, depth + 1));
+            if (input.mark !== null) keepMark(input, items, items.length - 1, items.at(-1));
+          }
         } catch (error) {
           throw inItem(error, items.length);
         }
@@ -253,16 +309,19 @@ class Compiler {
 
   private map(writer: AvroType, reader: AvroType): Read {
     const read = this.reader(writer, reader);
+    const { readText } = this;
     const isRaw = this.form === "raw";
     return (input, depth) => {
       checkDepth(depth);
       const entries = isRaw ? new Map<string, unknown>() : {};
       for (let count = input.block(true); count > 0; count = input.block(true)) {
         for (; count > 0; count--) {
-          const key = input.string();
+          const key = readText(input);
           try {
-            if (isRaw) (entries as Map<string, unknown>).set(key, read(input, depth + 1));
-            else setOwn(entries, key, read(input, depth + 1));
+            const value = read(input, depth + 1);
+            if (isRaw) (entries as Map<string, unknown>).set(key, value);
+            else setOwn(entries, key, value);
+            if (input.mark !== null) keepMark(input, entries, key, value);
           } catch (error) {
             throw inItem(error, key);
           }
@@ -297,6 +356,7 @@ class Compiler {
           for (; i < reads.length; i++) {
             const value = reads[i]!(input, depth + 1);
             if (targets[i]! >= 0) record[names[i]!] = value;
+            if (input.mark !== null) keepMark(input, record, names[i]!, value);
           }
           result = record;
         }
@@ -315,7 +375,7 @@ class Compiler {
       const target = targetOf.get(field) ?? -1;
       const { name, type } = reader.fields[target] ?? field;
       // Raw values need no conversion that could fail.
-      const compiler = target >= 0 ? this : (this.skipping ??= new Compiler("raw"));
+      const compiler = target >= 0 ? this : (this.skipping ??= new Compiler("raw", skipBytes));
       return { name, target, read: compiler.reader(field.type, type) };
     });
     for (const [target, field] of reader.fields.entries()) {

@@ -1,8 +1,22 @@
 // core: turns an Avro schema into closures that check and encode values.
 import { Decimal } from "../../../base/decimal.ts";
 import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
+import {
+  type Fields,
+  hasAllKeys,
+  hasRivalPrimitives,
+  holds,
+  isBigLong,
+  isInt,
+  isObject,
+  markOfItem,
+  markOfObject,
+  marksOfItems,
+  resembles,
+} from "./branches.ts";
 import { defaultWriter } from "./json-values.ts";
-import { dayMs, unitsOfDate, writeDecimal } from "./logical.ts";
+import { unitsOfDate, writeDecimal } from "./logical.ts";
+import { branchKey } from "./matching.ts";
 import { AvroValueError, inField, inItem, listText, mismatch, nameText, typeText } from "./messages.ts";
 import {
   type AvroEnum,
@@ -16,8 +30,8 @@ import {
   type ValueForm,
 } from "./schema.ts";
 
-type Write = (output: AvroOutput, value: unknown, depth: number) => void;
-type Fields = Record<string, unknown>;
+/** `mark` names the union's branch that a primitive was read from. */
+type Write = (output: AvroOutput, value: unknown, depth: number, mark?: string) => void;
 
 /** Throws DataError, which names the field. The first `headroom` bytes are zeros, for the caller to fill. */
 export type AvroEncode = (value: unknown, headroom?: number) => Uint8Array;
@@ -49,21 +63,6 @@ export function payloadEncoder(type: AvroType, form: ValueForm): AvroEncode {
 
 export function withoutLength(datum: Uint8Array): Uint8Array {
   return datum.subarray(datum.length - new AvroInput(datum).length());
-}
-
-function isInt(value: unknown): value is number {
-  return typeof value === "number" && (value | 0) === value;
-}
-
-function isBigLong(value: unknown): value is bigint {
-  return typeof value === "bigint" && BigInt.asIntN(64, value) === value;
-}
-
-function isObject(value: unknown): value is Fields {
-  if (typeof value !== "object" || value === null) return false;
-  if (Object.getPrototypeOf(value) === Object.prototype) return true;
-  // Leaves out arrays, bytes, Dates, Maps, promises and the like.
-  return Object.prototype.toString.call(value) === "[object Object]" && !(value instanceof Decimal);
 }
 
 const scalarWriters = {
@@ -125,47 +124,9 @@ function enumWriter({ indexes, symbols }: AvroEnum): Write {
   };
 }
 
-/** Whether a branch holds a value exactly. Of objects and arrays, it judges only the kind. */
-function holds(type: AvroType, value: unknown): boolean {
-  switch (type.kind) {
-    case "null":
-      return value === null;
-    case "boolean":
-      return typeof value === "boolean";
-    case "string":
-      return typeof value === "string";
-    case "double":
-      return typeof value === "number";
-    case "float":
-      return typeof value === "number" && Object.is(Math.fround(value), value);
-    case "int":
-      if (isDate(type)) return value instanceof Date && value.getTime() % dayMs === 0;
-      return isInt(value) && !Object.is(value, -0);
-    case "long":
-      if (isDate(type)) return value instanceof Date;
-      return (Number.isSafeInteger(value) && !Object.is(value, -0)) || isBigLong(value);
-    case "bytes":
-    case "fixed":
-      if (type.logical !== null) return value instanceof Decimal;
-      return value instanceof Uint8Array && (type.kind !== "fixed" || value.length === type.size);
-    case "enum":
-      return type.indexes.has(value as string);
-    case "array":
-      return Array.isArray(value);
-    default:
-      return isObject(value);
-  }
-}
-
-/** Whether a branch is meant for such a value. It then rounds it, as a float does, or says what is wrong. */
-function resembles(type: AvroType, value: unknown): boolean {
-  if (isDate(type)) return value instanceof Date;
-  if (type.kind === "float" || type.kind === "int" || type.kind === "long") return typeof value === "number";
-  return type.kind === "enum" && typeof value === "string";
-}
-
-function hasAllKeys(record: AvroRecord, value: Fields): boolean {
-  return Object.keys(value).every((key) => record.fields.some(({ name }) => name === key));
+/** A program may have changed a marked value so that only another branch holds it. */
+function preferring(marked: number, indexes: number[]): number[] {
+  return indexes.includes(marked) ? [marked, ...indexes.filter((index) => index !== marked)] : indexes;
 }
 
 class Compiler {
@@ -192,9 +153,9 @@ class Compiler {
           else throw mismatch(`a Uint8Array of ${type.size} bytes`, value);
         };
       case "array":
-        return this.array(this.writer(type.items));
+        return this.array(type.items);
       case "map":
-        return this.map(this.writer(type.values));
+        return this.map(type.values);
       case "union":
         return this.isRaw ? this.rawUnion(type) : this.union(type);
       default:
@@ -208,6 +169,7 @@ class Compiler {
     const names = fields.map(({ name }) => name);
     // Every object seems to have fields such as `constructor`.
     const inherits = names.some((name) => name in Object.prototype);
+    const mayHaveMarks = fields.some(({ type }) => hasRivalPrimitives(type));
     const defaults = new Map<AvroField, ReturnType<typeof defaultWriter>>();
     const writeDefault = (output: AvroOutput, field: AvroField, depth: number): void => {
       if (field.default === undefined) throw new AvroValueError("the field is missing and has no default");
@@ -220,6 +182,7 @@ class Compiler {
       checkDepth(depth);
       output.spend(1 + names.length);
       writers ??= fields.map(({ type }) => this.writer(type));
+      const marks = mayHaveMarks ? marksOfItems(value) : undefined;
       const start = output.at;
       let i = 0;
       try {
@@ -228,7 +191,7 @@ class Compiler {
           const isAbsent = inherits && name in Object.prototype && !Object.hasOwn(value, name);
           const item = isAbsent ? undefined : value[name];
           if (item === undefined) writeDefault(output, fields[i]!, depth + 1);
-          else writers[i]!(output, item, depth + 1);
+          else writers[i]!(output, item, depth + 1, markOfItem(marks, name, item));
         }
       } catch (error) {
         throw inField(error, names[i]!);
@@ -257,15 +220,18 @@ class Compiler {
     };
   }
 
-  private array(write: Write): Write {
+  private array(items: AvroType): Write {
+    const write = this.writer(items);
+    const mayHaveMarks = hasRivalPrimitives(items);
     return (output, value, depth) => {
       if (!Array.isArray(value)) throw mismatch("an array", value);
       checkDepth(depth);
       const { length } = value;
       output.block(length);
+      const marks = mayHaveMarks ? marksOfItems(value) : undefined;
       let i = 0;
       try {
-        for (; i < length; i++) write(output, value[i], depth + 1);
+        for (; i < length; i++) write(output, value[i], depth + 1, markOfItem(marks, i, value[i]));
       } catch (error) {
         throw inItem(error, i);
       }
@@ -273,7 +239,9 @@ class Compiler {
     };
   }
 
-  private map(write: Write): Write {
+  private map(values: AvroType): Write {
+    const write = this.writer(values);
+    const mayHaveMarks = hasRivalPrimitives(values);
     const { isRaw } = this;
     return (output, value, depth) => {
       if (!(isRaw ? value instanceof Map : isObject(value))) {
@@ -282,10 +250,12 @@ class Compiler {
       checkDepth(depth);
       const keys = isRaw ? [...(value as Map<string, unknown>).keys()] : Object.keys(value as Fields);
       output.block(keys.length);
+      const marks = mayHaveMarks ? marksOfItems(value as object) : undefined;
       for (const key of keys) {
         scalarWriters.string(output, key);
         try {
-          write(output, isRaw ? (value as Map<string, unknown>).get(key) : (value as Fields)[key], depth + 1);
+          const item = isRaw ? (value as Map<string, unknown>).get(key) : (value as Fields)[key];
+          write(output, item, depth + 1, markOfItem(marks, key, item));
         } catch (error) {
           throw inItem(error, key);
         }
@@ -321,26 +291,33 @@ class Compiler {
     const decimals = indexes.filter((i) => decimalOf(branches[i]!) !== null);
     const byName = new Map<unknown, number[]>();
     for (const [i, type] of branches.entries()) if (type.kind === "record") byName.set(type.name, [i]);
-    const objectCandidates = (value: Fields): number[] => {
-      const named = byName.size > 1 ? byName.get(value.$type) : undefined;
+    const objectCandidates = (value: Fields, marked: number): number[] => {
+      const named = byName.size > 1 && marked < 0 ? byName.get(value.$type) : undefined;
       if (named !== undefined) return named;
       // A record that lacks one of the keys would lose it.
       const fitting = objects.filter(
         (i) => branches[i]!.kind !== "record" || hasAllKeys(branches[i]!, value),
       );
-      if (fitting.length > 0) return fitting;
+      if (fitting.length > 0) return preferring(marked, fitting);
       const names = listText([...byName.keys()] as string[], nameText);
       throw mismatch(`$type to be one of ${names}`, value.$type);
     };
-    return (output, value, depth) => {
-      let index = branches.findIndex((branch) => holds(branch, value));
+    const byKey = new Map(branches.map((type, i) => [branchKey(type), i]));
+    const markedIndex = (value: unknown, given: string | undefined): number => {
+      const mark = typeof value === "object" && value !== null ? markOfObject(value) : given;
+      const index = mark === undefined ? -1 : (byKey.get(mark) ?? -1);
+      return index >= 0 && holds(branches[index]!, value) ? index : -1;
+    };
+    return (output, value, depth, mark) => {
+      const marked = markedIndex(value, mark);
+      let index = marked >= 0 ? marked : branches.findIndex((branch) => holds(branch, value));
       if (index < 0)
         index = branches.findIndex((branch) => branch.kind === "float" && resembles(branch, value));
       if (index < 0) index = branches.findLastIndex((branch) => resembles(branch, value));
       if (index < 0) throw mismatch(typeText(union), value);
       let candidates: number[] | null = null;
-      if (objects.length > 1 && index === objects[0]) candidates = objectCandidates(value as Fields);
-      else if (decimals.length > 1 && index === decimals[0]) candidates = decimals;
+      if (objects.length > 1 && isObject(value)) candidates = objectCandidates(value, marked);
+      else if (decimals.length > 1 && value instanceof Decimal) candidates = preferring(marked, decimals);
       const write = (i: number): void => {
         output.int(i);
         writers[i]!(output, value, depth);

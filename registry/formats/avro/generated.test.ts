@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { DataError } from "../../../base/data-error.ts";
 import { Decimal } from "../../../base/decimal.ts";
+import { snapshotOf } from "../../codecs/snapshot.ts";
 import { parseJson, plainJson, printJson } from "../json-text.ts";
 import { SchemaError } from "../schema-error.ts";
 import { avroProblems } from "./compatibility.ts";
@@ -14,7 +15,7 @@ import { dynamicAvro } from "./dynamic.ts";
 import { datumEncoder } from "./encoder.ts";
 import { parseAvro } from "./parse.ts";
 import { printAvro } from "./print.ts";
-import type { AvroType } from "./schema.ts";
+import type { AvroType, ValueForm } from "./schema.ts";
 import { avroTypeModule } from "./type-module.ts";
 
 /** For a longer search, set AVRO_RUNS. */
@@ -147,9 +148,9 @@ describe("generated schemas and values", () => {
 
 describe("generated unions", () => {
   const texts = fc.constantFrom("", "A", "abcd", "NaN", "1.5", "1970-01-01", "string", "n.T0", "n.T1");
-  const numbers = fc.constantFrom(0, -0, 1, 1.5, 2 ** 60, 1e30, Number.NaN, Number.NEGATIVE_INFINITY);
+  const numbers = fc.constantFrom(0, -0, 1, 1.5, 2 ** 60, 1e21, 1e30, 1 / 0, -1 / 0, Number.NaN);
   const decimal = { logicalType: "decimal", precision: 4, scale: 1 };
-  const longs = fc.constantFrom(0, 1, 86_400_000, 2n ** 60n);
+  const longs = fc.constantFrom(0, 1, 86_400_000, -8.64e15, 2n ** 60n + 1n, -(2n ** 63n));
   const leaves: Shape[] = [
     ...scalars,
     { schema: "null", values: fc.constant(null) },
@@ -159,6 +160,13 @@ describe("generated unions", () => {
     { schema: "double", values: numbers },
     { schema: { type: "int", logicalType: "date" }, values: fc.oneof(fc.nat(9), fc.integer()) },
     { schema: { type: "long", logicalType: "timestamp-millis" }, values: longs },
+    { schema: { type: "int", logicalType: "time-millis" }, values: fc.nat(9) },
+    { schema: { type: "long", logicalType: "timestamp-micros" }, values: longs },
+    { schema: { type: "long", logicalType: "timestamp-nanos" }, values: longs },
+    { schema: { type: "string", logicalType: "uuid" }, values: texts },
+    { schema: { type: "enum", name: "?", symbols: ["NaN", "A"] }, values: fc.constantFrom("NaN", "A") },
+    { schema: "bytes", values: bytes({ minLength: 2, maxLength: 3 }) },
+    { schema: { type: "fixed", name: "?", size: 0 }, values: fc.constant(Buffer.alloc(0)) },
     { schema: { type: "bytes", ...decimal }, values: bytes({ minLength: 1, maxLength: 1 }) },
     { schema: { type: "fixed", name: "?", size: 2, ...decimal }, values: fc.constant(Buffer.from([0, 10])) },
   ];
@@ -170,15 +178,26 @@ describe("generated unions", () => {
     const { name, type = schema } = schema as { name?: string; type?: unknown };
     return name === undefined ? type : schema;
   };
-  const keys = fc.constantFrom("f0", "7", "3", "$type", "$value");
+  const keys = fc.constantFrom("f0", "7", "3", "$type", "$value", "__proto__");
+  const fieldNames = fc.uniqueArray(fc.constantFrom("f0", "f1", "__proto__", "$type", "$value"), {
+    minLength: 2,
+  });
   /** With raw values, which say their branch. */
   const unions = (depth: number): fc.Arbitrary<Shape> => {
     const leaf = fc.constantFrom(...leaves);
     const inner = depth === 0 ? leaf : fc.oneof(leaf, unions(depth - 1));
     const branch = fc.oneof(
-      { weight: 4, arbitrary: leaf },
-      fc.array(inner, { maxLength: 2 }).map((fields) => ({
-        schema: recordOf(fields).schema,
+      { weight: 3, arbitrary: leaf },
+      fc.tuple(fc.array(inner, { maxLength: 2 }), fieldNames).map(([fields, names]) => ({
+        schema: {
+          type: "record",
+          name: "?",
+          fields: fields.map(({ schema }, i) => ({
+            name: names[i],
+            type: schema,
+            default: schema === "int" ? 3 : undefined,
+          })),
+        },
         values: fc.tuple(...fields.map(({ values }) => values)),
       })),
       inner.map(({ schema, values }) => ({
@@ -193,18 +212,43 @@ describe("generated unions", () => {
     return fc.uniqueArray(branch, { minLength: 1, maxLength: 5, selector: kindOf }).map(unionOf);
   };
 
+  const cases = unions(2).chain((shape) => {
+    const text = textOf(recordOf([shape]));
+    const { root } = parseAvro({ text, imports: [] });
+    const payload = shape.values.map((value) => datumEncoder(root, "raw")([value]));
+    return fc.tuple(fc.constant(text), fc.array(payload, { minLength: 10, maxLength: 10 }));
+  });
+
   it("have the same bytes after a trip through JSON", () => {
-    const cases = unions(2).chain((shape) =>
-      fc.tuple(fc.constant(textOf(shape)), fc.array(shape.values, { minLength: 5, maxLength: 5 })),
-    );
-    const property = fc.property(cases, ([text, values]) => {
+    const property = fc.property(cases, ([text, payloads]) => {
       const dynamic = dynamicAvro.open({ type: "AVRO", text, imports: [] });
-      for (const value of values) {
-        const payload = datumEncoder(parse(text), "raw")(value);
-        expect(dynamic.fromJson(dynamic.toJson(payload))).toEqual(payload);
-      }
+      for (const payload of payloads) expect(dynamic.fromJson(dynamic.toJson(payload))).toEqual(payload);
     });
     fc.assert(property, { numRuns });
+  });
+
+  it("have the same branches and values after they are read, copied and written", () => {
+    const forms = fc.constantFrom<ValueForm>("number", "bigint", "bySize");
+    const property = fc.property(cases, forms, ([text, payloads], form) => {
+      const { root } = parseAvro({ text, imports: [] });
+      const encode = datumEncoder(root, form);
+      // An object sorts keys that are integers, so the bytes of a map may differ.
+      const raw = payloadDecoder(root, root, "raw");
+      for (const payload of payloads) {
+        let value: object;
+        try {
+          // Only `bySize` returns a number for a time that no Date holds, and that cannot be written.
+          payloadDecoder(root, root, form === "bySize" ? "bigint" : form)(payload);
+          value = payloadDecoder(root, root, form)(payload) as object;
+        } catch (error) {
+          expect(String(error)).toMatch(/too large for a number|beyond the range of a Date/);
+          continue;
+        }
+        for (const each of [value, { ...value, x: 1 }, snapshotOf(value)])
+          expect(raw(encode(each))).toEqual(raw(payload));
+      }
+    });
+    fc.assert(property, { numRuns: 3 * numRuns });
   });
 });
 

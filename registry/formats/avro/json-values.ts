@@ -2,7 +2,7 @@
 import { Decimal } from "../../../base/decimal.ts";
 import { type Json, JsonNumber, type JsonObject } from "../json-text.ts";
 import { AvroOutput, checkDepth } from "./binary.ts";
-import { int32Of, pad, unitsOfDate, writeDecimal } from "./logical.ts";
+import { decimalPattern, int32Of, pad, unitsOfDate, writeDecimal } from "./logical.ts";
 import { AvroValueError, inField, inItem, listText, mismatch, nameText, typeText } from "./messages.ts";
 import {
   type AvroField,
@@ -22,7 +22,6 @@ import {
 export type JsonStyle = "default" | "plain";
 
 const notFinite = new Set<Json>(["NaN", "Infinity", "-Infinity"]);
-const decimalPattern = /^-?\d+(\.\d+)?([eE][+-]?\d{1,9})?$/;
 const datePattern = /^((?:\d{4}|[+-]\d{6})-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d{1,3}0*)?)?(Z|[+-]\d\d:\d\d))?$/;
 
 /** The encoded default. Throws AvroValueError if it does not fit the field's type. */

@@ -7,6 +7,7 @@ import { AvroValueError, mismatch, valueText } from "./messages.ts";
 import type { AvroType, DecimalType, TimeType } from "./schema.ts";
 
 export const dayMs = 86_400_000;
+export const decimalPattern = /^-?\d+(\.\d+)?([eE][+-]?\d{1,9})?$/;
 
 const timeTypes = new Map<Json | undefined, readonly [kind: string, unitNanos: bigint]>([
   ["date", ["int", 86_400_000_000_000n]],
@@ -48,6 +49,39 @@ export function readDecimal(input: AvroInput, length: number, scale: number): De
   return Decimal.fromBytes(input.bytes.subarray(start, input.at), scale);
 }
 
+/** What the bytes of a string, bytes or fixed type stand for. Null if the schema does not say. */
+export function binaryMeaning(type: AvroType): string | null {
+  if (type.kind === "string") return "text";
+  if (type.kind !== "bytes" && type.kind !== "fixed") return null;
+  const name = type.props.get("logicalType") as string;
+  const known = type.kind === "bytes" ? ["decimal", "big-decimal"] : ["decimal", "duration", "uuid"];
+  return known.includes(name) ? name : null;
+}
+
+/** Also that of a decimal that Avro calls invalid, since Connect writes any scale. Null if it has none. */
+export function writtenScale(type: AvroType): number | null {
+  if (type.kind === "union" || binaryMeaning(type) !== "decimal") return null;
+  return type.props.has("scale") ? int32Of(type.props.get("scale")) : 0;
+}
+
+export function decimalOfText(text: string): Decimal {
+  if (!decimalPattern.test(text)) {
+    throw new AvroValueError(`it was written as the string ${valueText(text)}, which is no decimal number`);
+  }
+  return Decimal.parse(text);
+}
+
+export function fitsPrecision({ unscaled }: Decimal, { precision }: DecimalType): boolean {
+  return String(unscaled < 0n ? -unscaled : unscaled).length <= precision;
+}
+
+/** Throws rather than round. */
+export function exactFloat(integer: number | bigint, kind: "float" | "double"): number {
+  const value = kind === "float" ? Math.fround(Number(integer)) : Number(integer);
+  if (typeof integer === "number" ? value === integer : BigInt(value) === integer) return value;
+  throw new AvroValueError(`a ${kind} cannot hold ${integer} exactly. Read it as a long`);
+}
+
 /** Throws if digits would be lost, or if there are too many. */
 export function writeDecimal(output: AvroOutput, type: AvroType, logical: DecimalType, value: Decimal): void {
   let scaled: Decimal;
@@ -60,7 +94,7 @@ export function writeDecimal(output: AvroOutput, type: AvroType, logical: Decima
   const isSmall = Math.abs(small) < 2 ** 31;
   const fits = isSmall
     ? logical.precision > 9 || Math.abs(small) < 10 ** logical.precision
-    : String(scaled.unscaled).length - (small < 0 ? 1 : 0) <= logical.precision;
+    : fitsPrecision(scaled, logical);
   if (!fits) {
     const room = `the precision ${logical.precision} with the scale ${logical.scale}`;
     throw new AvroValueError(`${valueText(value)} has too many digits for ${room}`);

@@ -49,7 +49,7 @@ export function matchFields(reader: AvroRecord, writer: AvroRecord): (AvroField 
 
 const branchIndexes = new WeakMap<AvroUnion, ReadonlyMap<string, number>>();
 
-function branchKey(type: AvroType): string {
+export function branchKey(type: AvroType): string {
   return isNamed(type) ? `${type.kind} ${type.name}` : type.kind;
 }
 

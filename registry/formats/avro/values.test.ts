@@ -69,6 +69,50 @@ describe("values", () => {
     ]);
   });
 
+  it("promotes by what the bytes mean, exactly or not at all", () => {
+    const price = Decimal.parse("19.90");
+    expect(resolved("string", "19.90", ["null", decimal(2)])).toEqual(price);
+    expect(resolved(decimal(2), price, "string")).toBe("19.90");
+    expect(String(read({ ...decimal(-2), precision: 1 }, "07", decimal(2)))).toBe("700");
+    expect(String(read("bytes", "07", decimal(2)))).toBe("0.07");
+    expect(resolved("bytes", Buffer.from("\ufffd"), "string")).toBe("\ufffd");
+    expect(resolved("long", 2n ** 60n, "float")).toBe(2 ** 60);
+    expect(read(record("A", { gone: "string" }), "02ff", record("A", {}))).toEqual({});
+    const fixed = (more: object): object => ({ type: "fixed", name: "F", size: 12, ...more });
+    const sum = fixed({ logicalType: "decimal", precision: 9 });
+    for (const [writer, value, reader, problem] of [
+      ["string", "1,5", decimal(2), "no decimal number"],
+      ["string", "", decimal(2), "no decimal number"],
+      ["bytes", Buffer.from("19.90"), { ...decimal(2), precision: 9 }, "no decimal of 9 digits"],
+      ["bytes", Buffer.from([0xff]), "string", "not valid UTF-8"],
+      [{ type: "bytes", logicalType: "big-decimal" }, Buffer.from("1"), "string", "as big-decimal"],
+      [fixed({ logicalType: "duration" }), Buffer.alloc(12), sum, "as duration"],
+      ["int", 2 ** 24 + 1, "float", "exactly"],
+      ["long", 2n ** 53n + 1n, "double", "exactly"],
+    ]) {
+      expect(() => resolved(writer, value, reader)).toThrow(problem as string);
+    }
+    expect(logicalChanges(parse("string"), parse(decimal(2)))).toEqual([
+      "the schema changes from text to decimal",
+    ]);
+  });
+
+  it("marks only the values that could be written as another branch", () => {
+    const retry = record("Retry", { attempts: "int" }, { attempts: 3 });
+    const union = [retry, { type: "map", values: "int" }];
+    const empty = read(union, "0200") as object;
+    expect([empty, { ...empty, attempts: 1 }, {}].map((each) => hexOf(union, each).slice(0, 2))).toEqual([
+      "02",
+      "02",
+      "00",
+    ]);
+    expect(JSON.stringify(empty)).toBe("{}");
+    expect(hexOf([...union, record("B", {})], { ...empty, $type: "B" })).toBe("04");
+    expect(Reflect.ownKeys(resolved(union, { a: 1 }, union) as object)).toEqual(["a"]);
+    const count = record("A", { n: ["int", "long"] });
+    expect(Reflect.ownKeys(read(count, "0002") as object)).toEqual(["n"]);
+  });
+
   it("writes the first branch that holds a value exactly", () => {
     const numbers = ["int", "long", "float", "double"];
     expect([1, 2 ** 40, 0.5, 0.1].map((value) => hexOf(numbers, value).slice(0, 2))).toEqual([
