@@ -57,6 +57,8 @@ export const limits = {
   schemaComparisonStepsMax: 1_000_000,
   /** Items of all arrays and maps in one key or value. */
   schemaItemsMax: 1_000_000,
+  /** A batch ends with the record that takes its decoded values beyond this estimated size. */
+  decodedAtOnceBytes: 16 * MiB,
   /** Schemas that a client or a broker keeps parsed. */
   schemasCachedMax: 1_000,
   /** One response of a schema registry, which may list many schemas. */

@@ -20,6 +20,7 @@ export interface AssignedPartition {
 
 interface AssignedPartitionsEnv {
   wakeFetcher(): void;
+  endOfTurn(resume: () => void): void;
   setReaders(readers: readonly PartitionReader[]): void;
   readonly onInvalid: ((error: RecordFormatError) => void) | null;
   readonly schemas: BoundTopics;
@@ -167,6 +168,7 @@ export class AssignedPartitions {
       },
       next: () => this.#next(signal, ends, settle),
       isStopped: (): boolean => this.#isClosed || signal?.aborted === true,
+      endOfTurn: (resume) => this.#env.endOfTurn(resume),
       asked: (processed: PartitionReader | null): void => {
         this.polled();
         this.lostInLoop = null;

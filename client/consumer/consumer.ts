@@ -135,6 +135,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const schemas = new BoundTopics(env, settings);
     const assigned = new AssignedPartitions({
       wakeFetcher: () => this.#fetcher.wake(),
+      endOfTurn: (resume) => env.clock.endOfTurn(resume),
       setReaders: (readers) => this.#fetcher.setReaders(readers),
       onInvalid,
       schemas,

@@ -1,5 +1,6 @@
 // shell: one iteration over what a consumer reads, a record or a batch at a time. It moves the position as it
 // hands out records. However it ends, the next iteration rereads any records that it took but did not return.
+import { DecodingBudget } from "../../base/decoding-budget.ts";
 import { asError } from "../errors.ts";
 import type { RecordList } from "./indexed-records.ts";
 import type { PartitionReader } from "./partition-reader.ts";
@@ -26,6 +27,8 @@ export interface BatchSource {
   next(): Promise<FetchedBatch | null>;
   /** True if the iteration must end at once. */
   isStopped(): boolean;
+  /** Calls back after timers and sockets have had their turn. */
+  endOfTurn(resume: () => void): void;
   /**
    * The application asks for more. `processed` is the partition of the record that it has just processed, if
    * any.
@@ -35,6 +38,8 @@ export interface BatchSource {
 
 abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
   protected readonly source: BatchSource;
+  /** Since the iteration last let the event loop turn. */
+  protected readonly budget: DecodingBudget = new DecodingBudget();
   #state: "new" | "open" | "over" = "new";
   /** The partition of the last record or batch that was handed out. */
   #lastReader: PartitionReader | null = null;
@@ -78,6 +83,12 @@ abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
     this.#state = "over";
     this.dropBatch();
     if (wasOpen) this.source.finish();
+  }
+
+  /** Lets heartbeats and the rest of the program run. */
+  protected async yieldTurn(): Promise<void> {
+    await new Promise<void>((resolve) => this.source.endOfTurn(resolve));
+    this.budget.renew();
   }
 
   /** Gives back records that were taken and not handed out. */
@@ -141,10 +152,13 @@ export class RecordIteration<Item> extends Iteration<Item> {
 
   async #fetchNext(): Promise<IteratorResult<Item>> {
     for (;;) {
-      const batch = this.isOver ? null : await this.nextBatch();
-      if (batch === null) return { value: undefined, done: true };
-      this.#batch = batch;
-      this.#index = 0;
+      if (this.#batch !== null) await this.yieldTurn();
+      else {
+        const batch = this.isOver ? null : await this.nextBatch();
+        if (batch === null) return { value: undefined, done: true };
+        this.#batch = batch;
+        this.#index = 0;
+      }
       try {
         const ready = this.#take();
         if (ready !== null) return ready;
@@ -155,7 +169,7 @@ export class RecordIteration<Item> extends Iteration<Item> {
     }
   }
 
-  /** The next record of the batch; null if there is none left, or no more may be handed out. */
+  /** The next record of the batch; null if there is none left, or no more may be handed out in this turn. */
   #take(): IteratorResult<Item> | null {
     for (;;) {
       const batch = this.#batch;
@@ -172,6 +186,7 @@ export class RecordIteration<Item> extends Iteration<Item> {
         this.#endBatch(batch);
         return null;
       }
+      if (this.budget.isSpent) return null;
       // When this throws, the position stays before the record.
       const value = batch.decode(index) as Item | null;
       this.#index++;
@@ -196,15 +211,23 @@ export class RecordIteration<Item> extends Iteration<Item> {
   }
 }
 
-/** A batch at a time; `Item` is a ConsumerBatch. */
+/** A batch at a time; `Item` is a ConsumerBatch. One that decodes to a lot is handed out in pieces. */
 export class BatchIteration<Item> extends Iteration<Item> {
+  /** The batch of which only the records before `#index` have been handed out. */
+  #unfinished: FetchedBatch | null = null;
+  #index = 0;
+
   async next(): Promise<IteratorResult<Item>> {
     this.returnFromLoop();
     for (;;) {
-      const batch = this.isOver ? null : await this.nextBatch();
+      if (this.budget.isSpent && !this.isOver) await this.yieldTurn();
+      if (this.source.isStopped()) this.dropBatch();
+      const batch = this.#unfinished ?? (this.isOver ? null : await this.nextBatch());
       if (batch === null) return { value: undefined, done: true };
+      if (this.#unfinished === null) this.#index = 0;
+      this.#unfinished = null;
       if (!keepIfValid(batch)) continue;
-      const { reader, leaderEpoch, nextOffset, highWatermark } = batch;
+      const { reader, leaderEpoch, highWatermark } = batch;
       let records: RecordList<unknown>;
       try {
         records = this.recordsOf(batch);
@@ -213,9 +236,11 @@ export class BatchIteration<Item> extends Iteration<Item> {
         this.end();
         throw error;
       }
+      const isLast = this.#unfinished === null;
+      const nextOffset = isLast ? batch.nextOffset : batch.records.at(this.#index - 1)!.offset + 1;
       if (records.length > 0) this.handOut(batch, nextOffset);
       else reader.skipTo(nextOffset, leaderEpoch);
-      if (batch.isCut) reader.rewind();
+      if (batch.isCut && isLast) reader.rewind();
       if (records.length === 0) continue;
       const { topic, partition } = reader;
       return { value: { topic, partition, records, nextOffset, highWatermark } as Item, done: false };
@@ -224,14 +249,20 @@ export class BatchIteration<Item> extends Iteration<Item> {
 
   protected recordsOf(batch: FetchedBatch): RecordList<unknown> {
     const records: unknown[] = [];
-    for (let index = 0; index < batch.records.length; index++) {
-      const record = batch.decode(index);
+    const piece = new DecodingBudget();
+    while (this.#index < batch.records.length && !piece.isSpent) {
+      const record = batch.decode(this.#index++);
       if (record !== null) records.push(record);
     }
+    if (this.#index < batch.records.length) this.#unfinished = batch;
     return records;
   }
 
-  protected dropBatch(): void {}
+  protected dropBatch(): void {
+    const batch = this.#unfinished;
+    this.#unfinished = null;
+    if (batch !== null) giveBack(batch);
+  }
 }
 
 /** Records of one partition that were fetched together, and are not decoded. */

@@ -116,6 +116,11 @@ class LazySource implements BatchSource {
     return this.#source?.isClosed ?? false;
   }
 
+  endOfTurn(resume: () => void): void {
+    if (this.#source === null) resume();
+    else this.#source.endOfTurn(resume);
+  }
+
   /** Offsets of ranges are not committed. */
   asked(): void {}
 }
@@ -325,6 +330,10 @@ class RangeSource {
       const nextOffset = isLast ? taken.nextOffset : items.at(-1)!.offset + 1;
       if (!isVoid) return this.#toBatch(reader, items, { ...taken, nextOffset });
     }
+  }
+
+  endOfTurn(resume: () => void): void {
+    this.#deps.env.clock.endOfTurn(resume);
   }
 
   #fillMerge(): void {

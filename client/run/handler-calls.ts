@@ -1,5 +1,6 @@
 // shell: calls of a run's handler, and their contexts. Whatever a handler reports after it has settled, or
 // after its partition was lost, is ignored.
+import { DecodingBudget } from "../../base/decoding-budget.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { asError, ClientError } from "../errors.ts";
 import { type CurrentCall, type OffsetClaims, withCall } from "./current-call.ts";
@@ -204,10 +205,11 @@ export function joinSmallBatches<R>(
   const { job } = work;
   // A retry gets the same records as before.
   if (job.decodeError !== null || job.attempts > 0 || job.processed > 0) return;
-  for (;;) {
+  for (const budget = new DecodingBudget(); !budget.isSpent; ) {
     const next = queue.joinable(work, nowMs);
     if (next === null || next.job.decodeError !== null) return;
     if (job.records.length + next.job.records.length > recordsMax) return;
+    if (decodeNext(next.job) !== "value") return;
     queue.join(work, next);
     for (const record of next.job.records) job.records.push(record);
   }

@@ -1,6 +1,8 @@
 // core: the jobs that a fetched batch is cut into, and the partition that they belong to. A job for
 // `eachRecord` is one record, decoded when the job begins. A job for `eachBatch` has many records, decoded at
 // once; a record that cannot be decoded is a job of its own, and goes through the failure policy alone.
+// Records beyond the decoding budget are single jobs too, which are decoded and joined when they begin.
+import { DecodingBudget } from "../../base/decoding-budget.ts";
 import { asError } from "../errors.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type RetryState, readRetryHeaders, remainingDelayMs } from "./failure-headers.ts";
@@ -144,9 +146,12 @@ function batchJobs<R>(
 ): NewWork<Job<R>>[] {
   const works: NewWork<Job<R>>[] = [];
   let records: JobRecord<R>[] = [];
+  const budget = new DecodingBudget();
+  let countedBytes = 0;
   const endJob = (decodeError: Error | null): void => {
     if (records.length === 0) return;
-    let bytes = 0;
+    let bytes = budget.bytes - countedBytes;
+    countedBytes = budget.bytes;
     let latestMs = 0;
     for (const { raw } of records) {
       bytes += bytesOf(raw);
@@ -162,6 +167,12 @@ function batchJobs<R>(
     records = [];
   };
   for (const [index, raw] of batch.records.entries()) {
+    if (budget.isSpent) {
+      endJob(null);
+      records.push({ raw, batch, index, value: undefined });
+      endJob(null);
+      continue;
+    }
     try {
       const value = batch.decode(index);
       if (value !== null) records.push({ raw, batch, index, value });

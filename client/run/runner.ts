@@ -1,6 +1,7 @@
 // shell: runs handlers concurrently over a consumer's records, in the requested order, until it is stopped. A
 // record is reported as processed once it and all earlier records have either succeeded or been handled by
 // the failure policy. The run ends in bounded time, regardless of its handlers.
+import { DecodingBudget } from "../../base/decoding-budget.ts";
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
@@ -82,6 +83,11 @@ export class Runner<R> {
   /** Number of finished handler calls, now and at the last poll. */
   #endedCalls = 0;
   #endedCallsAtPoll = 0;
+  /** Since the run last let the event loop turn. */
+  readonly #budget = new DecodingBudget();
+  #isYielding = false;
+  /** The estimated size of what was decoded for the running calls. */
+  #decodedBytes = 0;
   #isBeginning = false;
   #mustBeginMore = false;
   /** Whether the handler has marked every batch to its end; null before the first. */
@@ -321,7 +327,7 @@ export class Runner<R> {
       this.#mustBeginMore = false;
       const nowMs = this.#deps.env.clock.monotonicMs();
       for (;;) {
-        const work = this.#state === "running" ? this.#queue.take(nowMs) : null;
+        const work = this.#state === "running" && this.#mayDecode() ? this.#queue.take(nowMs) : null;
         if (work === null) break;
         const { partition, records } = work.job;
         if (records[0]!.batch.isCurrent()) this.#handle(work).catch(this.#fail);
@@ -336,9 +342,23 @@ export class Runner<R> {
     this.#readMoreIfRoom();
   }
 
+  /** If not, `#beginWork` runs again in the next turn, or when a call ends. */
+  #mayDecode(): boolean {
+    if (!this.#budget.isSpent) return this.#decodedBytes < limits.runHeldBytes;
+    if (this.#isYielding) return false;
+    this.#isYielding = true;
+    this.#deps.env.clock.endOfTurn(() => {
+      this.#isYielding = false;
+      this.#budget.renew();
+      this.#beginWork();
+    });
+    return false;
+  }
+
   async #handle(work: Work<Job<R>>): Promise<void> {
     const { job } = work;
     const { partition } = job;
+    const bytesBefore = this.#budget.bytes;
     if (job.wasCalled) decodeAgain(job);
     job.wasCalled = true;
     const found = decodeNext(job);
@@ -347,6 +367,8 @@ export class Runner<R> {
       const nowMs = this.#deps.env.clock.monotonicMs();
       joinSmallBatches(this.#queue, work, this.#settings.batchRecords, nowMs);
     }
+    const decodedBytes = this.#budget.bytes - bytesBefore;
+    this.#decodedBytes += decodedBytes;
     // For a record that cannot be decoded no handler is called.
     if (found === "value") job.attempts++;
     const call = new (this.#settings.eachBatch === null ? HandlerCall : BatchHandlerCall)(work, this.#host);
@@ -356,6 +378,9 @@ export class Runner<R> {
     const failure = found === "value" ? await callHandler(this.#settings, job, call) : { error: found };
     call.isOver = true;
     this.#endedCalls++;
+    const wasFull = this.#decodedBytes >= limits.runHeldBytes;
+    this.#decodedBytes -= decodedBytes;
+    if (wasFull) this.#deps.env.clock.endOfTurn(() => this.#beginWork());
     if (!partition.isRetired) {
       const { isAborted } = partition;
       if (failure === null) this.#returned(work, call);
@@ -382,6 +407,8 @@ export class Runner<R> {
 
   #callAgain(work: Work<Job<R>>, delayMs: number): void {
     const nowMs = this.#deps.env.clock.monotonicMs();
+    // They are decoded again, and take no memory until then.
+    for (const record of work.job.records) record.value = undefined;
     this.#queue.delay(work, nowMs + delayMs, nowMs);
     this.#workEnded(work.job.partition);
   }

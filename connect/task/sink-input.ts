@@ -333,6 +333,12 @@ export class SinkInput {
     return taken;
   }
 
+  /** Returns the end of what was just taken to the backlog. */
+  putBack(batches: readonly InputBatch[]): void {
+    this.#backlog.unshift(...batches.map((batch) => ({ ...batch, bytes: 0 })));
+    for (const { records } of batches) this.#size.records += records.length;
+  }
+
   /** Revokes the remaining partitions and leaves the group. */
   async close(): Promise<void> {
     this.#closing.abort();

@@ -1,6 +1,7 @@
 // shell: a sink task. It passes the records of its partitions to the connector, and commits their offsets
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 
+import { DecodingBudget } from "../../base/decoding-budget.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
@@ -280,12 +281,20 @@ export class SinkTask implements RunningTask {
 
   /**
    * If a bad record fails the task, the records before it are still returned. They are then written and
-   * committed, so that the task restarts at the bad record.
+   * committed, so that the task restarts at the bad record. Records beyond the decoding budget wait for
+   * the next write.
    */
   async #convert(batches: readonly InputBatch[]): Promise<SinkRecord[]> {
     const records: SinkRecord[] = [];
-    for (const [index, { owner, records: reads }] of batches.entries()) {
+    const budget = new DecodingBudget();
+    for (const [index, { owner, records: reads, nextOffset }] of batches.entries()) {
       for (const read of reads) {
+        if (budget.isSpent) {
+          const rest = { owner, records: reads.slice(reads.indexOf(read)), nextOffset };
+          this.#input.putBack([rest, ...batches.slice(index + 1)]);
+          this.#batches = [...batches.slice(0, index), { owner, records: reads, nextOffset: read.offset }];
+          return records;
+        }
         this.#task.metrics.recordsRead++;
         // The last check and the conversion share a turn, so that the cache cannot change between them.
         for (let ready = this.#path.readyToRead(read); ready; ready = this.#path.readyToRead(read)) {

@@ -3,9 +3,12 @@
 // Any bytes can begin like a registered record, as a 64-bit number does. So a failure is a result and never
 // an error, bytes of a number's size need evidence of their schema, and a topic whose ids keep being unknown
 // stops causing requests.
+
+import { DecodingBudget } from "../../base/decoding-budget.ts";
 import type { Decoded, PartName } from "../../base/formats/decoders.ts";
 import type { RecordContent } from "../../base/formats/record-line.ts";
 import { limits } from "../../base/limits.ts";
+import { setImmediate } from "../../base/timers.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { readFrame, schemaIdHeader, schemaKeyOf } from "../../proto/schemas/framing.ts";
@@ -33,6 +36,8 @@ export class RecordDecoder {
   #listed: Promise<Set<SchemaKey> | null> | undefined;
   #highestId = 0;
   #mayAskForSubjects = true;
+  readonly #budget = new DecodingBudget();
+  #turn: Promise<void> | null = null;
 
   constructor(source: SchemaCache) {
     this.#source = source;
@@ -57,6 +62,7 @@ export class RecordDecoder {
     }
     if ("problem" in opened) return opened;
     const { schema, dynamic } = opened;
+    while (this.#budget.isSpent) await (this.#turn ??= this.#yieldTurn());
     let decoded: Extract<Decoded, { json: string }>;
     const { payload } = readFrame(bytes!, part, headers);
     try {
@@ -109,6 +115,12 @@ export class RecordDecoder {
     if (listed !== null && !isInHeader) return { problem: `the registry has no schema ${key}` };
     const problem = `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`;
     return { problem, isSkipped: true };
+  }
+
+  async #yieldTurn(): Promise<void> {
+    await new Promise((resolve) => setImmediate(resolve));
+    this.#turn = null;
+    this.#budget.renew();
   }
 
   async #open(key: SchemaKey, part: PartName): Promise<Opened> {

@@ -110,6 +110,21 @@ it("enums, fixed types and unions pass through a sink and a source", async () =>
   }
 });
 
+it("a union of two kinds of map keeps its branch", async () => {
+  const fields = ["key", "value"].map((name) => ({ name, type: "int" }));
+  const entry = { type: "record", name: "io.confluent.connect.avro.MapEntry", fields };
+  const u = [
+    { type: "array", items: entry },
+    { type: "map", values: "int" },
+  ];
+  const config = { "auto.register.schemas": "false", "use.latest.version": "true" };
+  const { read, write } = setUp(config, record({ name: "u", type: u }));
+  for (const hex of ["0000", "0200"]) {
+    const bytes = Buffer.from(`0000000001${hex}`, "hex");
+    expect(await write(await read(bytes))).toEqual(bytes);
+  }
+});
+
 describe("use.latest.version", () => {
   const config = { "auto.register.schemas": "false", "use.latest.version": "true" };
   const data = { schema: struct({ a: int32, price: decimalSchema(1) }, "R"), value: { a: 1, price: "1.5" } };

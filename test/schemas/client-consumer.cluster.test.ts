@@ -1,5 +1,6 @@
 // test: consumers and pipelines whose records need a schema registry that is slow, away or wrong.
 import { describe, expect, it } from "vitest";
+import { countDecoded } from "../../base/decoding-budget.ts";
 import { limits } from "../../base/limits.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
@@ -8,7 +9,7 @@ import type { ClientEvent } from "../../client/events.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { deadLetter } from "../../client/run/failure-policy.ts";
 import { runPipeline } from "../../client/run/pipeline.ts";
-import { nullable } from "../../client/topics/codecs.ts";
+import { nullable, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { answer, framed, SchemaStage, textCodec } from "../support/fakes/schema-stage.ts";
@@ -213,6 +214,62 @@ describe("a partition that waits for a schema", () => {
     );
     expect(records.map(({ value }) => value).sort()).toEqual(["a", "b", "c", "d"]);
     await stage.world.run(consumer.close());
+  });
+});
+
+describe("small records that decode to a lot", () => {
+  const ways = ["records", "batches", "range", "eachRecord", "eachBatch"];
+
+  it.each(ways)("are decoded a few at a time in %s, and none is lost", async (how) => {
+    const stage = new SchemaStage();
+    const count = { inTurn: 0, inTurnMax: 0, held: 0, heldMax: 0 };
+    const decode = (bytes: Uint8Array | null): string => {
+      countDecoded(limits.decodedAtOnceBytes / 16);
+      if (count.inTurn++ === 0) stage.env.clock.endOfTurn(() => (count.inTurn = 0));
+      count.inTurnMax = Math.max(count.inTurnMax, count.inTurn);
+      if (String(bytes).startsWith("bad")) throw new Error("bad");
+      count.heldMax = Math.max(count.heldMax, ++count.held);
+      return String(bytes);
+    };
+    const heavy = topic("in", {
+      value: nullable({ ...string(), name: "heavy", decode: (bytes) => decode(Buffer.from(bytes!)) }),
+    });
+    const { consumer, seen, invalid } = open(stage, { topics: [heavy] });
+    const texts = Array.from({ length: 60 }, (_, at) => (at > 4 && at < 25 ? `bad ${at}` : `good ${at}`));
+    stage.put(0, ...texts.map((text) => Buffer.from(text)));
+    const take = async ({ records }: { records: readonly { value: unknown }[] }): Promise<void> => {
+      seen.push(...records.map(({ value }) => value));
+      if (how.startsWith("each")) await sleep(stage.env.clock, 10);
+      count.held -= records.length;
+    };
+    const read = async (): Promise<void> => {
+      if (how === "range") {
+        for await (const batch of consumer.range({ topic: heavy }).batches()) await take(batch);
+        return;
+      }
+      await consumer.subscribe([heavy]);
+      const eachRecord = (one: { value: unknown }): Promise<void> => take({ records: [one] });
+      if (how === "records") for await (const record of consumer) await eachRecord(record);
+      else if (how === "eachBatch") await consumer.run({ eachBatch: take });
+      else if (how === "eachRecord") await consumer.run({ eachRecord, order: "none", concurrency: 50 });
+      else {
+        // The rest of a batch that the loop leaves is read again.
+        for await (const batch of consumer.batches()) {
+          await take(batch);
+          break;
+        }
+        for await (const batch of consumer.batches()) await take(batch);
+      }
+    };
+    const reading = read();
+    await stage.until(() =>
+      how === "range" ? seen.length === 40 : stage.groups.committed("g", "in", 0) === 60,
+    );
+    expect(seen).toEqual(texts.filter((text) => text.startsWith("good")));
+    expect(invalid).toHaveLength(20);
+    expect(count.inTurnMax).toBeLessThanOrEqual(6);
+    expect(count.heldMax).toBeLessThanOrEqual(10);
+    await stage.world.run(Promise.all([consumer.close(), reading]));
   });
 });
 

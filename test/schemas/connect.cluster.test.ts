@@ -2,10 +2,12 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { topic } from "../../client/index.ts";
 import { sink, source } from "../../connect/connector.ts";
 import type { Schema } from "../../connect/data/schema.ts";
 import { loadWorkerFacts } from "../../connect/real/worker-facts.ts";
 import { type Preview, previewConnector } from "../../connect/runtime/preview.ts";
+import { avro as avroCodec } from "../../registry/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { recordsOf, TestWorker } from "../connect/test-worker.ts";
 import { avroClass, newSchemaRecord, registryRelay, tolerant } from "./connect-fixture.ts";
@@ -58,6 +60,23 @@ it("finds the brokers' registry, and keeps bad records apart", async () => {
   await expect
     .poll(async () => (await recordsOf(cluster, "found-dead")).map(({ value }) => value))
     .toEqual(bad);
+});
+
+it("a sink gets small records that decode to a lot in several writes", async () => {
+  const fields = Array.from({ length: 100 }, (_, at) => ({ name: `f${at}`, type: "null" }));
+  const blanks = topic("blanks", {
+    value: avroCodec({ type: "array", items: { type: "record", name: "B", fields } }),
+  });
+  const value = new Array(10_000).fill(Object.fromEntries(fields.map(({ name }) => [name, null])));
+  await cluster.createTopic("blanks", { partitions: 1 });
+  await using producer = cluster.producer();
+  await producer.sendBatch([0, 1, 2].map(() => ({ topic: blanks, value })));
+  const writes: number[][] = [];
+  const to = sink({ write: (all) => void writes.push(all.map(({ origin }) => origin.offset)) });
+  await using worker = await TestWorker.start(cluster, { to });
+  await worker.put("blanks", { "connector.class": "to", topics: "blanks", ...avro });
+  await expect.poll(() => writes.flat()).toEqual([0, 1, 2]);
+  expect(writes.length).toBeGreaterThan(1);
 });
 
 it("a sink waits for the registry, says so, and can be stopped", async () => {

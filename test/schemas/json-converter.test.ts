@@ -34,6 +34,13 @@ function reading(schema: object, config: Config = {}) {
 
 const object = (properties: object) => ({ type: "object", properties });
 
+it("refuses empty objects that stand for millions of fields", async () => {
+  const fields = Array.from({ length: 3_000 }, (_, at) => [at, { type: "integer", default: 0 }]);
+  const read = reading({ type: "array", items: object(Object.fromEntries(fields)) });
+  await expect(read(JSON.stringify(new Array(50_000).fill({})))).rejects.toThrow("too many fields");
+  expect((await read("[{}]")).value).toHaveLength(1);
+});
+
 it.each(["BASE64", "NUMERIC"])(
   "keeps longs, decimals, defaults and unions, with decimals as %s",
   async (format) => {

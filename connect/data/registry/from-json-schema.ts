@@ -1,5 +1,6 @@
 // core: reads a JSON Schema as a Connect schema, and its JSON as Connect's values. What Connect has no type
 // for, such as a value of any type or a recursive one, becomes JSON text, so that nothing of it is lost.
+import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import {
   annotation,
@@ -37,6 +38,8 @@ interface Mapped {
 const enumName = "io.confluent.connect.json.Enum";
 /** References let a short text describe billions of fields. */
 const nodesMax = 100_000;
+/** A struct has all its fields even if the JSON is `{}`. Each byte allows four more, as in Avro. */
+const fieldsMax = 4 * limits.schemaItemsMax;
 
 const asText: Mapped = { schema: { ...debezium.json, optional: true }, read: jsonText };
 const optional = ({ schema, read }: Mapped): Mapped => ({ schema: { ...schema, optional: true }, read });
@@ -54,20 +57,31 @@ const format: PayloadFormat = { decimals: "BASE64", replacesNull: false };
 export function fromJsonSchema(
   root: SchemaNode,
   options: ReadOptions,
-): { readonly schema: Schema | null; readonly read: (json: unknown) => unknown } {
+): { readonly schema: Schema | null; readonly read: (json: unknown, bytes: number) => unknown } {
   const mapper = new Mapper(options);
   const mapped = options["undeclared.properties"] === "keep" ? asText : mapper.map(root);
   if (mapped.read === jsonText) return { schema: null, read: (json) => json };
-  return { schema: mapped.schema, read: (json) => mapper.value(mapped, json) };
+  return { schema: mapped.schema, read: (json, bytes) => mapper.record(mapped, json, bytes) };
 }
 
 class Mapper {
   readonly #options: ReadOptions;
   readonly #enclosing = new Set<SchemaNode>();
   #count = 0;
+  #fieldsLeft = fieldsMax;
 
   constructor(options: ReadOptions) {
     this.#options = options;
+  }
+
+  record(mapped: Mapped, json: unknown, bytes: number): unknown {
+    this.#fieldsLeft = fieldsMax + 4 * bytes;
+    return this.value(mapped, json);
+  }
+
+  #fill(fields: number): void {
+    countDecoded(fields);
+    if ((this.#fieldsLeft -= fields) < 0) throw new DataError("the value has too many fields");
   }
 
   value({ schema, read }: Mapped, json: unknown): unknown {
@@ -202,6 +216,7 @@ class Mapper {
       schema: { type: "struct", fields: fields.map(({ field, schema }) => ({ field, schema })) },
       read: (json) => {
         if (!isObject(json)) throw typeMismatch(json, "struct");
+        this.#fill(fields.length);
         const struct: Record<string, unknown> = {};
         for (const own of fields) {
           const value = inField(own.field, () => this.value(own, getField(json, own.field)));
@@ -234,6 +249,7 @@ class Mapper {
       schema: { ...schema, optional: true },
     }));
     const read = (json: unknown): unknown => {
+      this.#fill(branches.length);
       const ranked = branches.map((branch) => ({ branch, rank: rankOf(branch.node, json) }));
       let closest: DataError | undefined;
       for (const { branch } of ranked.filter(({ rank }) => rank >= 0).sort((a, b) => b.rank - a.rank)) {

@@ -44,7 +44,7 @@ export function jsonSchemaMapping(options: JsonSchemaOptions, validation: Valida
         decode(payload) {
           const json = readJson(payload);
           validate?.(utf8.decode(payload));
-          return { schema, value: read(json) };
+          return { schema, value: read(json, payload.length) };
         },
       };
     },

@@ -1,5 +1,7 @@
 // core: the primitives of Avro's binary encoding, and the limits on one value.
+
 import { isUtf8 } from "node:buffer";
+import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import { AvroValueError } from "./messages.ts";
 
@@ -13,6 +15,8 @@ const idSlack = 20;
 const slicedMax = 2048;
 /** Up to this length, a loop is faster than a call into Node. */
 const shortTextMax = 63;
+/** An object takes as much memory as this many fields. */
+const objectValues = 4;
 const twoTo27 = 2 ** 27;
 
 const floatBytes = new Uint8Array(8);
@@ -73,6 +77,7 @@ export class AvroInput {
   }
 
   spend(steps: number): void {
+    countDecoded(objectValues + steps);
     if ((this.stepsLeft -= steps) < 0) throw tooManySteps();
   }
 
@@ -188,6 +193,7 @@ export class AvroInput {
     }
     if ((this.itemsLeft -= count) < 0) throw tooManyItems();
     if ((this.itemsForSize -= count) < 0) throw itemsTakeBytes ? endsEarly() : tooManyEmpty();
+    countDecoded(count);
     return count;
   }
 }

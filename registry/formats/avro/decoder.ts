@@ -2,6 +2,7 @@
 //
 // Reading is more tolerant than the compatibility check: names of types need not match outside a union, and a
 // mismatch fails only the values that reach it.
+import { countDecoded } from "../../../base/decoding-budget.ts";
 import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
 import { ambiguityTest, type Fields, markItem, markObject } from "./branches.ts";
 import { defaultBytes } from "./json-values.ts";
@@ -340,6 +341,7 @@ class Compiler {
       checkDepth(depth);
       // The reader's defaults cost nothing, or adding a field could make a stored value unreadable.
       input.spend(1 + writer.fields.length);
+      if (reads.length > writer.fields.length) countDecoded(reads.length - writer.fields.length);
       const start = input.at;
       let result: unknown;
       let i = 0;

@@ -1,5 +1,7 @@
 // core: prints a raw Avro value as the plain JSON from which JsonEncoder writes the same value again.
+
 import { Decimal } from "../../../base/decimal.ts";
+import { countDecoded } from "../../../base/decoding-budget.ts";
 import { type Json, JsonNumber } from "../json-text.ts";
 import { AvroOutput } from "./binary.ts";
 import { branchLabels, JsonEncoder } from "./json-values.ts";
@@ -59,6 +61,7 @@ export class JsonPrinter {
   private length = 0;
 
   private counted(text: string): string {
+    countDecoded(text.length >> 3);
     if ((this.length += text.length + 1) <= jsonLengthMax) return text;
     throw new AvroValueError(`as JSON, the value has more than ${jsonLengthMax} characters`, true);
   }

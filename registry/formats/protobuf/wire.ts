@@ -2,6 +2,7 @@
 // wire types and nested lengths, and has no limit on items, so every payload is checked here first.
 import type { DescExtension, DescField, DescMessage, Registry } from "@bufbuild/protobuf";
 import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import { library } from "./library.ts";
 import { scalarNames, typeCode } from "./syntax.ts";
@@ -111,6 +112,7 @@ class Decoder {
     if (depthLeft <= 0) throw new Error(`the value is nested more than ${limits.schemaDepthMax} levels deep`);
     // The library gives every message a property for each field, however few bytes it has.
     this.#count(message.fields.length >> 4);
+    countDecoded(4 + message.fields.length);
     const fields = fieldsByNumber(message);
     while (reader.pos < end) {
       const start = reader.pos;
