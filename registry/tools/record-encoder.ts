@@ -37,7 +37,7 @@ export class RecordEncoder {
     const message = this.dynamic.messageOf?.(payload);
     const body = this.#bodyOf(payload);
     if (!this.#survives(payload, message)) {
-      const reason = "its JSON does not show all that is stored, such as fields that the schema lacks";
+      const reason = "its JSON does not show all that is stored, such as a field that occurs twice";
       throw new Error(`${reason}, so an edit could change more than you meant. Edit it as hex instead`);
     }
     const frame = bytes.subarray(0, bytes.length - body.length);

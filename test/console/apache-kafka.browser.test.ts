@@ -123,6 +123,13 @@ describe("topics and records on Apache Kafka", suite, () => {
     expect(await search({ topic, from: "oldest" })).toEqual(all);
     expect(await search({ topic, from: "time", at: 1 })).toEqual(all);
     expect(await search({ topic })).toEqual(all.toReversed());
+    const { rows, cursor } = await searchPage(served, { topic, from: "oldest" });
+    expect(rows.map((row) => row.transaction === "aborted")).toEqual(all.map((one) => one.startsWith("lz4")));
+    // Alone, a batch comes without its marker.
+    for (const { offset, transaction } of rows) {
+      const query = { topic, topicId: cursor.topicId, partition: "0", offset: `${offset}` };
+      expect((await (await api.records.one.$get({ query })).json()).transaction).toBe(transaction);
+    }
     const conditions = [{ field: "value", operator: "contains", text: "py 2" }] as const;
     expect(await search({ topic, conditions: [...conditions] })).toEqual(["snappy 2"]);
   });

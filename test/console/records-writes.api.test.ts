@@ -96,7 +96,7 @@ test("encodes with the topic's schema, and writes other bytes only when confirme
   expect(await write("invoices", { record })).toMatch(
     /have a schema \(invoices-value\), but this value is not/,
   );
-  expect(await write("invoices", { record: binary(framed(id, "0202")) })).toMatch(/does not fit schema/);
+  expect(await write("invoices", { record: binary(framed(id, "80")) })).toMatch(/does not fit schema/);
   expect(await write("invoices", { record: binary(framed(999, "02")) })).toMatch(/names schema 999/);
   expect(await write("invoices", { record: { value: '{"number":"x"}' }, valueSchema })).toMatch(
     /fit.*number/,
@@ -191,11 +191,11 @@ test("an edit changes only what was edited, or is refused", slow, async () => {
   await filled("wires", { value: framed(id, "0202 120161 0801") });
   expect(await resend("wires", replacing('"a"', '"b"'))).toBe("written");
   expect((await newest("wires")).content.value).toEqual(framed(id, "0202 0801 120162"));
-  const withUnknownField = framed(id, "0202 0801 1805");
-  expect(await write("wires", { record: binary(withUnknownField) })).toBe("written");
+  const withFieldTwice = framed(id, "0202 0805 0801");
+  expect(await write("wires", { record: binary(withFieldTwice) })).toBe("written");
   expect(await resend("wires", replacing("1", "2"))).toMatch(/does not show all that is stored/);
   expect(await resend("wires", ({ key }) => ({ key: inForm(key, "text", undefined) }))).toBe("written");
-  expect((await newest("wires")).content).toMatchObject({ key: Buffer.alloc(0), value: withUnknownField });
+  expect((await newest("wires")).content).toMatchObject({ key: Buffer.alloc(0), value: withFieldTwice });
 });
 
 test("a download says what it has not decoded, and what cannot be written back", slow, async () => {

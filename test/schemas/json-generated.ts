@@ -90,6 +90,15 @@ function variants(seed: number): { isNew: boolean; texts: string[] } {
   return { isNew, texts: [...new Set(schemas.map((schema) => JSON.stringify(schema)))] };
 }
 
+/** A draft-07 schema, and values of which only some fit it. */
+export function jsonSample(seed: number): { schema: object; values: unknown[] } {
+  const draw = drawsOf(fc.sample(fc.noBias(fc.nat(5_039)), { seed, numRuns: 1_000 }));
+  return {
+    schema: { ...(schemaFrom(draw, false, 2) as object) },
+    values: several(40, () => valueFrom(draw, 2)),
+  };
+}
+
 const parse = (text: string): ParsedJsonSchema =>
   jsonFormat.parse({ type: "JSON", text, imports: [] }, { isStrict: true });
 const backward = { candidate: "reader", isLenient: false } as const;
