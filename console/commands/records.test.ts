@@ -13,7 +13,10 @@ test("every search has a command", async () => {
     toEnd: true,
     isolationLevel: "read_committed",
   });
-  expect(await flagsOf({ topic: "t" }, "time", 9)).toMatchObject({ fromTime: "9", toEnd: true });
+  expect(await flagsOf({ topic: "t" }, "time", 9)).toMatchObject({
+    fromTime: "1970-01-01T00:00:00.009Z",
+    toEnd: true,
+  });
   expect(await flagsOf({ topic: "t" }, "oldest", undefined)).toMatchObject({ fromBeginning: true });
   expect(await flagsOf({ topic: "t" }, "live", undefined)).not.toHaveProperty("toEnd");
   expect(await flagsOf({ topic: "t", partitions: [0, 2] }, "newest", undefined)).toMatchObject({

@@ -32,7 +32,8 @@ export function readCommand(
   if (isByKeyHash) flags.push("--partition", "key");
   else if (partitions !== undefined) flags.push("--partition", partitions.join(","));
   else if (from === "offset") flags.push("--partition", "all");
-  if (from === "time" || from === "offset") flags.push(`--from-${from}`, `${at}`, "--to-end");
+  const start = from === "time" && at! < Date.UTC(10_000, 0) ? new Date(at!).toISOString() : `${at}`;
+  if (from === "time" || from === "offset") flags.push(`--from-${from}`, start, "--to-end");
   else if (from !== "live") flags.push("--from-beginning", "--to-end");
   if (isCommittedOnly) flags.push("--isolation-level", "read_committed");
   if (isCommittedOnly && from !== "live") flags.push("--stable-only");

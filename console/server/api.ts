@@ -13,6 +13,7 @@ import { failoverRoutes } from "./failover/routes.ts";
 import { groupsRoutes } from "./groups/routes.ts";
 import { guard } from "./guard.ts";
 import { ProblemError, problemOf, problemStatus } from "./problem.ts";
+import { fieldRoutes } from "./records/field-routes.ts";
 import { recordsRoutes } from "./records/routes.ts";
 import { writeRoutes } from "./records/write-routes.ts";
 import { samplesRoutes } from "./samples/routes.ts";
@@ -34,6 +35,7 @@ function routes(context: ConsoleContext) {
     .route("/", topicsRoutes(context))
     .route("/", recordsRoutes(context))
     .route("/", writeRoutes(context))
+    .route("/", fieldRoutes(context))
     .route("/", schemasRoutes(context))
     .route("/", groupsRoutes(context))
     .route("/", benchmarkRoutes(context))

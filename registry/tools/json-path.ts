@@ -1,28 +1,13 @@
 // core: finds values in JSON by a path, on the raw bytes. Nothing is parsed on the way, so it is fast and
 // numbers keep all their digits. It does not check that the bytes are valid JSON.
+import { stepsOf } from "../../base/json-text.ts";
 
 /** A field's name as UTF-8, an index in an array, or null for every field or element. */
 export type Step = Buffer | number | null;
 
-const stepPattern = /\.([^.[\]]+)|\[(\d{1,9}|\*|"(?:[^"\\]|\\.)*")\]/y;
-
-/** Reads `order.items[0].id`, `items[*].id` or `["a.b"]`, with or without `$`. Null if it is no path. */
+/** Null if the text is no path. */
 export function parsePath(text: string): Step[] | null {
-  const rest = /^\$($|[.[])/.test(text) ? text.slice(1) : /^[.[]/.test(text) ? text : `.${text}`;
-  const steps: Step[] = [];
-  for (stepPattern.lastIndex = 0; stepPattern.lastIndex < rest.length; ) {
-    const [, name, inside] = stepPattern.exec(rest) ?? [];
-    const step = name ?? inside;
-    if (step === undefined) return null;
-    if (step === "*") steps.push(null);
-    else if (name !== undefined) steps.push(Buffer.from(name));
-    else if (!step.startsWith('"')) steps.push(Number(step));
-    else {
-      const bytes = Buffer.from(step);
-      steps.push(stringAt(bytes, 0, bytes.length));
-    }
-  }
-  return steps;
+  return stepsOf(text)?.map((step) => (typeof step === "string" ? Buffer.from(step) : step)) ?? null;
 }
 
 const quote = 0x22;

@@ -48,7 +48,8 @@ async function findOneInAMillion(tab: ConsoleTab, cluster: Cluster): Promise<voi
   await sees("1 match in 1,000,000 records");
   await button("Details").click();
   const shown = await tab.page.getByRole("group", { name: "Value" }).locator("pre").textContent();
-  expect(shown!.replace(/\n */g, "").replaceAll('": ', '":')).toBe(needle);
+  expect(await tab.page.locator("mark").allTextContents()).toEqual(Array(2).fill("9007199254740993"));
+  expect(shown!.replaceAll('": ', '":')).toBe(needle);
   await tab.check();
   expect(JSON.parse(`${await saved(() => button("Download").click())}`)).toMatchObject({
     key: "order-123",
@@ -111,7 +112,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await button("Search").click();
   await sees("2 records");
   await button("Details").first().click();
-  await sees("Only the start is shown.");
+  await sees("1,399,900 more items");
   expect((await raw("Value")).equals(Buffer.from(large))).toBe(true);
 }
 
@@ -143,6 +144,7 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await field("Start").selectOption("time");
   await sees(/B read/);
   await sees("while paused");
+  await button("More options").click();
   await field("Operator").selectOption("matches");
   await field("Text to find").fill("(");
   await button("Search").click();
@@ -150,16 +152,103 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await tab.screenshot("records-failing");
 }
 
+async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<void> {
+  const { button, field, sees, saved } = controls(tab);
+  const { page } = tab;
+  await cluster.createTopic("carts");
+  const items = Array.from({ length: 300 }, (_, at) => ({
+    sku: at === 250 ? "Oolong" : `tea-${at}`,
+    price: at,
+  }));
+  const large = JSON.stringify({ id: 1, isPaid: true, note: null, items, city: "Brno" });
+  const key = Buffer.from("0020000000000001", "hex");
+  await using producer = cluster.producer();
+  await producer.send({ topic: "carts", key, value: large, headers: { trace: "t-1" } });
+  await producer.send({ topic: "carts", value: '{"id":2,"city":"Prague"}' });
+  await producer.send({ topic: "carts", value: `${"plain text, ".repeat(20)}oolong` });
+  await tab.go("topic?name=carts");
+  await field("Text to find").fill("OOLONG");
+  await field("Ignore case").check();
+  await button("Search").click();
+  await sees("2 matches in 3 records");
+  await sees("--where 'value contains OOLONG nocase'");
+  await button("Details").last().click();
+  const value = page.getByRole("group", { name: "Value" });
+  await value.locator("mark").waitFor();
+  expect(await page.locator("mark").allTextContents()).toEqual(["oolong", "Oolong"]);
+  await tab.screenshot("records-marked");
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await value.getByRole("button", { name: "Copy" }).click();
+  await expect.poll(() => page.evaluate("navigator.clipboard.readText()")).toBe(large);
+  await button("items").press("Enter");
+  await sees("300 items");
+  await value.getByTitle("Show .city as a column").click();
+  await page.getByRole("cell", { name: '"Brno"', exact: true }).waitFor();
+  await page.getByTitle("Show header.trace as a column").click();
+  await page.getByRole("cell", { name: "t-1", exact: true }).waitFor();
+  await button("Columns (2)").click();
+  await field(".id").check();
+  await tab.screenshot("records-columns");
+  await tab.check();
+  await page.keyboard.press("Escape");
+  await button("More options").click();
+  await field("Key decoder").selectOption("int64");
+  await button("Add a condition").click();
+  await field("Combination").selectOption("or");
+  await field("Operator").last().selectOption("not contains");
+  await field("Text to find").last().fill("tea");
+  await button("Search").click();
+  await sees("3 matches in 3 records");
+  await page.reload();
+  await page.getByRole("row", { name: /9007199254740993 "Brno" t-1 1 / }).waitFor();
+  await page.getByRole("row", { name: /"Prague" missing 2 / }).waitFor();
+  await tab.screenshot("records-options", { isDark: true });
+  const decoded = await saved(() => button("Download decoded").click());
+  expect(`${decoded}`).toContain("9007199254740993");
+}
+
+async function copyATime(tab: ConsoleTab, cluster: Cluster): Promise<void> {
+  const { button, field, sees } = controls(tab);
+  const session = await tab.page.context().newCDPSession(tab.page);
+  await session.send("Emulation.setTimezoneOverride", { timezoneId: "Europe/Prague" });
+  await cluster.createTopic("autumn", { configs: { "retention.ms": -1 } });
+  await using producer = cluster.producer();
+  for (const time of ["00:30:00.007", "01:30:00.006", "01:30:00.007"])
+    await producer.send({ topic: "autumn", value: "", timestamp: Date.parse(`2025-10-26T${time}Z`) });
+  await using admin = cluster.admin();
+  await admin.alterGroupOffsets("late", [{ topic: "autumn", partition: 0, offset: 0 }]);
+  await tab.go("topic?name=autumn");
+  const time = await tab.page.getByRole("cell", { name: /^2025/ }).first().innerText();
+  await field("Start").selectOption("time");
+  await field("Time").fill(time.slice(0, 16));
+  await sees("Without a zone, it is UTC. That is 2025-10-26 03:30:00.000+01:00");
+  await tab.screenshot("records-time");
+  await field("Time").fill(time);
+  await button("Search").click();
+  await sees("--from-time 2025-10-26T01:30:00.007Z");
+  await sees(/^1 record$/);
+  await tab.go("group?name=late");
+  await button("Reset offsets").click();
+  await tab.page.getByLabel("Move to").selectOption("time");
+  await tab.page.getByRole("textbox", { name: "Time" }).pressSequentially(time);
+  await sees("skip up to 2");
+  await tab.screenshot("records-reset");
+}
+
 const visits = [
-  { name: "finds one record in a million", visit: findOneInAMillion },
-  { name: "follows without a gap, and explains a bad condition", visit: followAndFail },
-  { name: "writes, opens and copies exact bytes", visit: writeAndOpen },
+  { name: "finds one record in a million", steps: [findOneInAMillion] },
+  { name: "follows without a gap, and explains a bad condition", steps: [followAndFail] },
+  { name: "writes, opens and copies exact bytes", steps: [writeAndOpen] },
+  {
+    name: "marks matches, shows fields as columns, and keeps a time's zone",
+    steps: [foldAndChooseColumns, copyATime],
+  },
 ];
 
-for (const { name, visit } of visits)
+for (const { name, steps } of visits)
   test(name, { ...skipWhen(missingChromium), timeout: 240_000 }, async () => {
     await using cluster = await Cluster.start({ brokers: 1 });
     await using web = await testConsole({ connection: cluster.connection, pages: await builtPages() });
     await using tab = await openConsole(`${web.url}/#token=${testToken}`);
-    await visit(tab, cluster);
+    for (const step of steps) await step(tab, cluster);
   });

@@ -1,6 +1,6 @@
 // core: the lines of the JSON view, given what has been folded and what the search matched. Their number is
 // bounded, however large or deep the value is.
-import { type Entry, type JsonText, pathWith, type Span } from "./json-text.ts";
+import { type Entry, type JsonText, pathWith, type Span } from "../../../base/json-text.ts";
 
 export interface Line {
   readonly kind: "value" | "open" | "folded" | "close" | "gap";
@@ -25,8 +25,12 @@ export interface Folds {
 }
 
 export const usualFolds: Folds = { areOpen: null, toggled: new Map(), gaps: [] };
-export const entriesAtOnce = 100;
+const entriesAtOnce = 100;
 const usuallyOpen = { length: 4_000, depth: 8 };
+
+/** Of a large value with matches, little else is shown at first. */
+const isNarrowed = ({ text }: JsonText, marks: readonly Span[]): boolean =>
+  marks.length > 0 && text.length > usuallyOpen.length;
 
 export function linesOf(
   json: JsonText,
@@ -44,7 +48,9 @@ export function linesOf(
       continue;
     }
     const inside = marks.filter(({ from, to }) => from < entry.to && to > entry.from);
-    const isUsual = inside.length > 0 || (entry.from < usuallyOpen.length && depth < usuallyOpen.depth);
+    const isUsual =
+      inside.length > 0 ||
+      (!isNarrowed(json, marks) && entry.from < usuallyOpen.length && depth < usuallyOpen.depth);
     if (folds.toggled.get(entry.from) ?? (depth === 0 || (folds.areOpen ?? isUsual))) {
       lines.push({ ...line, kind: "open", hasComma: false });
       pending.push({ ...line, kind: "close" });
@@ -60,13 +66,15 @@ function lineOf(entry: Entry, depth: number, path: string): Line {
 
 /** The first entries, those that were asked for, and those in which a match begins. */
 function childrenOf(json: JsonText, parent: Line, marks: readonly Span[], { gaps }: Folds): Line[] {
-  const firsts = [0, ...gaps.filter(([from]) => from === parent.entry.from).map(([, first]) => first)];
+  const firsts = gaps.filter(([from]) => from === parent.entry.from).map(([, first]) => first);
+  const leading = isNarrowed(json, marks) && json.text[parent.entry.from] === "[" ? 1 : entriesAtOnce;
   const children: { -readonly [Name in keyof Line]: Line[Name] }[] = [];
   let mark = 0;
   for (const entry of json.entries(parent.entry)) {
     const { index, key, from, to } = entry;
     while (mark < marks.length && marks[mark]!.from < (key?.from ?? from)) mark++;
     const isShown =
+      index < leading ||
       (marks[mark]?.from ?? to) < to ||
       firsts.some((first) => index >= first && index < first + entriesAtOnce);
     const last = children.at(-1);

@@ -11,7 +11,7 @@ import { Button } from "../ui/controls.tsx";
 import { Badge, Empty } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
 import { withOutcomes } from "./outcomes.ts";
-import { DownloadButton, OfflineNotice, RecordTable } from "./record-table.tsx";
+import { ListActions, OfflineNotice, RecordTable } from "./record-table.tsx";
 
 const rowsMax = 1_000;
 
@@ -69,7 +69,7 @@ export function LiveResults({
   );
   if (seen === null) return problem ? <ProblemNotice problem={problem} actions={toggle} /> : <Loading />;
   const { rows, received, skipped, deleted } = seen;
-  const source = { topic: selection.topic, topicId: seen.positions.topicId, rows };
+  const source = { selection, topicId: seen.positions.topicId, rows };
   const notes = [
     skipped > 0 && `${count(skipped)} skipped above 100 a second`,
     deleted > 0 && `${counted(deleted, "offset")} deleted before they were read`,
@@ -83,7 +83,7 @@ export function LiveResults({
         <span className="muted">{notes.filter(Boolean).join(" · ")}</span>
         <div className="actions">
           {problem?.kind !== "missing" && toggle}
-          <DownloadButton {...source} />
+          <ListActions {...source} />
         </div>
       </div>
       {problem ? (

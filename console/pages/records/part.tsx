@@ -1,12 +1,18 @@
 // adapter: shows a key, a value or a header's value: on one line, or whole with a choice of views.
-import { type ReactNode, useMemo, useState } from "react";
+import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
+import { JsonText } from "../../../base/json-text.ts";
+import type { Condition } from "../../server/records/filter.ts";
 import type { Part } from "../../server/records/rows.ts";
-import { typeNames } from "../schemas/schemas-page.tsx";
 import { counted } from "../ui/amounts.ts";
 import { Button, CopyButton } from "../ui/controls.tsx";
+import { Icon } from "../ui/icon.tsx";
 import { Badge } from "../ui/layout.tsx";
-import { Text } from "../ui/text.tsx";
-import { bytesOf, lineOf, type ViewName, viewsOf } from "./views.ts";
+import { Text, visible } from "../ui/text.tsx";
+import { usualFolds } from "./json-lines.ts";
+import { JsonView } from "./json-view.tsx";
+import { marksIn, marksMax } from "./marks.ts";
+import { Excerpts, lengthMost, PaintedLine } from "./painted.tsx";
+import { bytesOf, hexDump, lineOf, type ViewName, viewsOf } from "./views.ts";
 
 /** As a type that no browser displays. */
 export function save(content: BlobPart, name: string): void {
@@ -15,27 +21,35 @@ export function save(content: BlobPart, name: string): void {
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
-const schemaOf = (part: Part | null) => (part?.decoded && "json" in part.decoded ? part.decoded : undefined);
+interface LineProps {
+  readonly part: Part | null;
+  /** The conditions whose matches are marked. */
+  readonly sought?: readonly Condition[];
+  /** How many characters surely fit. */
+  readonly room?: number;
+}
 
-export function PartLine({ part }: { part: Part | null }): ReactNode {
-  const schema = schemaOf(part);
-  if (schema)
-    return (
-      <span className="mono record-line">
-        <Text>{schema.json.length > 300 ? `${schema.json.slice(0, 300)}…` : schema.json}</Text>
-      </span>
-    );
-  if (part === null || part.size === 0) return <Badge>{part === null ? "null" : "empty"}</Badge>;
-  const { text, isCut, isHex } = lineOf(part);
+export function PartLine({ part, sought = [], room }: LineProps): ReactNode {
+  const line = useMemo(() => part && lineOf(part), [part]);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: another search mounts it again.
+  const marks = useMemo(() => (line && line.form !== "hex" ? marksIn(line.text, sought) : []), [line]);
+  if (part === null || !line?.text) return <Badge>{part === null ? "null" : "empty"}</Badge>;
+  const { text, isCut, form } = line;
   return (
-    <span className="mono record-line">
-      {isHex && (
+    <>
+      {part.decoded && "problem" in part.decoded && (
+        <span className="record-undecoded" title={`Not decoded: ${visible(part.decoded.problem)}`}>
+          <Icon name="warning" />
+          <span className="unseen">Not decoded: </span>
+        </span>
+      )}
+      {form === "hex" && (
         <>
           <Badge>hex</Badge>{" "}
         </>
       )}
-      <Text>{isCut ? `${text}…` : text}</Text>
-    </span>
+      <PaintedLine {...{ text, isCut, room }} marks={marks} isJson={form === "json"} />
+    </>
   );
 }
 
@@ -43,11 +57,15 @@ interface PartProps {
   readonly title: string;
   readonly part: Part | null;
   readonly file: string;
+  readonly sought: readonly Condition[];
+  /** What stands after the title, and after the value at a path. */
+  readonly note?: ReactNode;
+  readonly action?: (path: string) => ReactNode;
 }
 
-export function WholePart({ title, part, file }: PartProps): ReactNode {
-  if (part !== null && (part.size > 0 || part.decoded))
-    return <PartViews title={title} part={part} file={file} />;
+export function WholePart(props: PartProps): ReactNode {
+  const { title, part } = props;
+  if (part !== null && (part.size > 0 || part.decoded)) return <PartViews {...props} part={part} />;
   return (
     <div className="row">
       <strong>{title}</strong>
@@ -56,17 +74,24 @@ export function WholePart({ title, part, file }: PartProps): ReactNode {
   );
 }
 
-const labels = { json: "JSON", text: "Text", hex: "Hex" };
-/** Laying out more text than this would freeze the tab. */
-const lengths = { first: 20_000, most: 320_000 };
+const labels = { json: "JSON", decoded: "Decoded", text: "Text", hex: "Hex" };
 
-function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode {
+function PartViews({ title, part, file, sought, note, action }: PartProps & { part: Part }): ReactNode {
   const bytes = useMemo(() => bytesOf(part.base64), [part]);
-  const schema = schemaOf(part);
-  const views = useMemo(() => viewsOf(bytes, schema?.json), [bytes, schema]);
+  const views = useMemo(() => viewsOf(bytes, part.decoded), [bytes, part]);
   const [name, setName] = useState<ViewName>(views.names[0]!);
-  const [length, setLength] = useState(lengths.first);
-  const { text, isCut } = useMemo(() => views.render(name, length), [views, name, length]);
+  const [length, onLength] = useState(20_000);
+  const [folds, onFolds] = useState(usualFolds);
+  const hexBytes = Math.ceil(length / 64) * 16;
+  const isCut = name === "hex" && hexBytes < bytes.length;
+  const text = useMemo(
+    () => (name === "hex" ? hexDump(bytes.subarray(0, hexBytes)) : views.texts[name]),
+    [name, bytes, views, hexBytes],
+  );
+  const json = useMemo(() => (name === "json" ? new JsonText(text) : undefined), [name, text]);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: another search mounts it again.
+  const marks = useMemo(() => (name === "hex" ? [] : marksIn(text, sought, json)), [name, text, json]);
+  const { box, next } = useMatches(marks);
   const isLossy = name === "text" && !views.isUtf8;
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset is for form fields.
@@ -74,13 +99,14 @@ function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode
       <div className="row">
         <strong>{title}</strong>
         <span className="muted">{counted(part.size, "byte")}</span>
-        {schema && (
-          <Badge>
-            {typeNames[schema.type]}
-            {schema.id > 0 && ` id ${schema.id}`}
-          </Badge>
-        )}
+        {note}
         <div className="actions">
+          {marks.length > 1 && (
+            <Button isSmall look="quiet" icon="search" title="Go to the next match" onClick={next}>
+              {marks.length}
+              {marks.length === marksMax && "+"} matches
+            </Button>
+          )}
           {!isCut && !isLossy && <CopyButton text={text} label="Copy" />}
           {views.names.map((one) => (
             <Button key={one} isSmall look="quiet" aria-pressed={one === name} onClick={() => setName(one)}>
@@ -101,14 +127,19 @@ function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode
         <span className="muted">This is not UTF-8. Invalid bytes are shown as �; the hex view has them.</span>
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls. */}
-      <pre tabIndex={0} className={name}>
-        <Text isMultiline>{text}</Text>
+      <pre ref={box} tabIndex={0} className={name}>
+        {json && <FoldButtons onAll={(areOpen) => onFolds({ ...usualFolds, areOpen })} />}
+        {json && <JsonView {...{ json, marks, folds, onFolds, action }} />}
+        {name === "hex" && text}
+        {name !== "hex" && !json && (
+          <Excerpts {...{ text, marks, length, onLength }} span={{ from: 0, to: text.length }} isMultiline />
+        )}
       </pre>
       {isCut && (
         <div className="row muted">
           Only the start is shown. The raw bytes are complete.
-          {length < lengths.most && (
-            <Button isSmall onClick={() => setLength(length * 4)}>
+          {length < lengthMost && (
+            <Button isSmall onClick={() => onLength(length * 4)}>
               Show more
             </Button>
           )}
@@ -116,4 +147,40 @@ function PartViews({ title, part, file }: PartProps & { part: Part }): ReactNode
       )}
     </div>
   );
+}
+
+function FoldButtons({ onAll }: { onAll: (areOpen: boolean) => void }): ReactNode {
+  const button = (label: string, icon: "unfold" | "fold"): ReactNode => (
+    <Button
+      isSmall
+      look="quiet"
+      icon={icon}
+      aria-label={label}
+      title={label}
+      onClick={() => onAll(icon === "unfold")}
+    />
+  );
+  return (
+    <span className="json-tools">
+      {button("Expand all", "unfold")}
+      {button("Collapse all", "fold")}
+    </span>
+  );
+}
+
+/** Scrolls the box to the first match, and with `next` to the following ones. The page stays where it is. */
+function useMatches(marks: unknown) {
+  const box = useRef<HTMLPreElement>(null);
+  const current = useRef(0);
+  const show = (index: number): Element | undefined => {
+    const all = box.current!.querySelectorAll("mark");
+    all[current.current]?.classList.remove("current");
+    current.current = index < all.length ? index : 0;
+    const mark = all[current.current];
+    box.current!.scrollTop = (mark?.offsetTop ?? 0) - 100;
+    return mark;
+  };
+  // biome-ignore lint/correctness/useExhaustiveDependencies: another view has other matches.
+  useEffect(() => void show(0), [marks]);
+  return { box, next: () => show(current.current + 1)?.classList.add("current") };
 }

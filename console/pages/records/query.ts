@@ -1,4 +1,6 @@
 // adapter: the search as the form and the URL hold it, and as the API takes it.
+import { namesKeys } from "../../../base/formats/conditions.ts";
+import type { DecoderName } from "../../../base/formats/decoders.ts";
 import type { Condition } from "../../server/records/filter.ts";
 import type { Selection } from "../../server/records/routes.ts";
 
@@ -19,6 +21,29 @@ export const operators = {
   matches: "matches regex",
 };
 
+export const negatedOperators = {
+  contains: "does not contain",
+  equals: "does not equal",
+  less: "is not less than",
+  greater: "is not greater than",
+  exists: "does not exist",
+  matches: "does not match regex",
+};
+export const decoders: Readonly<Record<DecoderName, string>> = {
+  auto: "Automatic",
+  schema: "Registered schema",
+  text: "Text",
+  hex: "Hex",
+  int16: "16-bit integer",
+  int32: "32-bit integer",
+  int64: "64-bit integer",
+  float32: "32-bit float",
+  float64: "64-bit float",
+  uuid: "UUID",
+};
+
+export type DraftCondition = { readonly [Name in keyof Condition]-?: NonNullable<Condition[Name]> };
+
 export interface Draft {
   readonly from: keyof typeof starts;
   /** An offset, or a time in Unix milliseconds, so that a link means the same in every time zone. */
@@ -26,7 +51,9 @@ export interface Draft {
   readonly partitions: string;
   readonly isCommittedOnly: boolean;
   readonly isByKeyHash: boolean;
-  readonly conditions: readonly (Condition & { name: string; text: string; isHex: boolean })[];
+  readonly keyDecoder: DecoderName;
+  readonly valueDecoder: DecoderName;
+  readonly conditions: readonly DraftCondition[];
 }
 
 export interface Query {
@@ -35,13 +62,42 @@ export interface Query {
   readonly at: number | undefined;
 }
 
-export const blank = { field: "value", name: "", operator: "contains", text: "", isHex: false } as const;
+export const blank: DraftCondition = {
+  field: "value",
+  name: "",
+  operator: "contains",
+  text: "",
+  isHex: false,
+  isNot: false,
+  ignoresCase: false,
+  isOr: false,
+};
 
 const isBlank = ({ field, operator, text }: Condition): boolean =>
   field === "value" && operator === "contains" && text === "";
 
-export const hasExactKey = ({ conditions }: Draft): boolean =>
-  conditions.some(({ field, operator }) => field === "key" && operator === "equals");
+/** Without a condition. If that began an alternative, the next one begins it. */
+export function without(conditions: readonly DraftCondition[], at: number): DraftCondition[] {
+  const rest = conditions.toSpliced(at, 1);
+  return rest[at] && conditions[at]!.isOr ? rest.with(at, { ...rest[at], isOr: true }) : rest;
+}
+
+/** Without the blank ones, and without the options that the form hides. */
+function conditionsOf({ conditions }: Draft): DraftCondition[] {
+  return conditions
+    .reduceRight((rest, one, at) => (isBlank(one) ? without(rest, at) : rest), conditions)
+    .map((one, at) => ({
+      ...one,
+      isHex: one.isHex && takesHex(one),
+      ignoresCase: one.ignoresCase && hasCase(one),
+      isOr: one.isOr && at > 0,
+    }));
+}
+
+export const hasExactKey = (draft: Draft): boolean => namesKeys(conditionsOf(draft));
+
+export const hasCase = (one: Condition): boolean =>
+  ["contains", "equals", "matches"].includes(one.operator) && !(one.isHex && takesHex(one));
 
 export const takesHex = ({ field, operator }: Condition): boolean =>
   field !== "json" && operator !== "exists" && operator !== "matches";
@@ -54,12 +110,15 @@ function among<T extends string>(options: Record<T, string>, given: unknown): T 
 export function draftOf(parameters: URLSearchParams): Draft | null {
   try {
     const where: unknown[][] = JSON.parse(parameters.get("where") ?? "[]");
-    const conditions = where.map(([field, name, operator, text, isHex]) => ({
+    const conditions = where.map(([field, name, operator, text, isHex, isNot, ignoresCase, isOr]) => ({
       field: among(fields, field),
       name: String(name),
       operator: among(operators, operator),
       text: String(text),
       isHex: isHex === 1,
+      isNot: isNot === 1,
+      ignoresCase: ignoresCase === 1,
+      isOr: isOr === 1,
     }));
     return {
       from: among(starts, parameters.get("from")),
@@ -67,6 +126,8 @@ export function draftOf(parameters: URLSearchParams): Draft | null {
       partitions: parameters.get("partitions") ?? "",
       isCommittedOnly: parameters.has("committed"),
       isByKeyHash: parameters.has("hash"),
+      keyDecoder: among(decoders, parameters.get("keyDecoder")),
+      valueDecoder: among(decoders, parameters.get("valueDecoder")),
       conditions: conditions.length > 0 ? conditions : [blank],
     };
   } catch {
@@ -75,22 +136,27 @@ export function draftOf(parameters: URLSearchParams): Draft | null {
 }
 
 export function parametersOf(draft: Draft): Record<string, string | null> {
-  const where = draft.conditions
-    .filter((one) => !isBlank(one))
-    .map(({ field, name, operator, text, isHex }) => [field, name, operator, text, Number(isHex)]);
+  const where = conditionsOf(draft).map(
+    ({ field, name, operator, text, isHex, isNot, ignoresCase, isOr }) => {
+      const flags = isNot || ignoresCase || isOr ? [isHex, isNot, ignoresCase, isOr] : [isHex];
+      return [field, name, operator, text, ...flags.map(Number)];
+    },
+  );
   return {
     from: draft.from === "newest" ? null : draft.from,
     at: draft.at || null,
     partitions: draft.partitions || null,
     committed: draft.isCommittedOnly ? "1" : null,
     hash: draft.isByKeyHash && hasExactKey(draft) ? "1" : null,
+    keyDecoder: draft.keyDecoder === "auto" ? null : draft.keyDecoder,
+    valueDecoder: draft.valueDecoder === "auto" ? null : draft.valueDecoder,
     where: where.length > 0 ? JSON.stringify(where) : null,
   };
 }
 
 /** Returns a sentence if the draft cannot be used. */
 export function queryOf(topic: string, count: number, draft: Draft): Query | string {
-  const { from, isCommittedOnly } = draft;
+  const { from, isCommittedOnly, keyDecoder, valueDecoder } = draft;
   const isByKeyHash = draft.isByKeyHash && hasExactKey(draft);
   const needsAt = from === "time" || from === "offset";
   if (needsAt && !/^\d{1,16}$/.test(draft.at)) return `Enter the ${from} at which to start.`;
@@ -101,10 +167,8 @@ export function queryOf(topic: string, count: number, draft: Draft): Query | str
       return `Partitions are numbers from 0 to ${count - 1}, written like 0, 2-4.`;
     for (let partition = Number(first); partition <= Number(last); partition++) chosen.add(partition);
   }
-  const conditions = draft.conditions
-    .filter((one) => !isBlank(one))
-    .map((one) => ({ ...one, isHex: one.isHex && takesHex(one) }));
+  const conditions = conditionsOf(draft);
   const partitions = chosen.size > 0 ? [...chosen] : undefined;
-  const selection = { topic, partitions, isByKeyHash, isCommittedOnly, conditions };
+  const selection = { topic, partitions, isByKeyHash, isCommittedOnly, conditions, keyDecoder, valueDecoder };
   return { selection, from, at: needsAt ? Number(draft.at) : undefined };
 }

@@ -1,61 +1,109 @@
 // adapter: the list of records that a search and the live view share, and its download.
 import { type ReactNode, useState } from "react";
 import type { Offline } from "../../server/records/reading.ts";
+import type { Selection } from "../../server/records/routes.ts";
 import type { Row } from "../../server/records/rows.ts";
 import { ApiError, api, asProblem } from "../api/client.ts";
 import { bytes, moment, momentWidth } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
-import { Notice } from "../ui/layout.tsx";
+import { Badge, Notice } from "../ui/layout.tsx";
+import { ProblemNotice } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { toast } from "../ui/toasts.tsx";
+import { ColumnsMenu, keyOf, useFieldColumns } from "./field-columns.tsx";
+import { soughtIn } from "./marks.ts";
 import { PartLine, save } from "./part.tsx";
 import { RecordDetails } from "./record-details.tsx";
 
 interface Listed {
-  readonly topic: string;
+  readonly selection: Selection;
   readonly topicId: string;
   readonly rows: readonly Row[];
 }
 
-const columns: Column<Row>[] = [
-  { title: "Partition", width: 76, isNumber: true, cell: (row) => row.partition },
-  { title: "Offset", width: 104, isNumber: true, cell: (row) => row.offset },
-  {
-    title: "Time",
-    width: momentWidth,
-    isMinor: true,
-    cell: (row) => <span className="mono muted">{moment(row.timestamp < 0 ? null : row.timestamp)}</span>,
-  },
-  { title: "Key", width: 150, cell: (row) => <PartLine part={row.key} /> },
-  { title: "Value", cell: (row) => <PartLine part={row.value} /> },
-  { title: "Size", width: 84, isNumber: true, isMinor: true, cell: (row) => bytes(row.value?.size) },
-];
+const transactions = {
+  aborted: <Badge tone="bad">Aborted</Badge>,
+  open: <Badge tone="warning">Open</Badge>,
+};
 
-export function RecordTable({ topic, topicId, rows, empty }: Listed & { empty: ReactNode }): ReactNode {
+function columnsOf({ selection: { conditions }, rows }: Listed, fields: Column<Row>[]): Column<Row>[] {
+  const sought = { key: soughtIn(conditions, "key"), value: soughtIn(conditions, "value") };
+  const transaction: Column<Row> = {
+    title: "Transaction",
+    width: 104,
+    cell: (row) => row.transaction && transactions[row.transaction],
+  };
+  return [
+    { title: "Partition", width: 76, isNumber: true, cell: (row) => row.partition },
+    { title: "Offset", width: 92, isNumber: true, cell: (row) => row.offset },
+    ...(rows.some((row) => row.transaction) ? [transaction] : []),
+    {
+      title: "Time",
+      width: momentWidth,
+      isMinor: true,
+      cell: (row) => <span className="mono muted">{moment(row.timestamp < 0 ? null : row.timestamp)}</span>,
+    },
+    { title: "Key", width: 150, cell: (row) => <PartLine part={row.key} sought={sought.key} room={17} /> },
+    ...fields,
+    {
+      title: "Value",
+      minWidth: 240,
+      isMinor: fields.length > 0,
+      cell: (row) => <PartLine part={row.value} sought={sought.value} room={fields.length > 0 ? 28 : 40} />,
+    },
+    { title: "Size", width: 84, isNumber: true, isMinor: true, cell: (row) => bytes(row.value?.size) },
+  ];
+}
+
+export function RecordTable(props: Listed & { empty: ReactNode }): ReactNode {
+  const { selection, topicId, rows, empty } = props;
+  const { columns, onShown, problem, retry } = useFieldColumns(selection, topicId);
   return (
-    <Table
-      label="Records"
-      columns={columns}
-      rows={rows}
-      keyOf={({ partition, offset }) => `${partition}:${offset}`}
-      empty={empty}
-      details={({ partition, offset }) => <RecordDetails place={{ topic, topicId, partition, offset }} />}
-    />
+    <>
+      {problem && (
+        <ProblemNotice problem={problem} actions={<Button onClick={retry}>Read the columns again</Button>} />
+      )}
+      <Table
+        label="Records"
+        columns={columnsOf(props, columns)}
+        {...{ rows, keyOf, empty, onShown }}
+        details={({ partition, offset }) => (
+          <RecordDetails
+            place={{ topic: selection.topic, topicId, partition, offset }}
+            selection={selection}
+          />
+        )}
+      />
+    </>
   );
 }
 
-export function DownloadButton({ topic, topicId, rows }: Listed): ReactNode {
+export function ListActions(listed: Listed): ReactNode {
+  const isDecoded = ({ key, value }: Row): boolean =>
+    [key, value].some((part) => part?.decoded && !("problem" in part.decoded));
+  return (
+    <>
+      <ColumnsMenu rows={listed.rows} />
+      <DownloadButton {...listed} isDecoded={false} />
+      {listed.rows.some(isDecoded) && <DownloadButton {...listed} isDecoded />}
+    </>
+  );
+}
+
+function DownloadButton({ selection, topicId, rows, isDecoded }: Listed & { isDecoded: boolean }): ReactNode {
+  const { topic, keyDecoder, valueDecoder } = selection;
   const [isBusy, setIsBusy] = useState(false);
   const download = async (): Promise<void> => {
     setIsBusy(true);
     try {
       const places = rows.map(({ partition, offset }) => ({ partition, offset }));
-      const file = await (await api.read.records.download.$post({ json: { topic, topicId, places } })).blob();
+      const json = { topic, topicId, places, ...(isDecoded && { isDecoded, keyDecoder, valueDecoder }) };
+      const file = await (await api.read.records.download.$post({ json })).blob();
       // A download that fails midway ends with a line that says why. Such a file is not saved.
       const [, failure] = /\n(\{"problem":[^\n]*)\n$/.exec(await file.slice(-10_000).text()) ?? [];
       if (failure !== undefined) throw new ApiError(JSON.parse(failure).problem);
-      save(file, `${topic}.jsonl`);
+      save(file, `${topic}${isDecoded ? "-decoded" : ""}.jsonl`);
     } catch (error) {
       toast(asProblem(error));
     }
@@ -65,12 +113,12 @@ export function DownloadButton({ topic, topicId, rows }: Listed): ReactNode {
     <Button
       isSmall
       icon="download"
-      title="The listed records, whole, as JSON lines for ottla produce --records"
+      title={`The listed records, whole, as JSON lines ${isDecoded ? "with decoded keys and values" : "for ottla produce --records"}`}
       disabled={rows.length === 0}
       aria-busy={isBusy}
       onClick={() => void (isBusy || download())}
     >
-      Download
+      {isDecoded ? "Download decoded" : "Download"}
     </Button>
   );
 }

@@ -9,7 +9,7 @@ import { about, bytes, count, counted } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
 import { Empty, Notice } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
-import { DownloadButton, OfflineNotice, RecordTable } from "./record-table.tsx";
+import { ListActions, OfflineNotice, RecordTable } from "./record-table.tsx";
 
 /** The sums of all requests so far. */
 type Found = Omit<SearchLine, "cursor"> & {
@@ -160,7 +160,7 @@ export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
               )}
             </>
           )}
-          <DownloadButton topic={query.topic} topicId={cursor.topicId} rows={rows} />
+          <ListActions selection={query} topicId={cursor.topicId} rows={rows} />
         </div>
       </div>
       {problem && <ProblemNotice problem={problem} />}
@@ -176,7 +176,7 @@ export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
           {counted(deleted, "offset")} could not be read.
         </Notice>
       )}
-      <RecordTable topic={query.topic} topicId={cursor.topicId} rows={rows} empty={empty} />
+      <RecordTable selection={query} topicId={cursor.topicId} rows={rows} empty={empty} />
     </>
   );
 }

@@ -1,20 +1,16 @@
 // core: the one place where the bytes of a key, value or header become something to read. No view alters
-// them silently: a byte order mark stays, and JSON only gains white space.
-import { indentJson } from "../../../base/indent-json.ts";
+// them silently: a byte order mark stays, and JSON stays the text that it is.
+import { isJson } from "../../../base/json-text.ts";
+import type { Part } from "../../server/records/rows.ts";
 
-export type ViewName = "json" | "text" | "hex";
-
-export interface Rendering {
-  readonly text: string;
-  readonly isCut: boolean;
-}
+/** "decoded" is a number or UUID that a chosen decoder has read. */
+export type ViewName = "json" | "decoded" | "text" | "hex";
 
 export interface Views {
   /** Those that apply, the best first. */
   readonly names: readonly ViewName[];
   readonly isUtf8: boolean;
-  /** About `length` characters at most. */
-  render(name: ViewName, length: number): Rendering;
+  readonly texts: Readonly<Record<Exclude<ViewName, "hex">, string>>;
 }
 
 export function bytesOf(base64: string): Uint8Array<ArrayBuffer> {
@@ -36,45 +32,54 @@ function utf8Of(bytes: Uint8Array, isStart: boolean): string | null {
 /** Small numbers in binary are valid UTF-8 too, but unreadable as text. */
 const looksBinary = (text: string): boolean => text.includes("\0");
 
-const hexOf = (bytes: Uint8Array): string =>
+export const hexOf = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
 
-const lineBytes = 300;
+const previewBytes = 2_048;
 
-/** For a cell of a table. */
-export function lineOf({ base64, size }: { base64: string; size: number }): Rendering & { isHex: boolean } {
-  const bytes = bytesOf(base64.slice(0, (lineBytes / 3) * 4));
-  const text = utf8Of(bytes, bytes.length < size);
-  const isHex = text === null || looksBinary(text);
-  return { text: isHex ? hexOf(bytes) : text, isCut: bytes.length < size, isHex };
+export interface PartStart {
+  readonly text: string;
+  readonly isCut: boolean;
+  readonly form: "json" | "text" | "hex";
 }
 
-/** `decoded` is the JSON text of bytes that were written with a registered schema. */
-export function viewsOf(bytes: Uint8Array, decoded?: string): Views {
-  const text = utf8Of(bytes, false);
-  const usual: ViewName[] = text === null || looksBinary(text) ? ["hex", "text"] : ["text", "hex"];
+/** For a cell of a table. */
+export function lineOf({ base64, size, decoded }: Part): PartStart {
+  if (decoded && "json" in decoded) return { text: decoded.json, isCut: !isJson(decoded.json), form: "json" };
+  if (decoded && "text" in decoded)
+    return { text: decoded.text, isCut: decoded.text.length >= previewBytes, form: "text" };
+  const bytes = bytesOf(base64.slice(0, Math.ceil(previewBytes / 3) * 4));
+  const isCut = bytes.length < size;
+  const text = utf8Of(bytes, isCut);
+  if (text === null || looksBinary(text))
+    return { text: hexOf(bytes.subarray(0, 100)), isCut: size > 100, form: "hex" };
+  const looksLikeJson =
+    /^\uFEFF?\s*[[{]/.test(text) && (isCut ? /^.?\s*[[{]\s*[-\d"[{]/.test(text) : isJson(text));
+  return { text, isCut, form: looksLikeJson ? "json" : "text" };
+}
+
+export function viewsOf(bytes: Uint8Array, decoded?: Part["decoded"]): Views {
+  const exact = utf8Of(bytes, false);
+  const text = exact ?? new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  const json =
+    decoded && "json" in decoded
+      ? decoded.json
+      : /^\uFEFF?\s*[[{]/.test(text) && exact !== null && isJson(text)
+        ? text
+        : "";
+  const plain = decoded && "text" in decoded ? decoded : undefined;
+  const names = new Set<ViewName>();
+  if (plain) names.add(plain.decoder === "text" || plain.decoder === "hex" ? plain.decoder : "decoded");
+  if (json !== "") names.add("json");
+  if (exact === null || looksBinary(text)) names.add("hex");
   return {
-    names: decoded !== undefined || (text !== null && isJson(text)) ? ["json", ...usual] : usual,
-    isUtf8: text !== null,
-    render(name, length) {
-      if (name === "json") return indentJson(decoded ?? text!, length);
-      const start = bytes.subarray(0, name === "hex" ? Math.ceil(length / 64) * 16 : length);
-      const isCut = start.length < bytes.length;
-      const lenient = new TextDecoder("utf-8", { ignoreBOM: true });
-      return { text: name === "hex" ? hexDump(start) : lenient.decode(start, { stream: isCut }), isCut };
-    },
+    names: [...names.add("text").add("hex")],
+    isUtf8: exact !== null,
+    texts: { json, text, decoded: plain?.text ?? "" },
   };
 }
 
-function isJson(text: string): boolean {
-  try {
-    return typeof JSON.parse(text) === "object";
-  } catch {
-    return false;
-  }
-}
-
-function hexDump(bytes: Uint8Array): string {
+export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {
     const row = bytes.subarray(at, at + 16);

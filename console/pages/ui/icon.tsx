@@ -31,6 +31,8 @@ const paths = {
   calendar: "M2.5 3.5h11v10h-11zM2.5 6.5h11M5.5 2v2.5M10.5 2v2.5",
   columns: "M2.5 3h11v10h-11zM6.2 3v10M9.8 3v10",
   options: "M2.5 5h11M2.5 11h11M6 3v4M10 9v4",
+  unfold: "M4.5 6L8 2.5 11.5 6M4.5 10L8 13.5l3.5-3.5",
+  fold: "M4.5 2.5L8 6l3.5-3.5M4.5 13.5L8 10l3.5 3.5",
   play: "M4.5 2.5l8.5 5.5-8.5 5.5z",
   pause: "M5.5 3v10M10.5 3v10",
   power: "M8 2v6M4.5 4a5.5 5.5 0 107 0",

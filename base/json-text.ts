@@ -17,7 +17,7 @@ export type Step = string | number | null;
 
 const stepPattern = /\.([^.[\]]+)|\[(\d{1,9}|\*|"(?:[^"\\]|\\.)*")\]/gy;
 
-/** Reads a path as the conditions of a search do. Null if it is no path. */
+/** Reads `order.items[0].id`, `items[*].id` or `["a.b"]`, with or without `$`. Null if it is no path. */
 export function stepsOf(path: string): Step[] | null {
   const rest = /^\$($|[.[])/.test(path) ? path.slice(1) : /^[.[]/.test(path) ? path : `.${path}`;
   const found = [...rest.matchAll(stepPattern)];
@@ -138,4 +138,15 @@ export class JsonText {
     while (this.text.charCodeAt(at) > 0x20 && !",]}".includes(this.text[at]!)) at++;
     return at;
   }
+}
+
+/** The values at a path as they are written, joined by commas, and cut after `length`. Null without any. */
+export function textAt(json: JsonText, path: string, length: number): string | null {
+  const steps = stepsOf(path);
+  let text: string | null = null;
+  for (const { from, to } of steps === null ? [] : json.at(steps)) {
+    text = (text === null ? "" : `${text}, `) + json.text.slice(from, Math.min(to, from + length + 1));
+    if (text.length > length) return `${text.slice(0, length).replace(/[\ud800-\udbff]$/, "")}…`;
+  }
+  return text;
 }

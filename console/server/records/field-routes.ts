@@ -1,0 +1,106 @@
+// adapter: the API for fields as columns. A list has only the start of each key and value and no headers, so
+// the page asks here for the fields that it cannot find itself.
+import { Hono } from "hono";
+import { isJson, JsonText, stepsOf, textAt } from "../../../base/json-text.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { asBuffer } from "../../../registry/tools/filter.ts";
+import type { ConsoleContext } from "../context.ts";
+import { body, list, object, oneOf, refuse, text, type ValueOf, whole } from "../input.ts";
+import { ProblemError } from "../problem.ts";
+import type { Decoding } from "./decoding.ts";
+import { decoderFields } from "./filter.ts";
+import { Readings, Turns } from "./reading.ts";
+import { type Part, sizeOf } from "./rows.ts";
+import { partition, recordsAt, topic, topicId, wholeRecords } from "./whole-records.ts";
+
+const fieldShape = object({
+  part: oneOf(["value", "key", "header"]),
+  /** The path, or the header's name. */
+  name: text(1_000),
+});
+
+export type RecordField = ValueOf<typeof fieldShape>;
+
+/** Null if the record has no such field. A header may repeat, and so has a list of values. */
+export type Cell =
+  | { readonly json: string }
+  | { readonly headers: readonly (Part | null)[] }
+  | { readonly problem: string }
+  | null;
+
+export interface FieldsLine {
+  readonly partition: number;
+  readonly offset: number;
+  readonly cells: readonly Cell[];
+}
+
+const cellLength = 300;
+const repeatsMax = 10;
+
+export function fieldRoutes(context: ConsoleContext) {
+  const readings = context.shared(Readings);
+  const places = list(object({ partition, offset: whole() }), 200);
+  const asked = body({ topic, topicId, places, fields: list(fieldShape, 20), ...decoderFields });
+  return new Hono().post("/read/records/fields", asked, async (c) => {
+    const given = c.req.valid("json");
+    for (const { part, name } of given.fields)
+      if (part !== "header" && stepsOf(name) === null) refuse(`The path "${name}"`, "like items[0].id");
+    const lines: FieldsLine[] = [];
+    await readings.run(wholeRecords, c.req.raw, async (signal) => {
+      const log = await readings.open(given, signal);
+      const decoding = readings.decoding(signal, given);
+      const turns = new Turns(signal);
+      for (const [partition, group] of Map.groupBy(given.places, (place) => place.partition)) {
+        const offsets = [...new Set(group.map(({ offset }) => offset))].sort((a, b) => a - b);
+        while (offsets.length > 0) {
+          try {
+            for await (const record of recordsAt(log, partition, offsets)) {
+              const cells = await cellsOf(record, given.fields, decoding);
+              lines.push({ partition, offset: offsets.shift()!, cells });
+              if (turns.isOverAfter(sizeOf(record))) await turns.giveWay();
+            }
+          } catch (error) {
+            if (!(error instanceof ProblemError) || error.kind !== "missing") throw error;
+            const cells = given.fields.map(() => ({ problem: error.message }));
+            lines.push({ partition, offset: offsets.shift()!, cells });
+          }
+        }
+      }
+    });
+    return c.json(lines);
+  });
+}
+
+async function cellsOf(
+  record: ReadRecord,
+  fields: readonly RecordField[],
+  decoding: Decoding,
+): Promise<Cell[]> {
+  const jsonOf = async (part: "key" | "value"): Promise<JsonText | { problem: string } | null> => {
+    const bytes = record[part];
+    if (bytes === null || !fields.some((field) => field.part === part)) return null;
+    const decoded = await decoding.decode(record, part);
+    if (decoded !== null && "json" in decoded) return new JsonText(decoded.json);
+    const stored = asBuffer(bytes).toString();
+    if (isJson(stored)) return new JsonText(stored);
+    return decoded !== null && "problem" in decoded ? { problem: decoded.problem } : null;
+  };
+  const parts = { key: await jsonOf("key"), value: await jsonOf("value") };
+  return fields.map(({ part, name }): Cell => {
+    if (part === "header") {
+      const headers = record.headers
+        .filter(({ key }) => key === name)
+        .slice(-repeatsMax)
+        .map(
+          ({ value }) =>
+            value && { size: value.length, base64: asBuffer(value).toString("base64", 0, cellLength) },
+        );
+      return headers.length > 0 ? { headers } : null;
+    }
+    const whole = parts[part];
+    if (!(whole instanceof JsonText)) return whole;
+    const json = textAt(whole, name, cellLength);
+    // A slice would keep the whole value in memory.
+    return json === null ? null : { json: structuredClone(json) };
+  });
+}
