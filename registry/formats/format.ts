@@ -11,8 +11,8 @@ export interface ParsedSchema {
   /** Equal for schemas that a lookup within one subject treats as the same, although their texts differ. */
   lookupKey(): string;
   /**
-   * Equal for schemas that share an id across subjects: those that the registries of all makers print from the
-   * same input. The default is `text`.
+   * Equal for schemas that share an id across subjects: those that any registry could print from the same
+   * input. The default is `text`.
    */
   idKey?(): string;
   /** The text for the parameter `format`, such as `serialized`. Null if this language has no such form. */

@@ -163,9 +163,10 @@ export class SubjectRights {
     }
     if (this.#need !== "id") return state;
     const ids = new SharedMap<IdEntry>().draft();
-    for (const { schema, uses } of this.#entries(state))
+    for (const { schema, sketch, uses } of this.#entries(state))
       ids.set(idKey(schema.context, schema.id), {
         schema,
+        sketch,
         uses: uses.filter(({ subject }) => this.#maySee(subject)),
       });
     return { ...state, ids };
