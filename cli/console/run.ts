@@ -104,6 +104,7 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
       connect: worker?.words ?? [],
     },
     startCanary,
+    builtIns: async () => (await import("../../connect/connectors/known-connectors.ts")).knownConnectors,
     pages: await builtPages(() => progress("building the console's pages")),
     onBug: (error) => progress(visibleText(`console: ${error instanceof Error ? error.stack : error}`)),
   };

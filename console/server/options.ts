@@ -1,5 +1,5 @@
 // port: what `ottla console` gives to the server. Every address that the console calls comes from here or
-// from the cluster's broker list, never from a request.
+// from the cluster's broker list, never from a request. For the one exception, see connect/published.ts.
 import type { ServerTls } from "../../base/ports/tls.ts";
 import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
@@ -22,6 +22,7 @@ export interface ConsoleOptions {
   /** The brokers' HTTP listeners as HOST:PORT. Null means two ports above each Kafka listener. */
   readonly http: readonly string[] | null;
   readonly httpAccess: HttpAccess;
+  /** Null lets the console look for a worker. */
   readonly connect: ConnectTarget | null;
   /** Null unless the console watches a cluster of `ottla dev`. */
   readonly dev: DevControls | null;
@@ -29,11 +30,17 @@ export interface ConsoleOptions {
   readonly runCommand: RunCommand | null;
   readonly commandLine: CommandLine;
   readonly startCanary: StartCanary;
+  readonly builtIns: BuiltIns;
   /** The folder with the built pages. Null serves the API alone. */
   readonly pages: string | null;
   /** Receives failures that are the console's own fault. */
   readonly onBug: (error: unknown) => void;
 }
+
+/** Loads the connectors that come with Ottla. They are much code, which only the Connect pages need. */
+export type BuiltIns = () => Promise<{
+  of(config: Readonly<Record<string, string>>): { readonly name: string } | null;
+}>;
 
 export interface ConnectTarget {
   readonly url: string;

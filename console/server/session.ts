@@ -1,5 +1,7 @@
 // adapter: tells the pages what this console may do, and how to spell commands for its cluster.
 import { Hono } from "hono";
+import { glance } from "./cluster/glance.ts";
+import { Workers } from "./connect/workers.ts";
 import type { ConsoleContext } from "./context.ts";
 import type { CommandLine } from "./options.ts";
 
@@ -12,14 +14,19 @@ export interface Session {
   readonly commandLine: CommandLine;
 }
 
-export function sessionRoutes({ options }: ConsoleContext) {
-  const { connection, isReadOnly, dev, connect, commandLine } = options;
-  const session: Session = {
-    bootstrap: connection.bootstrap,
-    isReadOnly,
-    isDev: dev !== null,
-    connect: connect && { url: connect.url, mayEdit: connect.mayEdit },
-    commandLine,
-  };
-  return new Hono().get("/session", (c) => c.json(session));
+export function sessionRoutes(context: ConsoleContext) {
+  const { connection, isReadOnly, dev, connect, commandLine } = context.options;
+  const workers = context.shared(Workers);
+  return new Hono().get("/session", async (c) => {
+    if (connect === null) await glance(workers.search);
+    const { target } = workers;
+    const session: Session = {
+      bootstrap: connection.bootstrap,
+      isReadOnly,
+      isDev: dev !== null,
+      connect: target && { url: target.url, mayEdit: target.mayEdit },
+      commandLine: target === connect ? commandLine : { ...commandLine, connect: ["--url", target!.url] },
+    };
+    return c.json(session);
+  });
 }

@@ -1,4 +1,4 @@
-// adapter: one thing that pages poll, such as the list of topics. It is loaded only when a page asks, once
+// adapter: one thing that pages poll, such as the list of topics. It is loaded only when it is read, once
 // for all viewers. If its origin fails or falls silent, the last data is still served, with its age.
 import { pause } from "../../base/real/pause.ts";
 import { type Problem, problemOf } from "./problem.ts";
@@ -41,6 +41,15 @@ export class Source<T> {
     // Without a failure, the load was overtaken by `outdate`.
     if (this.#failure === null) return await this.read();
     throw this.#failure.error;
+  }
+
+  /** Like `read`, but it waits for a load in progress, however long that takes. */
+  async readFresh(): Promise<Reading<T>> {
+    const reading = await this.read();
+    if (this.#loading === null) return reading;
+    await this.#loading.done;
+    if (this.#last === null) return await this.read();
+    return { data: this.#last.data, ageMs: performance.now() - this.#last.atMs, problem: this.#problem() };
   }
 
   /** Call it after a change. The next `read` loads again, and a load in progress is ignored. */

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener } from "@hono/node-server";
 import { ForeignSiteRefusal, type HttpRefusal, listenHttp } from "../../base/real/http-server.ts";
 import { bodyBytesMax, createApi } from "./api.ts";
+import { startRecording } from "./cluster/recorder.ts";
 import { ConsoleContext } from "./context.ts";
 import { securityHeaders } from "./guard.ts";
 import type { ConsoleOptions } from "./options.ts";
@@ -43,6 +44,7 @@ export async function startConsole(options: ConsoleOptions): Promise<RunningCons
       handle,
       refuse,
     });
+    startRecording(context);
     const close = async (): Promise<void> => {
       await listener.close();
       await context.close();

@@ -299,7 +299,7 @@ const views: readonly (readonly [string, string | RegExp])[] = [
   ["application?name=words&tab=tasks", "lines"],
   ["application?name=words&tab=instances", "127.0.0.1"],
   ["application?name=words&tab=dropped", "by-word"],
-  ["connect", "No Connect worker is configured"],
+  ["connect", "No Connect worker was found"],
   ["access", "ann"],
   ["access?tab=acls", "topic:orders"],
   ["access?tab=quotas", "ann"],

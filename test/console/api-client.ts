@@ -37,6 +37,7 @@ export async function testConsole(
     runCommand: null,
     commandLine: { program: ["ottla"], cluster, data: [], connect: [] },
     startCanary,
+    builtIns: async () => (await import("../../connect/connectors/known-connectors.ts")).knownConnectors,
     pages: null,
     onBug: (error) => void bugs.push(error),
     ...given,

@@ -123,6 +123,55 @@ it("masks a config topic of any name, however its records are read", { timeout: 
   expect(copy.status).toBe(403);
 });
 
+it("finds a worker that starts later, its topics and its failures", { timeout: 60_000 }, async () => {
+  await using shown = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
+  const { api } = shown;
+  expect(await (await api.session.$get()).json()).toMatchObject({ connect: null });
+  await cluster.createTopic("job-configs", { partitions: 1, configs: { "cleanup.policy": "compact" } });
+  await cluster.producer().send({ topic: "job-configs", key: "task-1", value: '{"properties":{}}' });
+  const topics = { config: "late-configs", offset: "late-offsets", status: "late-status" };
+  const settings = Object.entries(topics).map(([kind, name]) => [`${kind}.storage.topic`, name]);
+  await using worker = await TestWorker.start(
+    cluster,
+    { vault },
+    { "group.id": "late", ...Object.fromEntries(settings) },
+  );
+  await worker.put("vault", { topics: "orders", address: "broken", pin: password });
+  const url = worker.worker.localUrl;
+  await expect
+    .poll(async () => await (await api.session.$get()).json())
+    .toMatchObject({ connect: { url, mayEdit: false }, commandLine: { connect: ["--url", url] } });
+  const troubles = async () => (await (await api.cluster.checks.$get()).json()).troubles;
+  await expect.poll(troubles).toContainEqual({
+    tone: "bad",
+    title: "Connector vault: 1 of 1 task failed.",
+    text: expect.stringContaining("the vault refused the PIN [hidden]"),
+    link: expect.objectContaining({ page: "connector", name: "vault" }),
+  });
+  expect((await (await api.connect.plugins.$get()).json()).data).toContainEqual(
+    expect.objectContaining({ name: "jdbc-sink", className: expect.stringContaining("JdbcSink") }),
+  );
+  const owners = async () =>
+    Object.fromEntries(
+      (await (await api.topics.list.$get()).json()).data.map((one) => [one.name, one.owner?.holds]),
+    );
+  await expect.poll(owners).toMatchObject({
+    "late-configs": "connector settings",
+    "late-offsets": "source offsets",
+    "late-status": "statuses",
+    "job-configs": undefined,
+  });
+
+  // With --connect, a worker that was found is shown but never called.
+  await using given = await fakeWorker((_, response) => response.writeHead(503).end());
+  await using other = await consoleFor(given.url);
+  const found = (await (await other.api.connect.workers.$get()).json()).data;
+  expect(found).toMatchObject({ url: given.url, workers: [{ group: "late", url, isCalled: false }] });
+  await expect
+    .poll(async () => (await (await other.api.cluster.checks.$get()).json()).troubles)
+    .toContainEqual(expect.objectContaining({ title: "Connect is unreachable." }));
+});
+
 async function fakeWorker(respond: (path: string, response: ServerResponse) => unknown) {
   const calls: string[] = [];
   const server = createServer((request, response) => {

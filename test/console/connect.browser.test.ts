@@ -39,6 +39,7 @@ it("creates, edits, pauses and deletes a connector", {
 
   await press("Create connector");
   await field("Name").fill("archive");
+  await field("Plugin").selectOption({ label: "jdbc-sink (sink)" });
   await field("Plugin").selectOption({ label: "vault (sink)" });
   await field("topics").fill("orders");
   await field("pin").fill(pin);
@@ -77,7 +78,20 @@ it("creates, edits, pauses and deletes a connector", {
   await page.getByRole("table", { name: "Workers" }).waitFor();
   await tab.check();
 
-  await tab.go("connector?name=archive");
+  await tab.screenshot("connect-workers");
+  await tab.go("topics?internal=1");
+  await page.getByRole("row", { name: /connect-offsets Connect/ }).waitFor();
+  await tab.screenshot("connect-topics");
+  await page.getByRole("link", { name: "connect-configs" }).click();
+  await press("Delete topic");
+  await page.getByText("This topic holds the connector settings of Connect.").waitFor();
+  await tab.screenshot("connect-delete-topic");
+
+  await tab.go("");
+  await page.getByText("Connector archive: 1 of 1 task failed.").waitFor();
+  expect(await page.getByText("No problems found").count()).toBe(0);
+  await look("overview");
+  await page.getByRole("link", { name: "Show the connector" }).click();
   await press("Delete");
   await tab.check();
   await press("Delete connector");

@@ -33,6 +33,8 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await tab.screenshot("failover-empty");
   const controller = page.locator(".broker-tiles > li", { hasText: "Controller" });
   const id = Number((await controller.getAttribute("aria-label"))!.split(" ")[1]);
+  await tab.go(`broker?name=${id}`);
+  await page.getByRole("heading", { name: `Broker ${id}`, level: 1 }).waitFor();
   await button(`Kill broker ${id}`).click();
   await page.getByText(`ottla chaos kill ${id} --data`).waitFor();
   const killed = incident(`Broker ${id} was killed`);
@@ -42,6 +44,8 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   const measured = Array(3).fill(expect.stringMatching(/^[\d.]+ m?s$/));
   const phases = () => killed.locator("dd").allTextContents();
   await expect.poll(phases, patiently).toEqual([...measured, expect.any(String)]);
+  // The chart has opened, and zoomed to the failover.
+  await page.locator(".band").first().waitFor();
   await tab.screenshot("failover-failing");
 
   await button(`Start broker ${id}`).click();

@@ -60,6 +60,17 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
   expect(texts.filter((text) => text.includes("subTopologies"))).toHaveLength(1);
   expect(graph!.subTopologies[1]!.nodes.flatMap(({ stores }) => stores)).toEqual(["counts"]);
 
+  // Both look like topics of the application, but its manifest does not name them.
+  const lookalikes = ["orders-changelog", "words-mine-changelog"];
+  for (const name of lookalikes)
+    await cluster.createTopic(name, { configs: { "cleanup.policy": "compact" } });
+  const listed = async () => (await (await shown.api.topics.list.$get()).json()).data;
+  const usersTopics = async () => (await listed()).filter((one) => !one.isInternal).map(({ name }) => name);
+  await expect.poll(usersTopics).toEqual(["lines", lookalikes[0], "totals", lookalikes[1]]);
+  expect((await listed()).find(({ name }) => name === repartition)?.owner).toMatchObject({ name: "words" });
+  const checks = async () => await (await shown.api.cluster.checks.$get()).json();
+  await expect.poll(checks).toEqual({ troubles: [], unchecked: [], pending: [] });
+
   await Promise.all([one.close(), two.close()]);
   await producer.send({ topic: "lines", key: "k", value: "c" });
   await expect.poll(view).toMatchObject({
@@ -69,6 +80,22 @@ it("shows the graph, tasks, standbys and drops, and what remains after a stop", 
     tasks: Array(4).fill({ state: "unassigned" }),
   });
   expect((await get("nobody")).status).toBe(404);
+  await expect.poll(checks).toMatchObject({ troubles: [{ link: { page: "application", name: "words" } }] });
+
+  const lookup = new streams.Streams("lookup");
+  const codecs = { key: client.string(), value: client.string() };
+  lookup
+    .stream(client.topic("lines", codecs))
+    .leftJoin(lookup.globalTable(client.topic("orders-changelog", codecs)), {
+      key: () => "k",
+      join: () => "",
+    })
+    .forEach(() => {});
+  await using _lookup = await lookup.start({ bootstrap, stateFolder: join(folder.path, "lookup") });
+  const readers = () => shown.api.groups["of-topic"].$get({ query: { name: "orders-changelog" } });
+  await expect
+    .poll(async () => (await (await readers()).json()).data.groups)
+    .toMatchObject([{ groupId: "lookup", isGlobal: true, lag: null }]);
 });
 
 it.for(["atLeastOnce", "exactlyOnce"] as const)(

@@ -58,6 +58,6 @@ it("draws an application, and says when it has stopped", {
   await page.getByText("Not found.").waitFor();
   await tab.screenshot("streams-missing");
   await tab.go("connect");
-  await page.getByText("No Connect worker is configured").waitFor();
+  await page.getByText("No Connect worker was found").waitFor();
   await tab.check();
 });

@@ -22,6 +22,7 @@ test("a topic is created, measured, grown, cut and configured", async () => {
   await write();
   const figures = await read(api.read.topics.figures.$post({ json: { names: [name, "absent"] } }));
   expect(figures).toMatchObject([{ name, offsets: 3, cleanup: "delete", perSecond: null }]);
+  expect(await read(api.read.topics.figures.$post({ json: {} }))).toMatchObject([{ name, offsets: 3 }]);
   expect(figures[0]!.sizeBytes).toBeGreaterThan(0);
 
   await write();
@@ -79,11 +80,16 @@ test("no change reaches a newer topic of the same name", async () => {
     .toBe(404);
 });
 
-test("the canary's topic is listed as internal", async () => {
+test("the topics of the canary and of a registry are listed as internal", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   await using shown = await testConsole({ connection: cluster.connection });
   await cluster.createTopic("__ottla_canary");
-  expect(await read(shown.api.topics.list.$get())).toContainEqual(
-    expect.objectContaining({ name: "__ottla_canary", isInternal: true }),
-  );
+  await cluster.createTopic("my-schemas", { partitions: 1, configs: { "cleanup.policy": "compact" } });
+  await cluster.producer().send({ topic: "my-schemas", key: '{"keytype":"NOOP","magic":0}', value: null });
+  await expect
+    .poll(() => read(shown.api.topics.list.$get()), patiently)
+    .toMatchObject([
+      { name: "__ottla_canary", isInternal: true },
+      { name: "my-schemas", isInternal: true, owner: { kind: "registry" } },
+    ]);
 });

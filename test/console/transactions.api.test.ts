@@ -28,6 +28,12 @@ async function shown() {
 
 const blockers = async () => (await (await served.api.transactions.blockers.$get()).json()).data;
 
+it("reports hanging transactions on the overview", async () => {
+  await expect
+    .poll(async () => (await (await served.api.cluster.checks.$get()).json()).troubles)
+    .toMatchObject([{ tone: "bad", title: expect.stringContaining("hanging"), page: "transactions" }]);
+});
+
 it("aborts an open transaction, but not the next one of the same producer", async () => {
   const producer = cluster.producer({ transactionalId: "billing" });
   const first = producer.beginTransaction();

@@ -2,6 +2,7 @@
 import type { ReactNode } from "react";
 import type { BrokerRow } from "../../server/cluster/overview.ts";
 import type { Overview } from "../../server/cluster/overview-watch.ts";
+import type { Checks } from "../../server/cluster/service-checks.ts";
 import type { Traffic } from "../../server/cluster/traffic.ts";
 import type { Rates } from "../../server/cluster/traffic-history.ts";
 import { api } from "../api/client.ts";
@@ -12,8 +13,9 @@ import { WorstLags } from "../groups/worst-lags.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
 import { byteRate, bytes, count, counted, rate } from "../ui/amounts.ts";
 import { Chart, Sparkline } from "../ui/chart.tsx";
-import { Badge, Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
+import { Badge, Card, Empty, Figure, Figures, Notice, Page } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
+import { Text } from "../ui/text.tsx";
 import { seriesColor } from "../ui/theme.ts";
 import { href } from "../ui/view.ts";
 import { PartitionMap } from "./partition-map.tsx";
@@ -34,14 +36,34 @@ export function OverviewPage(): ReactNode {
   const polled = useOverview();
   const traffic = usePolled(["cluster", "traffic"], () => api.cluster.traffic.$get(), { everyMs: 1_600 });
   const now = polled.isError || polled.data?.problem ? undefined : polled.data?.data;
-  const isHealthy = now?.troubles.length === 0 && now.counts !== null;
+  const checked = usePolled(["cluster", "checks"], () => api.cluster.checks.$get());
+  const checks = checked.isError ? undefined : checked.data;
+  const troubles = [...(polled.data?.data.troubles ?? []), ...(checks?.troubles ?? [])];
+  const unchecked = now === undefined ? [] : uncheckedOf(now, checks);
+  const isQuiet = now !== undefined && now.counts !== null && troubles.length === 0;
+  const isPending = checks === undefined || checks.pending.length > 0;
+  const status =
+    isPending || unchecked.length > 0 ? (
+      <Badge>{isPending ? "Checking" : "Partly checked"}</Badge>
+    ) : (
+      <Badge tone="good">No problems found</Badge>
+    );
   const currentTraffic = traffic.isError || traffic.data?.problem ? undefined : traffic.data?.data;
   return (
-    <Page title="Overview" status={isHealthy && <Badge tone="good">No problems found</Badge>}>
+    <Page title="Overview" status={isQuiet && status}>
       <Loaded from={polled}>
         {(overview) => (
           <>
-            <Troubles troubles={overview.troubles} />
+            <Troubles troubles={troubles} />
+            {unchecked.length > 0 && (
+              <Notice tone="info" title="Not checked:">
+                {unchecked.map((text) => (
+                  <p key={text}>
+                    <Text>{text}</Text>
+                  </p>
+                ))}
+              </Notice>
+            )}
             <Missing what="Partitions are" problem={overview.problems.topics} />
             <SampleTraffic />
             <KeyFigures overview={overview} traffic={currentTraffic} />
@@ -65,6 +87,19 @@ export function OverviewPage(): ReactNode {
       </Loaded>
     </Page>
   );
+}
+
+/** Without brokers nothing can be checked, and the troubles say so already. */
+function uncheckedOf({ brokers, problems }: Overview, checks: Checks | undefined): string[] {
+  if (!brokers.some(({ state }) => state === "up")) return [];
+  const own = [
+    ["The controller quorum", problems.quorum],
+    ["Disks", problems.disks],
+  ] as const;
+  return [
+    ...own.flatMap(([what, problem]) => (problem ? `${what}: ${problem.message}` : [])),
+    ...(checks?.unchecked ?? []),
+  ];
 }
 
 function KeyFigures({ overview, traffic }: { overview: Overview; traffic: Traffic | undefined }): ReactNode {

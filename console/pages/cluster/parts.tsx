@@ -80,11 +80,15 @@ export function Troubles({ troubles }: { troubles: readonly Trouble[] }): ReactN
   const worst = troubles.some(({ tone }) => tone === "bad") ? "bad" : "warning";
   return (
     <div className={`notice troubles ${worst}`} role="status">
-      {troubles.map(({ tone, title, text, page }) => (
+      {troubles.map(({ tone, title, text, page, link }) => (
         <p key={title + text} className={tone}>
           <Icon name={tone} />
           <span>
-            <strong>{title}</strong> <Text>{text}</Text> {page && <a href={href(page)}>Show {page}</a>}
+            <strong>
+              <Text>{title}</Text>
+            </strong>{" "}
+            <Text>{text}</Text> {page && <a href={href(page)}>Show {page}</a>}
+            {link && <a href={href(link.page, { name: link.name, tab: link.tab })}>{link.label}</a>}
           </span>
         </p>
       ))}

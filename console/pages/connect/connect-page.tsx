@@ -1,6 +1,7 @@
 // adapter: the connectors and workers of the Connect cluster.
 import type { ReactNode } from "react";
 import type { ConnectorRow } from "../../server/connect/connectors.ts";
+import type { WorkerSearch } from "../../server/connect/workers.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
@@ -22,6 +23,7 @@ import {
   WorkBadge,
   warningsOf,
 } from "./work.tsx";
+import { NoWorker, useWorkers, WorkerTable, workersOf } from "./workers.tsx";
 
 const tabs = { connectors: "Connectors", workers: "Workers" };
 
@@ -44,7 +46,7 @@ const columns: readonly Column<ConnectorRow>[] = [
     cell: ({ type }) => <Text>{type ?? "–"}</Text>,
     sortBy: (row) => row.type,
   },
-  { title: "Plugin", isMinor: true, cell: ({ className }) => <Text>{shortClass(className)}</Text> },
+  { title: "Plugin", isMinor: true, cell: ({ plugin }) => <Text>{shortClass(plugin)}</Text> },
   { title: "Tasks running", width: 120, cell: runningTasks },
   {
     title: "Warnings",
@@ -57,64 +59,45 @@ const columns: readonly Column<ConnectorRow>[] = [
   { title: "Error", wraps: true, cell: (row) => <Text>{firstError(row) ?? ""}</Text> },
 ];
 
-interface WorkerRow {
-  readonly id: string;
-  readonly connectors: number;
-  readonly tasks: number;
-}
-
-const workerColumns: readonly Column<WorkerRow>[] = [
-  { title: "Worker", cell: ({ id }) => <Text>{id}</Text> },
-  { title: "Connectors", width: 120, isNumber: true, cell: (row) => count(row.connectors) },
-  { title: "Tasks", width: 120, isNumber: true, cell: (row) => count(row.tasks) },
-];
-
-function workersOf(rows: readonly ConnectorRow[]): WorkerRow[] {
-  // Unassigned work still names the worker that had it last.
-  const work = rows
-    .flatMap((row) => [row, ...row.tasks])
-    .filter((one) => one.worker && one.state !== "UNASSIGNED");
-  return [...Map.groupBy(work, ({ worker }) => worker!)].map(([id, own]) => {
-    const tasks = own.filter((one) => "id" in one).length;
-    return { id, connectors: own.length - tasks, tasks };
-  });
-}
-
 export function ConnectPage(): ReactNode {
   const { connect } = useSession();
-  const list = usePolled(["connect"], () => api.connect.list.$get(), { isEnabled: connect !== null });
+  const search = useWorkers();
+  const list = usePolled(["connect", connect?.url], () => api.connect.list.$get(), {
+    isEnabled: connect !== null,
+  });
   if (connect === null)
     return (
       <Page title="Connect">
-        <Card>
-          <Empty icon="connect" title="No Connect worker is configured">
-            Start a worker with <code>ottla connect run</code>, and the console with{" "}
-            <code>--connect http://127.0.0.1:8083</code>. The URL of a Kafka Connect worker works too.
-          </Empty>
-        </Card>
+        <Loaded from={search}>{(found) => <NoWorker search={found} />}</Loaded>
       </Page>
     );
+  const found = search.data?.data;
+  const isSilent = list.data === undefined && list.errorUpdateCount > 0;
   return (
     <Page title="Connect" status={<span className="muted">{connect.url}</span>} actions={<EditButton />}>
-      <Loaded from={list}>{(rows) => <Connectors all={rows} />}</Loaded>
+      <Loaded from={list}>{(rows) => <Connectors all={rows} search={found} />}</Loaded>
+      {isSilent && found?.workers[0] && <WorkerTable rows={workersOf([], found)} />}
     </Page>
   );
 }
 
-function Connectors({ all }: { all: readonly ConnectorRow[] }): ReactNode {
+function Connectors({
+  all,
+  search,
+}: {
+  all: readonly ConnectorRow[];
+  search: WorkerSearch | undefined;
+}): ReactNode {
   const tab = useTab(tabs);
   const [filter, setFilter] = useParameter("filter");
-  if (all.length === 0)
-    return (
-      <Card>
-        <Empty icon="connect" title="No connectors">
-          A connector moves data between topics and another system. Create one here, or from a file with{" "}
-          <code>ottla connect apply</code>.
-        </Empty>
-      </Card>
-    );
+  const none = (
+    <Empty icon="connect" title="No connectors">
+      A connector moves data between topics and another system. Create one here, or from a file with{" "}
+      <code>ottla connect apply</code>.
+    </Empty>
+  );
   const failed = all.filter(hasFailed).length;
-  const workers = workersOf(all);
+  const workers = workersOf(all, search);
   const rows = all
     .filter(({ name }) => name.toLowerCase().includes(filter.toLowerCase()))
     .sort((one, other) => +hasFailed(other) - +hasFailed(one) || one.name.localeCompare(other.name));
@@ -126,7 +109,7 @@ function Connectors({ all }: { all: readonly ConnectorRow[] }): ReactNode {
           {count(failed)}
         </Figure>
         <Figure label="Tasks running">{runningTasks({ tasks: all.flatMap(({ tasks }) => tasks) })}</Figure>
-        <Figure label="Workers in use">{count(workers.length)}</Figure>
+        <Figure label="Workers">{count(workers.filter(({ tasks }) => tasks !== null).length)}</Figure>
       </Figures>
       <Tabs tabs={tabs} />
       {tab === "connectors" ? (
@@ -136,19 +119,11 @@ function Connectors({ all }: { all: readonly ConnectorRow[] }): ReactNode {
             columns={columns}
             rows={rows}
             keyOf={({ name }) => name}
-            empty={<Empty icon="search" title="No connector matches" />}
+            empty={all.length === 0 ? none : <Empty icon="search" title="No connector matches" />}
           />
         </Card>
       ) : (
-        <Card isFlush title="Workers" note="Connect reports only those that have a connector or a task">
-          <Table
-            label="Workers"
-            columns={workerColumns}
-            rows={workers}
-            keyOf={({ id }) => id}
-            empty={<Empty title="No worker has anything assigned" />}
-          />
-        </Card>
+        <WorkerTable rows={workers} />
       )}
     </>
   );

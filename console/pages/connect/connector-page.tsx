@@ -15,6 +15,7 @@ import { Text } from "../ui/text.tsx";
 import { navigate, useParameter } from "../ui/view.ts";
 import { EditButton } from "./editor.tsx";
 import { firstError, hasFailed, overallState, WorkBadge, warningsOf } from "./work.tsx";
+import { useWorkers } from "./workers.tsx";
 
 const tabs = { tasks: "Tasks", settings: "Settings", offsets: "Offsets", log: "Log" };
 
@@ -63,6 +64,7 @@ export function ConnectorPage(): ReactNode {
   const [name] = useParameter("name");
   const polled = usePolled(["connector", name], () => api.connect.connector.$get({ query: { name } }));
   const view = polled.data?.data;
+  useWorkers();
   return (
     <Page
       title={name}
@@ -145,7 +147,7 @@ function Connector({ view }: { view: ConnectorView }): ReactNode {
       <Card>
         <Facts
           facts={{
-            Plugin: <Text>{view.className}</Text>,
+            Plugin: <Text>{view.plugin}</Text>,
             Type: <Text>{view.type ?? "–"}</Text>,
             Worker: <Text>{view.worker ?? "–"}</Text>,
             Topics: topics?.length === 0 ? "None used yet" : <TopicLinks names={topics ?? []} />,

@@ -21,7 +21,10 @@ import { shortClass } from "./work.tsx";
 
 /** Without a connector, it creates one. */
 export function EditButton({ connector }: { connector?: ConnectorView }): ReactNode {
-  const locked = { disabled: true, title: "Start the console with --edit-connectors to allow this." };
+  const locked = {
+    disabled: true,
+    title: "Start the console with --connect URL and --edit-connectors to allow this.",
+  };
   return (
     <DialogButton
       look="primary"
@@ -94,7 +97,7 @@ function Editor({
     everyMs: false,
     isEnabled: !connector,
   });
-  const type = connector?.type ?? plugins.data?.data.find(({ className }) => className === plugin)?.type;
+  const type = connector?.type ?? plugins.data?.data.find(({ name }) => name === plugin)?.type;
   const isComplete = draft.name !== "" && plugin !== "";
   const validate = (): void => {
     if (check === "busy") return;
@@ -131,9 +134,9 @@ function Editor({
           <Field label="Plugin">
             <select value={plugin} onChange={({ target }) => state.choose(target.value)}>
               <option value="">Choose…</option>
-              {plugins.data?.data.map(({ className, type: kind }) => (
-                <option key={className} value={className}>
-                  {visible(`${shortClass(className)} (${kind})`)}
+              {plugins.data?.data.map(({ className, name, type: kind }) => (
+                <option key={className} value={name}>
+                  {visible(`${shortClass(name)} (${kind})`)}
                 </option>
               ))}
             </select>

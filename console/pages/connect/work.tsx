@@ -25,7 +25,9 @@ export function WorkBadge({ state }: { state: string | null }): ReactNode {
 export function overallState({ state, tasks }: ConnectorRow): string | null {
   if (state !== "RUNNING") return state;
   if (tasks.some((task) => task.state === "FAILED")) return "TASK FAILED";
-  return tasks.some(({ trouble }) => trouble !== null) ? "STALLED" : state;
+  return tasks.some((task) => task.state === "RUNNING" && (task.trouble ?? task.trace) !== null)
+    ? "STALLED"
+    : state;
 }
 
 export const hasFailed = (row: ConnectorRow): boolean => overallState(row)?.endsWith("FAILED") === true;

@@ -1,10 +1,11 @@
 // adapter: kills, pauses, resumes and starts a broker of a dev cluster. Elsewhere it shows nothing.
 import type { ReactNode } from "react";
 import { type ChaosAction, chaosCommand } from "../../commands/failover.ts";
-import { api } from "../api/client.ts";
+import { api, json } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionButton } from "../ui/action.tsx";
+import { navigate } from "../ui/view.ts";
 
 const looks = {
   kill: { label: "Kill", icon: "power", done: "was killed" },
@@ -27,7 +28,10 @@ export function BrokerButtons({ id, isForRecovery }: { id: number; isForRecovery
       aria-label={`${looks[action].label} broker ${id}`}
       command={chaosCommand(action, id)}
       run={async () => {
-        await processes.change.$post({ json: { id, action } });
+        const { hash } = location;
+        const { atMs } = await json(processes.change.$post({ json: { id, action } }));
+        // Someone who has moved on in the meantime is not pulled back.
+        if (action === "kill" && location.hash === hash) navigate("failover", { killed: id, at: atMs });
         return `Broker ${id} ${looks[action].done}.`;
       }}
     >

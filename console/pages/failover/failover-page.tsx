@@ -1,6 +1,6 @@
 // adapter: the Failover page: the brokers, their timelines, the incidents found in them, and the partitions.
 import "./failover.css";
-import type { ReactNode } from "react";
+import { type ReactNode, useEffect } from "react";
 import { canaryCommand } from "../../commands/failover.ts";
 import type { CanaryStatus } from "../../server/failover/canary.ts";
 import type { Incident } from "../../server/failover/incidents.ts";
@@ -16,9 +16,9 @@ import { Badge, Card, Empty, Notice, Page } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
-import { navigate, useParameter } from "../ui/view.ts";
+import { navigate, setParameters, useParameter } from "../ui/view.ts";
 import { BrokerButtons } from "./broker-buttons.tsx";
-import { IncidentList, keyOf, NoTimelines, titleOf } from "./incident-list.tsx";
+import { IncidentList, keyOf, NoTimelines, titleOf, zoomOf } from "./incident-list.tsx";
 import { LaneChart } from "./lanes.tsx";
 
 const spans = { 15000: "Last 15 s", 60000: "Last minute", 300000: "Last 5 min", 900000: "Last 15 min" };
@@ -34,6 +34,7 @@ export function FailoverPage(): ReactNode {
     keepsPrevious: true,
   });
   const brokers = usePolled(["failover-brokers"], () => api.failover.brokers.$get(), { everyMs: 700 });
+  useZoomAfterKill(lanes.data?.data.incidents ?? []);
   const canary = lanes.data?.data.canary;
   usePolled(["canary-lease"], () => api.failover.canary.renew.$post({ json: {} }), {
     everyMs: 1_000,
@@ -87,6 +88,17 @@ export function FailoverPage(): ReactNode {
       <PartitionMap />
     </Page>
   );
+}
+
+/** After Kill, the chart zooms to that failover as soon as it has begun, and follows it as it grows. */
+function useZoomAfterKill(incidents: readonly Incident[]): void {
+  const [killed] = useParameter("killed");
+  const [at] = useParameter("at");
+  const own = incidents.findLast(({ node, startMs }) => `${node}` === killed && startMs >= +at);
+  const zoom = own?.phases && own.endMs > own.startMs ? JSON.stringify(zoomOf(own)) : null;
+  useEffect(() => {
+    if (zoom !== null) setParameters(JSON.parse(zoom));
+  }, [zoom]);
 }
 
 const states = {

@@ -29,13 +29,15 @@ export const phaseTitles = [
 export const keyOf = ({ node, startMs }: Incident): string => `${node}-${startMs}`;
 
 /** A window in which the failover fills most of the axis. */
-export function zoomLink(incident: Incident): string {
+export function zoomOf(incident: Incident): { incident: string; from: number; span: number } {
   const { startMs, endMs, waitMs } = incident;
   const lengthMs = Math.min(3_600_000, Math.max(endMs - startMs, waitMs ?? 0) || 2_000);
   const marginMs = Math.round(Math.max(40, lengthMs / 6));
   const span = Math.round(lengthMs + 2 * marginMs);
-  return href("failover", { incident: keyOf(incident), from: startMs - marginMs, span });
+  return { incident: keyOf(incident), from: startMs - marginMs, span };
 }
+
+export const zoomLink = (incident: Incident): string => href("failover", zoomOf(incident));
 
 export function titleOf({ node, cause, moved, newController, hasGaps }: Incident): string {
   if (cause === "moved") return `The controller moved from node ${node} to node ${newController}`;

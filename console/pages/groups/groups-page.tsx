@@ -1,10 +1,10 @@
 // adapter: the Groups page. Names and states come first; members and lag follow for the rows in view.
-import { type ReactNode, useMemo } from "react";
+import { type ReactNode, useMemo, useState } from "react";
 import type { GroupList } from "../../server/groups/group-state.ts";
 import type { GroupListing } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { sortableMax, useFigures, useShown } from "../topics/shown.ts";
+import { useFigures, useShown } from "../topics/shown.ts";
 import { count } from "../ui/amounts.ts";
 import { Sparkline } from "../ui/chart.tsx";
 import { Filter } from "../ui/controls.tsx";
@@ -33,7 +33,8 @@ function Groups({ groups, problem }: GroupList): ReactNode {
     [groups, filter],
   );
   const [shown, setShown] = useShown();
-  const columns = useColumns(shown, rows.length <= sortableMax);
+  const [sortedBy, setSortedBy] = useState("");
+  const columns = useColumns(["Members", "Lag"].includes(sortedBy) ? undefined : shown);
   const inState = (pattern: RegExp): string =>
     count(groups.filter(({ state }) => pattern.test(state)).length);
   return (
@@ -58,6 +59,7 @@ function Groups({ groups, problem }: GroupList): ReactNode {
               rows={rows}
               keyOf={({ groupId }) => groupId}
               empty={<Empty icon="search" title="No group matches the filter" />}
+              onSorted={setSortedBy}
               onShown={(some) => setShown(some.map(({ groupId }) => groupId))}
             />
           </Card>
@@ -76,7 +78,7 @@ function Groups({ groups, problem }: GroupList): ReactNode {
   );
 }
 
-function useColumns(shown: string[], isSortable: boolean): Column<GroupListing>[] {
+function useColumns(shown: string[] | undefined): Column<GroupListing>[] {
   const summaries = useFigures(
     "group summaries",
     shown,
@@ -113,14 +115,14 @@ function useColumns(shown: string[], isSortable: boolean): Column<GroupListing>[
       width: 90,
       isNumber: true,
       cell: (group) => count(of(group)?.members),
-      ...(isSortable && { sortBy: (group) => of(group)?.members ?? null }),
+      sortBy: (group) => of(group)?.members ?? null,
     },
     {
       title: "Lag",
       width: 124,
       isNumber: true,
       cell: (group) => <Lag lag={null} isPartial={false} {...of(group)} />,
-      ...(isSortable && { sortBy: (group) => of(group)?.lag ?? null }),
+      sortBy: (group) => of(group)?.lag ?? null,
     },
     {
       title: "Trend",

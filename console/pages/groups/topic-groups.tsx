@@ -7,11 +7,18 @@ import { numberColumn } from "../topics/preview.tsx";
 import { Card, Empty, Notice } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { Table } from "../ui/table.tsx";
+import { href } from "../ui/view.ts";
 import { summaryColumns } from "./cells.tsx";
 
 const { group, state, lag } = summaryColumns;
 const members = numberColumn<GroupSummary>("Members", (one) => one.members);
-const columns = [group, state, members, { ...lag, title: "Lag in this topic", width: 150 }];
+const lagOrRole = (one: GroupSummary): ReactNode =>
+  one.isGlobal && one.lag === null ? (
+    <a href={href("application", { name: one.groupId })}>Global table</a>
+  ) : (
+    lag.cell(one)
+  );
+const columns = [group, state, members, { ...lag, title: "Lag in this topic", width: 150, cell: lagOrRole }];
 
 export function TopicGroups({ topic: name }: { topic: string }): ReactNode {
   const readers = usePolled(["topic groups", name], () => api.groups["of-topic"].$get({ query: { name } }));

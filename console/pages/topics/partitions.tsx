@@ -10,6 +10,7 @@ import { Field, Input } from "../ui/controls.tsx";
 import { Badge, Card, Notice } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
 import { type Column, Table } from "../ui/table.tsx";
+import { OwnerWarning } from "./owner.tsx";
 import { numberColumn, Preview } from "./preview.tsx";
 import { AddPartitions, type TopicDialogProps } from "./topic-dialogs.tsx";
 
@@ -26,6 +27,10 @@ function inSync({ leader, isr, replicas }: PartitionDescription): ReactNode {
 }
 
 export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode {
+  const recordsOf = ({ partition }: PartitionDescription): number | null => {
+    const { start = null, end = null } = logs?.[partition] ?? {};
+    return start === null || end === null ? null : end - start;
+  };
   const columns: Column<PartitionDescription>[] = [
     {
       title: "Partition",
@@ -41,6 +46,7 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
     },
     {
       title: "Replicas",
+      minWidth: 110,
       cell: ({ replicas, isr }) =>
         replicas.map((id) => <BrokerChip key={id} id={id} isOut={!isr.includes(id)} />),
     },
@@ -52,9 +58,10 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
     },
     { ...numberColumn("First offset", ({ partition }) => logs?.[partition]?.start), isMinor: true },
     numberColumn("End offset", ({ partition }) => logs?.[partition]?.end),
+    { ...numberColumn("Records, at most", recordsOf), width: 132 },
     numberColumn("Size", ({ partition }) => logs?.[partition]?.sizeBytes, bytes),
   ];
-  const actions = !topic.isInternal && (
+  const actions = (!topic.isInternal || topic.owner !== null) && (
     <>
       <DialogButton icon="plus" dialog={(close) => <AddPartitions topic={topic} onClose={close} />}>
         Add partitions
@@ -113,6 +120,7 @@ function DeleteRecords(props: TopicDialogProps & { logs: readonly PartitionLog[]
       command={total > 0 ? commands : null}
       {...{ run, onClose }}
     >
+      {topic.owner && <OwnerWarning owner={topic.owner} />}
       <div className="fields">
         <Field label="Partition">
           <Input

@@ -1,10 +1,8 @@
-// adapter: polls costly figures for the rows of a table that are in view.
+// adapter: polls costly figures for the rows of a table that are in view, or for all while it is sorted by one.
 import { useEffect, useState } from "react";
 import type { Reading } from "../../server/source.ts";
 import { usePolled } from "../api/polling.ts";
 
-/** Up to here a Table reports all its rows as shown, so they can be sorted by such figures. */
-export const sortableMax = 60;
 const shownMax = 300;
 const scrollPauseMs = 120;
 
@@ -19,14 +17,17 @@ export function useShown(): [string[], (names: string[]) => void] {
   return [settled, setLatest];
 }
 
-/** By name. These cells do not show their age, so figures that are out of date are left out. */
+/**
+ * By name; without `names`, of all rows. These cells do not show their age, so figures that are out of date
+ * are left out.
+ */
 export function useFigures<T>(
   key: string,
-  names: string[],
-  call: (request: { json: { names: string[] } }) => Promise<{ json(): Promise<Reading<T[]>> }>,
+  names: string[] | undefined,
+  call: (request: { json: { names?: string[] | undefined } }) => Promise<{ json(): Promise<Reading<T[]>> }>,
   nameOf: (row: T) => string,
 ): ReadonlyMap<string, T> {
-  const options = { isEnabled: names.length > 0, keepsPrevious: true };
+  const options = { isEnabled: names?.length !== 0, keepsPrevious: true };
   const { data, error } = usePolled([key, names], () => call({ json: { names } }), options);
   return new Map(error === null && data?.problem === null ? data.data.map((row) => [nameOf(row), row]) : []);
 }

@@ -11,6 +11,7 @@ import { Field, Input } from "../ui/controls.tsx";
 import { Facts, Notice } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
 import { navigate } from "../ui/view.ts";
+import { OwnerWarning } from "./owner.tsx";
 
 /** An action can finish after the user has moved on, and should not pull them back. */
 export async function thenGo(action: Promise<unknown>, ...view: Parameters<typeof navigate>): Promise<void> {
@@ -107,6 +108,7 @@ export function DeleteTopic({
       {...{ run, onClose }}
     >
       <p>This permanently deletes the topic, its records and the offsets that groups have committed in it.</p>
+      {topic.owner && <OwnerWarning owner={topic.owner} />}
       <Facts facts={facts} />
       <Field label="Type the topic's name to confirm">
         <Input value={typed} onChange={setTyped} />
@@ -126,6 +128,7 @@ export function AddPartitions({ topic, onClose }: TopicDialogProps): ReactNode {
   const command = isReady ? addPartitionsCommand(name, +total) : null;
   return (
     <ActionDialog title={`Add partitions to ${name}`} verb="Add" {...{ run, command, isReady, onClose }}>
+      {topic.owner && <OwnerWarning owner={topic.owner} />}
       <Field label="New total" hint={`It has ${counted(now, "partition")} now.`}>
         <Input type="number" min={now + 1} value={total} onChange={setTotal} />
       </Field>

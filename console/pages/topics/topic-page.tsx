@@ -14,6 +14,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { Health } from "./health.tsx";
+import { Owner } from "./owner.tsx";
 import { Partitions } from "./partitions.tsx";
 import { Settings } from "./settings.tsx";
 import { DeleteTopic } from "./topic-dialogs.tsx";
@@ -29,7 +30,7 @@ export function TopicPage(): ReactNode {
   const fresh =
     polledLogs.error === null && polledLogs.data?.problem === null ? polledLogs.data.data : undefined;
   const logs = fresh?.topicId === current?.topicId ? fresh : undefined;
-  const remove = current?.isInternal === false && (
+  const remove = current && (!current.isInternal || current.owner !== null) && (
     <DialogButton
       icon="trash"
       dialog={(close) => <DeleteTopic topic={current} logs={logs} onClose={close} />}
@@ -43,6 +44,11 @@ export function TopicPage(): ReactNode {
       {polled.data?.problem === null && !isStalled && <Health topic={current} />}
       {current.isInternal && <Badge>Internal</Badge>}
       <TopicSubjects topic={name} />
+      {current.owner && (
+        <span className="muted">
+          Belongs to <Owner owner={current.owner} />
+        </span>
+      )}
     </>
   );
   return (

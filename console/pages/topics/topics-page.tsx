@@ -1,6 +1,6 @@
 // adapter: the Topics page. Names and health come first; the other figures follow for the rows in view.
 
-import { type ReactNode, useMemo } from "react";
+import { type ReactNode, useMemo, useState } from "react";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
 import { api } from "../api/client.ts";
 import { useHealth } from "../api/health.ts";
@@ -17,7 +17,8 @@ import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
 import { Health } from "./health.tsx";
-import { sortableMax, useFigures, useShown } from "./shown.ts";
+import { Owner } from "./owner.tsx";
+import { useFigures, useShown } from "./shown.ts";
 import { CreateTopic } from "./topic-dialogs.tsx";
 
 export function TopicsPage(): ReactNode {
@@ -54,7 +55,9 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
     [listed, filter],
   );
   const [shown, setShown] = useShown();
-  const columns = useColumns(shown, rows.length <= sortableMax, isCurrent);
+  const [sortedBy, setSortedBy] = useState("");
+  const columns = useColumns(shown, sortedBy, isCurrent);
+  if (internal !== "") columns.splice(1, 0, ownerColumn);
   const total = (field: "partitions" | "offline" | "underReplicated"): number =>
     listed.reduce((sum, topic) => sum + topic[field], 0);
   const offline = total("offline");
@@ -96,6 +99,7 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
           rows={rows}
           keyOf={({ name }) => name}
           empty={empty}
+          onSorted={setSortedBy}
           onShown={(some) => setShown(some.map(({ name }) => name))}
         />
       </Card>
@@ -103,29 +107,36 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
   );
 }
 
-function useColumns(shown: string[], isSortable: boolean, isCurrent: boolean): Column<TopicRow>[] {
-  const figures = useFigures("topic figures", shown, api.read.topics.figures.$post, ({ name }) => name);
+const ownerColumn: Column<TopicRow> = {
+  title: "Owner",
+  width: 140,
+  cell: ({ owner, isInternal }) => (owner ? <Owner owner={owner} /> : isInternal && "Cluster"),
+  sortBy: ({ owner, isInternal }) => owner?.name ?? owner?.kind ?? (isInternal ? "cluster" : null),
+};
+
+const figureTitles = { offsets: "Records, at most", sizeBytes: "Size", perSecond: "Records in" };
+const lagTitle = "Largest lag";
+
+function useColumns(shown: string[], sortedBy: string, isCurrent: boolean): Column<TopicRow>[] {
+  const measured = Object.values(figureTitles).includes(sortedBy) ? undefined : shown;
+  const figures = useFigures("topic figures", measured, api.read.topics.figures.$post, ({ name }) => name);
   const readers = useFigures(
     "topic readers",
-    shown,
+    sortedBy === lagTitle ? undefined : shown,
     api.read.groups["of-topics"].$post,
     ({ topic }) => topic,
   );
-  const figure = (
-    title: string,
-    field: "sizeBytes" | "perSecond",
-    format: typeof count,
-  ): Column<TopicRow> => ({
-    title,
-    width: 90,
+  const figure = (field: keyof typeof figureTitles, format: typeof count): Column<TopicRow> => ({
+    title: figureTitles[field],
+    width: field === "offsets" ? 132 : 94,
     isNumber: true,
-    isMinor: field === "perSecond",
+    isMinor: field !== "sizeBytes",
     cell: ({ name }) => format(figures.get(name)?.[field]),
-    ...(isSortable && { sortBy: ({ name }) => figures.get(name)?.[field] ?? null }),
+    sortBy: ({ name }) => figures.get(name)?.[field] ?? null,
   });
   const layout = (title: string, field: "partitions" | "replicas"): Column<TopicRow> => ({
     title,
-    width: 84,
+    width: 90,
     isNumber: true,
     isMinor: field === "replicas",
     cell: (topic) => count(topic[field]),
@@ -142,7 +153,12 @@ function useColumns(shown: string[], isSortable: boolean, isCurrent: boolean): C
   };
   const lagOf = ({ name }: TopicRow): number | null => readers.get(name)?.worst?.lag ?? null;
   return [
-    { title: "Topic", cell: ({ name }) => <TopicLink name={name} />, sortBy: ({ name }) => name },
+    {
+      title: "Topic",
+      minWidth: 200,
+      cell: ({ name }) => <TopicLink name={name} />,
+      sortBy: ({ name }) => name,
+    },
     {
       title: "Health",
       width: 140,
@@ -151,21 +167,22 @@ function useColumns(shown: string[], isSortable: boolean, isCurrent: boolean): C
     },
     layout("Partitions", "partitions"),
     layout("Replicas", "replicas"),
-    figure("Size", "sizeBytes", bytes),
-    figure("Records in", "perSecond", rate),
+    figure("offsets", count),
+    figure("sizeBytes", bytes),
+    { title: "Read by", width: 150, isMinor: true, cell: readBy },
+    {
+      title: lagTitle,
+      width: 108,
+      isNumber: true,
+      cell: (topic) => <Lag lag={lagOf(topic)} isPartial={readers.get(topic.name)?.isPartial ?? false} />,
+      sortBy: lagOf,
+    },
+    figure("perSecond", rate),
     {
       title: "Cleanup",
       width: 118,
       isMinor: true,
       cell: ({ name }) => <Text>{figures.get(name)?.cleanup ?? "–"}</Text>,
-    },
-    { title: "Read by", width: 170, isMinor: true, cell: readBy },
-    {
-      title: "Largest lag",
-      width: 108,
-      isNumber: true,
-      cell: (topic) => <Lag lag={lagOf(topic)} isPartial={readers.get(topic.name)?.isPartial ?? false} />,
-      ...(isSortable && { sortBy: lagOf }),
     },
   ];
 }

@@ -5,6 +5,7 @@ import { useWindowVirtualizer } from "@tanstack/react-virtual";
 import {
   type MouseEvent,
   type ReactNode,
+  type RefCallback,
   useCallback,
   useEffect,
   useLayoutEffect,
@@ -38,6 +39,8 @@ interface TableProps<Row> {
   readonly details?: (row: Row) => ReactNode;
   /** Reports the rows in the document, so that costly figures are loaded only for those. */
   readonly onShown?: (rows: readonly Row[]) => void;
+  /** Reports the title of the column that the user sorts by. */
+  readonly onSorted?: (title: string) => void;
 }
 
 interface Order {
@@ -71,9 +74,10 @@ function classOf<Row>({ isNumber, wraps, isActions }: Column<Row>): string {
 }
 
 /** The width of the element that gets the ref. It is measured before the first paint. */
-function useWidth(): [number, (element: HTMLElement) => () => void] {
+function useWidth(): [number, RefCallback<HTMLElement>] {
   const [width, setWidth] = useState(Number.POSITIVE_INFINITY);
-  const ref = useCallback((element: HTMLElement) => {
+  const ref = useCallback((element: HTMLElement | null) => {
+    if (element === null) return;
     setWidth(element.clientWidth);
     const resizes = new ResizeObserver(() => setWidth(element.clientWidth));
     resizes.observe(element);
@@ -111,6 +115,10 @@ export function Table<Row>(props: TableProps<Row>): ReactNode {
   // biome-ignore lint/correctness/useExhaustiveDependencies: only other rows are worth a report.
   useEffect(() => onShown?.(items.map(({ index }) => rows[index]!)), [shownKeys]);
   if (rows.length === 0) return empty;
+  const onOrder = (next: Order): void => {
+    setOrder(next);
+    props.onSorted?.(next.title);
+  };
   const above = (items[0]?.start ?? top) - top;
   const below = virtualizer.getTotalSize() - ((items.at(-1)?.end ?? top) - top);
   return (
@@ -124,7 +132,7 @@ export function Table<Row>(props: TableProps<Row>): ReactNode {
               </th>
             )}
             {columns.map((column) => (
-              <Heading key={column.title} column={column} order={order} onOrder={setOrder} />
+              <Heading key={column.title} column={column} order={order} onOrder={onOrder} />
             ))}
           </tr>
         </thead>

@@ -23,9 +23,10 @@ export interface Loads {
 }
 
 export const sampleMs = 1_500;
-/** A rate over a longer time would be an average of minutes that nobody watched. */
+/** A rate over a longer time would be an average of a gap in the samples. */
 export const rateSpanMaxMs = 10_000;
 const timeoutMs = 3_000;
+const guessMs = 300_000;
 const bodyBytesMax = 16 * 1024 * 1024;
 /** Metrics do not name their node. A timeline does, and has no events this far ahead. */
 const identityPath = "/timeline?from=999999999999999";
@@ -33,15 +34,26 @@ const identityPath = "/timeline?from=999999999999999";
 export class BrokerLoads {
   readonly #listeners: HttpListeners;
   readonly #sources = new Map<string, Source<NodeActivity & { readonly id: number }>>();
+  readonly #areGuessed: boolean;
+  /** The sources that have never answered, and when each was last tried. */
+  readonly #triedMs = new WeakMap<object, number>();
 
   constructor(context: ConsoleContext) {
+    this.#areGuessed = context.options.http === null;
     this.#listeners = context.shared(HttpListeners);
   }
 
-  async read(): Promise<Loads> {
+  /** `isIdle`: no page is waiting, so a guessed port that has never answered is rarely tried again. */
+  async read({ isIdle = false } = {}): Promise<Loads> {
     const addresses = await this.#listeners.addresses();
     const sources = sourcesFor(this.#sources, addresses, (address) => this.#sourceAt(address));
-    const glances = await Promise.all(sources.map(glance));
+    const nowMs = performance.now();
+    const isDue = (source: object): boolean => nowMs - (this.#triedMs.get(source) ?? -guessMs) >= guessMs;
+    const asked = isIdle && this.#areGuessed ? sources.filter(isDue) : sources;
+    const glances = await Promise.all(asked.map(glance));
+    for (const [at, { data, problem }] of glances.entries())
+      if (data === undefined && problem !== null) this.#triedMs.set(asked[at]!, nowMs);
+      else this.#triedMs.delete(asked[at]!);
     return {
       byId: new Map(glances.flatMap((one) => (one.data === undefined ? [] : [[one.data.id, one]]))),
       isPending: glances.some(({ data, problem }) => data === undefined && problem === null),

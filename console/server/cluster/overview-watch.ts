@@ -8,6 +8,7 @@ import type { ConsoleContext } from "../context.ts";
 import type { DevBroker } from "../dev-controls.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import type { Reading } from "../source.ts";
+import { TopicOwners } from "../topics/owners.ts";
 import { BrokerLoads } from "./broker-loads.ts";
 import { ClusterState } from "./cluster-state.ts";
 import { isOtherCluster, otherCluster } from "./dev-identity.ts";
@@ -58,10 +59,11 @@ export class OverviewWatch {
   async read(): Promise<Reading<Overview>> {
     const state = this.#state;
     const { data: cluster, ageMs, problem } = await state.brokers.read();
-    const [topics, quorumGlance, loads] = await Promise.all([
+    const [topics, quorumGlance, loads, owned] = await Promise.all([
       glance(state.topics),
       glance(state.quorum),
       this.#context.shared(BrokerLoads).read(),
+      this.#context.shared(TopicOwners).names(),
     ]);
     const { clusterId, unreachable } = cluster;
     const described = unreachable === null ? current(topics) : undefined;
@@ -85,12 +87,13 @@ export class OverviewWatch {
       };
     });
     const lostIds = brokers.filter(isLost).map(({ id }) => id);
+    const marked = health.topics.map((one) => (owned.has(one.name) ? { ...one, isInternal: true } : one));
     const data: Overview = {
       clusterId,
       troubles: troublesOf(health.findings, brokers),
       brokers,
       quorum: quorum === null ? "none" : (quorum ?? "unknown"),
-      counts: described ? partitionCounts(health.topics, lostIds) : null,
+      counts: described ? partitionCounts(marked, lostIds) : null,
       problems: {
         topics: unreachable === null ? topics.problem : null,
         quorum: quorumGlance.problem,

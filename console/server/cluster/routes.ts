@@ -4,9 +4,11 @@ import type { Admin } from "../../../client/index.ts";
 import { isLost } from "../../../client/operations/status/partition-health.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, oneOf, optional, query } from "../input.ts";
+import { TopicOwners } from "../topics/owners.ts";
 import { ClusterState } from "./cluster-state.ts";
 import { OverviewWatch } from "./overview-watch.ts";
 import { LeaderMoves, partitionMap } from "./partition-map.ts";
+import { ServiceChecks } from "./service-checks.ts";
 import { TrafficWatch } from "./traffic.ts";
 
 export function clusterRoutes(context: ConsoleContext) {
@@ -14,14 +16,16 @@ export function clusterRoutes(context: ConsoleContext) {
   let elector: Admin | undefined;
   return new Hono()
     .get("/cluster/overview", async (c) => c.json(await context.shared(OverviewWatch).read()))
+    .get("/cluster/checks", async (c) => c.json(await context.shared(ServiceChecks).read()))
     .get("/cluster/health", async (c) => c.json(await context.shared(OverviewWatch).health()))
-    .get("/cluster/traffic", async (c) => c.json(await context.shared(TrafficWatch).source.read()))
+    .get("/cluster/traffic", async (c) => c.json(await context.shared(TrafficWatch).read()))
     .get("/cluster/map", query({ internal: optional(oneOf(["true", "false"])) }), async (c) => {
       const state = context.shared(ClusterState);
       const [topics, cluster] = await Promise.all([state.topics.read(), state.brokers.read()]);
       moves.see(topics.data, performance.now());
       const hasInternal = c.req.valid("query").internal === "true";
-      const shown = topics.data.filter(({ isInternal }) => hasInternal || !isInternal);
+      const marked = await context.shared(TopicOwners).mark(topics.data);
+      const shown = marked.filter(({ isInternal }) => hasInternal || !isInternal);
       const lostIds = cluster.data.brokers.filter(isLost).map(({ id }) => id);
       return c.json({ ...topics, data: partitionMap(shown, lostIds, moves) });
     })

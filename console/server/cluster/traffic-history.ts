@@ -1,4 +1,4 @@
-// core: the cluster's traffic during the last 15 minutes, as far as somebody was watching.
+// core: the cluster's traffic during the last 15 minutes.
 
 /** Per second; null if unknown. */
 export interface Rates {
@@ -16,7 +16,7 @@ export const windowMs = 15 * 60_000;
 export const pointsMax = 700;
 const gapMs = 10_000;
 
-/** Time that nobody watched becomes a gap, not a line. */
+/** Time without a sample becomes a gap, not a line. */
 export function withPoint(points: readonly TrafficPoint[], point: TrafficPoint): TrafficPoint[] {
   // The clock may have been set back.
   const kept = points.filter(({ atMs }) => atMs < point.atMs && atMs >= point.atMs - windowMs);

@@ -1,8 +1,8 @@
-// adapter: samples the cluster's traffic while a page asks for it: from the brokers' metrics, or from the
-// growth of the end offsets if a broker has none.
+// adapter: samples the cluster's traffic: from the brokers' metrics, or from the growth of the end offsets if
+// a broker has none.
 import { endOffsetsOf } from "../../../client/operations/status/broker-questions.ts";
 import type { ConsoleContext } from "../context.ts";
-import { Source } from "../source.ts";
+import { type Reading, Source } from "../source.ts";
 import { BrokerLoads, rateSpanMaxMs, sampleMs } from "./broker-loads.ts";
 import { ClusterState } from "./cluster-state.ts";
 import { current } from "./glance.ts";
@@ -26,16 +26,29 @@ export interface Traffic {
 const partitionsMax = 20_000;
 
 export class TrafficWatch {
-  readonly source = new Source(() => this.#sample(), sampleMs);
+  readonly #source = new Source(() => this.#sample(), sampleMs);
   readonly #state: ClusterState;
   readonly #loads: BrokerLoads;
   #origin: Traffic["origin"] = "metrics";
   #points: readonly TrafficPoint[] = [];
   #offsets: EndOffsets | null = null;
+  #isWatched = false;
 
   constructor(context: ConsoleContext) {
     this.#state = context.shared(ClusterState);
     this.#loads = context.shared(BrokerLoads);
+  }
+
+  /** For a page. */
+  read(): Promise<Reading<Traffic>> {
+    this.#isWatched = true;
+    return this.#source.read();
+  }
+
+  /** Takes a sample, unless a page has just caused one. */
+  record(): Promise<unknown> {
+    this.#isWatched = false;
+    return this.#source.readFresh();
   }
 
   async #sample(): Promise<Traffic> {
@@ -46,8 +59,8 @@ export class TrafficWatch {
 
   async #rates(): Promise<Rates> {
     const [{ data }, { byId, isPending }] = await Promise.all([
-      this.#state.brokers.read(),
-      this.#loads.read(),
+      this.#state.brokers.readFresh(),
+      this.#loads.read({ isIdle: !this.#isWatched }),
     ]);
     const upIds = data.brokers.filter(({ state }) => state === "up").map(({ id }) => id);
     if (upIds.length === 0 || isPending) return unknownRates;

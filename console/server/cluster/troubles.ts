@@ -9,6 +9,12 @@ export interface Trouble {
   readonly text: string;
   /** The page that has more. */
   readonly page?: "transactions";
+  readonly link?: {
+    readonly page: string;
+    readonly name?: string;
+    readonly tab?: string;
+    readonly label: string;
+  };
   /** The health banner says it too. */
   readonly isInBanner?: boolean;
 }

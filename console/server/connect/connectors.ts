@@ -5,6 +5,7 @@ import type { Redact } from "../../../connect/config/secrets.ts";
 import { jsonText } from "../../../connect/data/json-text.ts";
 import type { Config } from "../../../connect/options.ts";
 import type { Control } from "../../commands/connect.ts";
+import type { BuiltIns } from "../options.ts";
 import { ProblemError, problemOf } from "../problem.ts";
 import { type Change, type Finding, refusalsOf, type Setting, settingsOf, withChanges } from "./masking.ts";
 import { Plugins } from "./plugins.ts";
@@ -35,6 +36,8 @@ export interface ConnectorRow extends Work {
   readonly name: string;
   readonly type: string | null;
   readonly className: string;
+  /** The name of a built-in connector in the manual; otherwise the class. */
+  readonly plugin: string;
   readonly tasks: readonly TaskRow[];
 }
 
@@ -94,7 +97,19 @@ function absent(error: unknown): null {
 
 type Reports = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
-function rowOf(name: string, config: Config, status: unknown, reports: Reports, shown: Redact): ConnectorRow {
+interface WorkerFacts {
+  readonly reports: Reports;
+  readonly nameOf: (config: Config) => string;
+}
+
+function rowOf(
+  name: string,
+  config: Config,
+  status: unknown,
+  facts: WorkerFacts,
+  shown: Redact,
+): ConnectorRow {
+  const { reports, nameOf } = facts;
   const safe = (value: unknown): string | null => (typeof value === "string" ? shown(value) : null);
   const workOf = ({ state, worker_id, trace, warnings }: Readonly<Record<string, unknown>>): Work => ({
     state: textOf(state),
@@ -107,6 +122,7 @@ function rowOf(name: string, config: Config, status: unknown, reports: Reports, 
     name,
     type: textOf(type),
     className: config["connector.class"] ?? "",
+    plugin: nameOf(config),
     ...workOf(fieldsOf(connector)),
     tasks: itemsOf(tasks)
       .map(fieldsOf)
@@ -126,15 +142,20 @@ export class Connectors {
   /** Without it, a revision would let a visitor test guesses of a secret. */
   readonly #revisionKey = randomBytes(32);
 
-  constructor(worker: Worker) {
+  constructor(worker: Worker, builtIns: BuiltIns) {
     this.#worker = worker;
-    this.plugins = new Plugins(worker);
+    this.plugins = new Plugins(worker, builtIns);
   }
 
   /** Kafka Connect has no such reports. */
   async #reports(): Promise<Reports> {
     const all = itemsOf(await this.#worker.ask("/ottla/tasks").catch(() => null)).map(fieldsOf);
     return new Map(all.map((report) => [`${textOf(report.connector)}-${numberOf(report.task)}`, report]));
+  }
+
+  async #facts(): Promise<WorkerFacts> {
+    const [reports, nameOf] = await Promise.all([this.#reports(), this.plugins.naming()]);
+    return { reports, nameOf };
   }
 
   async #stored(name: string) {
@@ -153,22 +174,22 @@ export class Connectors {
 
   /** Of each error, only the first line. */
   async list(): Promise<ConnectorRow[]> {
-    const [all, reports] = await Promise.all([
+    const [all, facts] = await Promise.all([
       this.#worker.ask("/connectors?expand=status&expand=info"),
-      this.#reports(),
+      this.#facts(),
     ]);
     const rows = Object.entries(fieldsOf(all)).map(async ([name, parts]) => {
       const { info, status } = fieldsOf(parts);
       const config = configOf(fieldsOf(info).config);
       // Most connectors have no error, and need no redactor.
       let hasText = false;
-      const row = rowOf(name, config, status, reports, () => {
+      const row = rowOf(name, config, status, facts, () => {
         hasText = true;
         return "";
       });
       if (!hasText || info === undefined) return row;
       const redact = readersRedactor(await this.plugins.typesOf(config), config);
-      return rowOf(name, config, status, reports, (text) =>
+      return rowOf(name, config, status, facts, (text) =>
         redact(text).split("\n", 1)[0]!.slice(0, summaryMax),
       );
     });
@@ -177,13 +198,13 @@ export class Connectors {
 
   async describe(name: string): Promise<ConnectorView> {
     const { path, config, revision, types, redact } = await this.#stored(name);
-    const [status, tracked, reports] = await Promise.all([
+    const [status, tracked, facts] = await Promise.all([
       this.#worker.ask(`${path}/status`, { redact }).catch(absent),
       this.#worker.ask(`${path}/topics`, { redact }).catch(() => null),
-      this.#reports(),
+      this.#facts(),
     ]);
     return {
-      ...rowOf(name, config, status, reports, (text) => redact(text).slice(0, traceMax)),
+      ...rowOf(name, config, status, facts, (text) => redact(text).slice(0, traceMax)),
       revision,
       settings: settingsOf(types, config).sort((one, other) => one.name.localeCompare(other.name, "en")),
       topics: tracked === null ? null : textsOf(fieldsOf(Object.values(fieldsOf(tracked))[0]).topics).sort(),

@@ -1,11 +1,14 @@
 // adapter: the worker's plugins and their options, which tell the console what is secret.
 import type { OptionTypes } from "../../../connect/config/masking.ts";
 import type { Config } from "../../../connect/options.ts";
+import type { BuiltIns } from "../options.ts";
 import { Source, Sources } from "../source.ts";
 import { fieldsOf, itemsOf, pathOf, textOf, type Worker } from "./worker.ts";
 
 export interface Plugin {
   readonly className: string;
+  /** See `Plugins.naming`. */
+  readonly name: string;
   /** "source" or "sink". */
   readonly type: string;
 }
@@ -26,12 +29,21 @@ export class Plugins {
   readonly list: Source<Plugin[]>;
   /** By class. */
   readonly options: Sources<PluginOption[]>;
+  readonly #isOttla: Source<boolean>;
+  readonly #builtIns: BuiltIns;
 
-  constructor(worker: Worker) {
+  constructor(worker: Worker, builtIns: BuiltIns) {
+    this.#builtIns = builtIns;
+    this.#isOttla = new Source(
+      async () => textOf(fieldsOf(await worker.ask("/")).commit)?.startsWith("ottla-") ?? false,
+      freshMs,
+    );
     this.list = new Source(async () => {
       const all = itemsOf(await worker.ask("/connector-plugins")).map(fieldsOf);
+      const nameOf = await this.naming();
       const plugins = all.map((one) => ({
         className: textOf(one.class) ?? "",
+        name: nameOf({ "connector.class": textOf(one.class) ?? "" }),
         type: textOf(one.type) ?? "",
       }));
       // Kafka Connect lists each installed version.
@@ -48,6 +60,16 @@ export class Plugins {
         help: textOf(one.documentation)?.slice(0, 1_000) ?? "",
       }));
     }, freshMs);
+  }
+
+  /**
+   * An Ottla worker lists its built-in connectors as the Java classes whose options they accept. This gives
+   * them the names that they have in the manual. Any other plugin keeps the name of its class.
+   */
+  async naming(): Promise<(config: Config) => string> {
+    const isOttla = (await this.#isOttla.read().catch(() => null))?.data;
+    const known = isOttla ? await this.#builtIns() : null;
+    return (config) => known?.of(config)?.name ?? config["connector.class"] ?? "";
   }
 
   /** Never rejects. The options of a plugin that the worker does not describe are missing, and so hidden. */

@@ -1,12 +1,12 @@
-// adapter: the API of the Connect pages. Each route makes fixed calls to the worker of `--connect`.
+// adapter: the API of the Connect pages. Each route makes fixed calls to the worker chosen in workers.ts.
 import { Hono } from "hono";
 import type { Control } from "../../commands/connect.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, flag, list, nullable, object, oneOf, optional, query, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
-import { Source, Sources } from "../source.ts";
-import { Connectors, controls, type Draft, type Verdict } from "./connectors.ts";
-import { Worker } from "./worker.ts";
+import { Sources } from "../source.ts";
+import { type Connectors, controls, type Draft, type Verdict } from "./connectors.ts";
+import { Workers } from "./workers.ts";
 
 const name = text(1_000);
 const draft = {
@@ -16,16 +16,14 @@ const draft = {
   changes: list(object({ name, value: nullable(text()) }), 500),
 };
 
-export function connectRoutes({ options: { connect }, closing }: ConsoleContext) {
-  const connectors = connect && new Connectors(new Worker(connect, closing));
-  const need = (): Connectors => {
-    if (connectors !== null) return connectors;
-    throw new ProblemError("unsupported", "The console was started without --connect URL.");
-  };
-  const all = new Source(() => need().list());
-  const views = new Sources((one) => need().describe(one));
-  const offsets = new Sources((one) => need().offsets(one));
-  const logs = new Sources((one) => need().logs(one));
+export function connectRoutes(context: ConsoleContext) {
+  const { connect, dev } = context.options;
+  const workers = context.shared(Workers);
+  const need = (): Promise<Connectors> => workers.connectors();
+  const all = workers.connectorList;
+  const views = new Sources(async (one) => (await need()).describe(one));
+  const offsets = new Sources(async (one) => (await need()).offsets(one));
+  const logs = new Sources(async (one) => (await need()).logs(one));
   /** A change that fails may still have been made. */
   const changing = <T>(one: string, change: Promise<T>): Promise<T> =>
     change.finally(() => {
@@ -33,14 +31,16 @@ export function connectRoutes({ options: { connect }, closing }: ConsoleContext)
       for (const sources of [views, offsets, logs]) sources.outdate(one);
     });
   /** Validation alone makes the worker read files and call URLs. */
-  const submit = (given: Draft, isSaved: boolean): Promise<Verdict> => {
-    if (connect?.mayEdit !== false) return need().submit(given, isSaved);
+  const submit = async (given: Draft, isSaved: boolean): Promise<Verdict> => {
+    const connectors = await need();
+    if (connect?.mayEdit ?? dev !== null) return await connectors.submit(given, isSaved);
     throw new ProblemError(
       "denied",
-      "To create and edit connectors, start the console with --edit-connectors.",
+      "To create and edit connectors, start the console with --connect URL and --edit-connectors.",
     );
   };
   return new Hono()
+    .get("/connect/workers", async (c) => c.json(await workers.search.read()))
     .get("/connect/list", async (c) => c.json(await all.read()))
     .get("/connect/connector", query({ name }), async (c) =>
       c.json(await views.read(c.req.valid("query").name)),
@@ -49,16 +49,16 @@ export function connectRoutes({ options: { connect }, closing }: ConsoleContext)
       c.json(await offsets.read(c.req.valid("query").name)),
     )
     .get("/connect/logs", query({ name }), async (c) => c.json(await logs.read(c.req.valid("query").name)))
-    .get("/connect/plugins", async (c) => c.json(await need().plugins.list.read()))
+    .get("/connect/plugins", async (c) => c.json(await (await need()).plugins.list.read()))
     .get("/connect/options", query({ name }), async (c) =>
-      c.json(await need().plugins.options.read(c.req.valid("query").name)),
+      c.json(await (await need()).plugins.options.read(c.req.valid("query").name)),
     )
     .post(
       "/connect/control",
       body({ name, control: oneOf(Object.keys(controls) as Control[]) }),
       async (c) => {
         const given = c.req.valid("json");
-        await changing(given.name, need().control(given.name, given.control));
+        await changing(given.name, (await need()).control(given.name, given.control));
         return c.json({});
       },
     )

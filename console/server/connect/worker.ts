@@ -1,5 +1,5 @@
-// adapter: the console's calls to its one Connect worker. It follows no redirect, never calls the worker's
-// peers, and bounds the time and size of each response. Responses are read without trusting their shape.
+// adapter: the console's calls to a Connect worker. It follows no redirect, and bounds the time and size of
+// each response. Responses are read without trusting their shape.
 import { TlsError } from "../../../base/tls-error.ts";
 import { type Redact, redactorFor } from "../../../connect/config/secrets.ts";
 import { parseJson } from "../../../connect/data/json-text.ts";
@@ -44,6 +44,7 @@ interface Call {
   readonly method?: string;
   readonly body?: unknown;
   readonly ifMatch?: string | undefined;
+  readonly timeoutMs?: number;
   /** For the worker's reason if it refuses. */
   readonly redact?: Redact;
 }
@@ -64,10 +65,10 @@ export class Worker {
 
   async exchange(
     path: string,
-    { method = "GET", body, ifMatch, redact = redactorFor({}, {}) }: Call = {},
+    { method = "GET", body, ifMatch, timeoutMs, redact = redactorFor({}, {}) }: Call = {},
   ): Promise<{ body: unknown; etag: string | null }> {
     const worker = `The worker at ${this.#target.url}`;
-    const timeout = AbortSignal.timeout(method === "GET" ? readMs : changeMs);
+    const timeout = AbortSignal.timeout(timeoutMs ?? (method === "GET" ? readMs : changeMs));
     const signal = AbortSignal.any([this.#closing, timeout]);
     const request = { method, path, body, ifMatch, signal, bytesMax, redirect: "error" } as const;
     const response = await callWorker(this.#target, request).catch((error: Error) => {

@@ -131,6 +131,7 @@ function processRoutes(context: ConsoleContext, brokers: Source<unknown>) {
       body({ id: whole(), action: oneOf(["kill", "pause", "resume", "start"]) }),
       async (c) => {
         const { id, action } = c.req.valid("json");
+        const atMs = Date.now();
         if (action === "start") await dev().start(id);
         else {
           const before = dev()
@@ -142,13 +143,12 @@ function processRoutes(context: ConsoleContext, brokers: Source<unknown>) {
               `Broker ${id} is ${before.isPaused ? "already" : "not"} paused.`,
             );
           const [signal, event] = signals[action];
-          const atMs = Date.now();
           dev().signal(id, signal);
           context.shared(Timelines).note(id, event, atMs);
         }
         brokers.outdate();
         context.shared(ClusterState).brokers.outdate();
-        return c.json({});
+        return c.json({ atMs });
       },
     );
 }

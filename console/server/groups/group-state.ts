@@ -15,6 +15,7 @@ import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Source, Sources } from "../source.ts";
+import { GlobalReaders } from "../streams/global-readers.ts";
 import { Recent, type Sample, withGaps } from "../topics/recent.ts";
 import { SharedClients } from "../topics/shared-clients.ts";
 
@@ -30,6 +31,8 @@ export interface GroupSummary extends TotalLag {
   readonly members: number | null;
   readonly topics: readonly string[];
   readonly isStreams: boolean;
+  /** Among the readers of a topic: a Streams application that reads it as a global table. */
+  readonly isGlobal?: boolean;
   /** The last minutes of known lag, for a sparkline. */
   readonly trend: readonly number[];
   readonly problem: Problem | null;
@@ -58,8 +61,10 @@ interface Measured {
   readonly summary: GroupSummary;
 }
 
-const historyLimits = { stepMs: 5_000, samplesMax: 180, ageMaxMs: 3_600_000, keysMax: 2_000 };
-const unwatchedMs = 15_000;
+const historyLimits = { stepMs: 5_000, samplesMax: 180, ageMaxMs: 900_000, keysMax: 2_000 };
+const gapMs = 25_000;
+/** With more groups, only those that a page shows get a history. */
+const recordedMax = 1_000;
 const trendSamples = 24;
 /** For the two sources that ask about every group. */
 const allGroupsFreshMs = 4_000;
@@ -73,29 +78,40 @@ const isFailure = (found: unknown): found is Error =>
 
 export class GroupState {
   readonly list = new Source(() => this.#list());
-  /** The key is a JSON list of group ids. */
-  readonly summaries = new Sources(async (ids) =>
-    (await this.#measure(JSON.parse(ids))).map(({ summary }) => summary),
-  );
+  /** The key is a JSON list of group ids, or null for all. */
+  readonly summaries = new Sources(async (key) => {
+    const ids = JSON.parse(key) ?? (await this.list.read()).data.groups.map(({ groupId }) => groupId);
+    return (await this.#measure(ids)).map(({ summary }) => summary);
+  });
   readonly details = new Sources((id) => this.#detail(id));
-  /** The key is a JSON list of topics. */
+  /** The key is a JSON list of topics, or null for all. */
   readonly readers = new Sources((topics) => this.#readers(JSON.parse(topics)));
   readonly worst = new Source(() => this.#worst(), allGroupsFreshMs);
   readonly #index = new Source(() => this.#buildIndex(), allGroupsFreshMs);
   readonly #history = new Recent(historyLimits);
   readonly #survey: Survey;
   readonly #cluster: ClusterState;
+  readonly #globals: GlobalReaders;
+  #allMeasuredMs = Number.NEGATIVE_INFINITY;
   #listed = new Map<string, GroupListing>();
   #topicsOfGroups = new Map<string, readonly string[]>();
 
   constructor(context: ConsoleContext) {
     this.#survey = context.shared(SharedClients).survey;
     this.#cluster = context.shared(ClusterState);
+    this.#globals = new GlobalReaders(context.admin);
   }
 
   outdate(): void {
     for (const source of [this.list, this.summaries, this.details, this.readers, this.worst, this.#index])
       source.outdate();
+  }
+
+  /** Adds a sample to the history of each group, unless the overview has just done so. */
+  async record(): Promise<void> {
+    if (performance.now() - this.#allMeasuredMs < allGroupsFreshMs) return;
+    const { groups } = await this.#list();
+    if (groups.length <= recordedMax) await this.#measure(groups.map(({ groupId }) => groupId));
   }
 
   async #list(): Promise<GroupList> {
@@ -143,7 +159,7 @@ export class GroupState {
       const samples = this.#history.record(groupId, { atMs, value: total.isPartial ? null : total.lag });
       const described = description instanceof Error ? null : description;
       const failure = [offsets, description, ...topics.map((topic) => logs.get(topic))].find(isFailure);
-      const recent = withGaps(samples.slice(-trendSamples), unwatchedMs).map(({ value }) => value);
+      const recent = withGaps(samples.slice(-trendSamples), gapMs).map(({ value }) => value);
       const listedState = isFailure(description) ? undefined : this.#listed.get(groupId)?.state;
       const summary: GroupSummary = {
         groupId,
@@ -178,25 +194,28 @@ export class GroupState {
       assignor: described?.assignor ?? "",
       memberList: described?.members ?? [],
       partitions: found.rows,
-      history: withGaps(found.samples, unwatchedMs),
+      history: withGaps(found.samples, gapMs),
     };
   }
 
   async #buildIndex(): Promise<{ groups: Map<string, string[]>; isComplete: boolean }> {
     const { data, problem } = await this.list.read();
     const all = await this.#survey.groups(data.groups.map(({ groupId }) => groupId));
+    const hasGlobals = await this.#globals.refresh(all);
     const before = this.#topicsOfGroups;
     const topicsNow = (facts: GroupFacts): readonly string[] =>
       (facts.offsets instanceof Error && before.get(facts.groupId)) || topicsOf(facts);
     this.#topicsOfGroups = new Map(all.map((facts) => [facts.groupId, topicsNow(facts)]));
     const groups = new Map<string, string[]>();
     for (const [id, topics] of this.#topicsOfGroups)
-      for (const topic of topics) (groups.get(topic) ?? groups.set(topic, []).get(topic)!).push(id);
+      for (const topic of new Set([...topics, ...this.#globals.topicsOf(id)]))
+        (groups.get(topic) ?? groups.set(topic, []).get(topic)!).push(id);
     const isComplete = (problem ?? data.problem) === null && !all.some(({ offsets }) => isFailure(offsets));
-    return { groups, isComplete };
+    return { groups, isComplete: isComplete && hasGlobals };
   }
 
-  async #readers(topics: readonly string[]): Promise<TopicReaders[]> {
+  async #readers(names: readonly string[] | null): Promise<TopicReaders[]> {
+    const topics = names ?? (await this.#cluster.topics.read()).data.map(({ name }) => name);
     const { data: index, problem } = await this.#index.read();
     const ids = new Set(topics.flatMap((topic) => index.groups.get(topic) ?? []));
     const measured = new Map((await this.#measure([...ids])).map((one) => [one.facts.groupId, one]));
@@ -204,7 +223,8 @@ export class GroupState {
       const found = (index.groups.get(topic) ?? []).flatMap((id) => measured.get(id) ?? []);
       const groups = found.map(({ facts, rows, summary }) => {
         const own = rows.filter((row) => row.topic === topic);
-        return { ...summary, ...totalLag(facts, own), topics: [], trend: [] };
+        const isGlobal = this.#globals.topicsOf(facts.groupId).includes(topic);
+        return { ...summary, ...totalLag(facts, own), isGlobal, topics: [], trend: [] };
       });
       return { topic, groups: groups.sort(byLag), isComplete: index.isComplete && problem === null };
     });
@@ -215,6 +235,7 @@ export class GroupState {
     const all = (await this.#measure(data.groups.map(({ groupId }) => groupId))).map(
       ({ summary }) => summary,
     );
+    this.#allMeasuredMs = performance.now();
     const behind = all.filter(({ lag }) => lag !== null && lag > 0);
     return {
       groups: behind.sort(byLag).slice(0, worstMax),

@@ -2,7 +2,7 @@
 import { Hono } from "hono";
 import { resetTargets } from "../../commands/groups.ts";
 import type { ConsoleContext } from "../context.ts";
-import { body, list, nullable, object, oneOf, query, text, whole } from "../input.ts";
+import { body, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
 import { keyOf, shownMax, topicName } from "../topics/names.ts";
 import { SharedClients } from "../topics/shared-clients.ts";
 import { GroupState } from "./group-state.ts";
@@ -32,7 +32,7 @@ export function groupsRoutes(context: ConsoleContext) {
       const reading = await state.readers.read(keyOf([c.req.valid("query").name]));
       return c.json({ ...reading, data: reading.data[0]! });
     })
-    .post("/read/groups/of-topics", body({ names: list(topicName, shownMax) }), async (c) => {
+    .post("/read/groups/of-topics", body({ names: optional(list(topicName, shownMax)) }), async (c) => {
       const reading = await state.readers.read(keyOf(c.req.valid("json").names));
       const data = reading.data.map(({ topic, groups, isComplete }) => ({
         topic,
@@ -43,7 +43,7 @@ export function groupsRoutes(context: ConsoleContext) {
       }));
       return c.json({ ...reading, data });
     })
-    .post("/read/groups/summaries", body({ names: list(group, shownMax) }), async (c) =>
+    .post("/read/groups/summaries", body({ names: optional(list(group, shownMax)) }), async (c) =>
       c.json(await state.summaries.read(keyOf(c.req.valid("json").names))),
     )
     .post("/read/groups/one", body({ group }), async (c) =>

@@ -3,15 +3,13 @@
 import { Hono } from "hono";
 import type { ConsoleContext } from "../context.ts";
 import { query, text } from "../input.ts";
-import { Source, Sources } from "../source.ts";
+import { Sources } from "../source.ts";
 import { type ApplicationView, applicationView } from "./application-view.ts";
-import { Applications } from "./applications.ts";
-import { Progress } from "./progress.ts";
+import { StreamsState } from "./streams-state.ts";
 
-export function streamsRoutes({ admin }: ConsoleContext) {
-  const progress = new Progress();
-  const applications = new Applications(admin, progress);
-  const list = new Source(() => applications.list());
+export function streamsRoutes(context: ConsoleContext) {
+  const { admin } = context;
+  const { progress, list } = context.shared(StreamsState);
   const views = new Sources(async (name): Promise<ApplicationView> => {
     const [[lags], offsets] = await Promise.all([admin.groupLags([name]), admin.listGroupOffsets(name)]);
     const flowOf = progress.observe(name, lags!.partitions, performance.now());

@@ -9,5 +9,6 @@ export const topicName: Shape<string> = (value, place) =>
     ? value
     : refuse(place, "1 to 249 letters, digits, dots, underscores or hyphens");
 
-/** Viewers who see the same rows share a source. */
-export const keyOf = (names: readonly string[]): string => JSON.stringify([...new Set(names)].sort());
+/** Viewers who see the same rows share a source. Without names, the key stands for all rows. */
+export const keyOf = (names?: readonly string[]): string =>
+  JSON.stringify(names ? [...new Set(names)].sort() : null);

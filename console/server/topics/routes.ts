@@ -7,6 +7,7 @@ import { GroupState } from "../groups/group-state.ts";
 import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
 import { ProblemError, problemOf } from "../problem.ts";
 import { keyOf, shownMax, topicName } from "./names.ts";
+import { TopicOwners } from "./owners.ts";
 import { SharedClients } from "./shared-clients.ts";
 import { rowOf, TopicState } from "./topic-state.ts";
 
@@ -63,6 +64,7 @@ async function deleteRecords(
 export function topicsRoutes(context: ConsoleContext) {
   const { topics } = context.shared(ClusterState);
   const state = context.shared(TopicState);
+  const owners = context.shared(TopicOwners);
   const { changer } = context.shared(SharedClients);
   /** A change that failed may still have been made. */
   const change = async (run: () => Promise<unknown>): Promise<object> => {
@@ -77,14 +79,15 @@ export function topicsRoutes(context: ConsoleContext) {
   return new Hono()
     .get("/topics/list", async (c) => {
       const reading = await topics.read();
-      return c.json({ ...reading, data: reading.data.map(rowOf) });
+      return c.json({ ...reading, data: (await owners.mark(reading.data)).map(rowOf) });
     })
-    .post("/read/topics/figures", body({ names: list(topicName, shownMax) }), async (c) =>
+    .post("/read/topics/figures", body({ names: optional(list(topicName, shownMax)) }), async (c) =>
       c.json(await state.figures.read(keyOf(c.req.valid("json").names))),
     )
     .get("/topics/one", query(named), async (c) => {
       const reading = await state.descriptions.read(c.req.valid("query").name);
-      return c.json({ ...reading, data: { ...rowOf(reading.data), layout: reading.data.partitions } });
+      const [topic] = await owners.mark([reading.data]);
+      return c.json({ ...reading, data: { ...rowOf(topic!), layout: reading.data.partitions } });
     })
     .get("/topics/logs", query(named), async (c) => c.json(await state.logs.read(c.req.valid("query").name)))
     .post("/topics/create", body(newTopic), async (c) => {

@@ -2,9 +2,12 @@
 import type { ConfigEntry, ConfigSubject, TopicDescription } from "../../../client/index.ts";
 import type { PartitionLog, TopicLogs } from "../../../client/operations/survey/lags.ts";
 import type { Survey } from "../../../client/operations/survey/survey.ts";
+import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 import { Sources } from "../source.ts";
+import type { TopicOwner } from "./owner-evidence.ts";
+import type { OwnedTopic } from "./owners.ts";
 import { Recent, rateOf } from "./recent.ts";
 import { SharedClients } from "./shared-clients.ts";
 
@@ -12,6 +15,8 @@ export interface TopicRow {
   readonly name: string;
   readonly topicId: string;
   readonly isInternal: boolean;
+  /** Of an internal topic that is not the brokers' own. */
+  readonly owner: TopicOwner | null;
   readonly partitions: number;
   readonly replicas: number;
   readonly offline: number;
@@ -29,12 +34,13 @@ export interface TopicFigures {
   readonly cleanup: string | null;
 }
 
-export function rowOf({ name, topicId, isInternal, partitions }: TopicDescription): TopicRow {
+export function rowOf({ name, topicId, isInternal, owner, partitions }: OwnedTopic): TopicRow {
   const led = partitions.filter(({ leader }) => leader >= 0);
   return {
     name,
     topicId,
     isInternal,
+    owner,
     partitions: partitions.length,
     // A partition that is being moved has more.
     replicas: partitions.reduce(
@@ -51,16 +57,17 @@ function sum({ partitions }: TopicLogs, field: "start" | "end" | "sizeBytes"): n
   return isKnown ? partitions.reduce((total, log) => total + log[field]!, 0) : null;
 }
 
-const rateLimits = { stepMs: 1_000, samplesMax: 12, ageMaxMs: 10_000, keysMax: 2_000 };
+const rateLimits = { stepMs: 1_000, samplesMax: 12, ageMaxMs: 10_000, keysMax: 20_000 };
 
 export class TopicState {
   readonly descriptions: Sources<TopicDescription>;
   /** The key is a JSON ConfigSubject. */
   readonly settings: Sources<ConfigEntry[]>;
-  /** The key is a JSON list of topics. */
-  readonly figures = new Sources(async (names) =>
-    (await this.#measure(JSON.parse(names))).map(({ figures }) => figures),
-  );
+  /** The key is a JSON list of topics, or null for all. */
+  readonly figures = new Sources(async (key) => {
+    const names = JSON.parse(key) ?? (await this.#cluster.topics.read()).data.map(({ name }) => name);
+    return (await this.#measure(names)).map(({ figures }) => figures);
+  });
   readonly logs = new Sources(async (name) => {
     const [found] = await this.#measure([name]);
     if (found === undefined) throw new ProblemError("missing", `Topic ${name} is gone, or access is denied.`);
@@ -68,9 +75,11 @@ export class TopicState {
   });
   readonly #ends = new Recent(rateLimits);
   readonly #survey: Survey;
+  readonly #cluster: ClusterState;
 
   constructor(context: ConsoleContext) {
     const { admin } = context;
+    this.#cluster = context.shared(ClusterState);
     this.#survey = context.shared(SharedClients).survey;
     this.descriptions = new Sources(async (name) => (await admin.describeTopics([name]))[0]!);
     this.settings = new Sources(async (key) => {

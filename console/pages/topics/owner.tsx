@@ -1,0 +1,36 @@
+// adapter: whom an internal topic belongs to.
+import type { ReactNode } from "react";
+import type { TopicOwner } from "../../server/topics/owner-evidence.ts";
+import { Notice } from "../ui/layout.tsx";
+import { NamedLink } from "../ui/links.tsx";
+import { href } from "../ui/view.ts";
+
+export function Owner({ owner: { kind, name } }: { owner: TopicOwner }): ReactNode {
+  if (kind === "streams") return <NamedLink page="application" name={name!} />;
+  return kind === "connect" ? (
+    <a href={href("connect")}>Connect</a>
+  ) : (
+    <a href={href("schemas")}>Schema registry</a>
+  );
+}
+
+const losses = {
+  registry: [
+    "the schema registry",
+    "Without it, records that were written with these schemas cannot be decoded.",
+  ],
+  connect: ["Connect", "Without it, workers can fail, lose their connectors or read their sources again."],
+  streams: ["the Streams application", "To clear an application, use ottla streams reset instead."],
+} as const;
+
+export function OwnerWarning({ owner: { kind, name, holds } }: { owner: TopicOwner }): ReactNode {
+  const [who, loss] = losses[kind];
+  return (
+    <Notice
+      tone="warning"
+      title={`This topic holds the ${holds} of ${who}${name === null ? "" : ` ${name}`}.`}
+    >
+      {loss}
+    </Notice>
+  );
+}

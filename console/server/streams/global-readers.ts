@@ -1,0 +1,42 @@
+// adapter: the topics that Streams applications read as global tables. They commit no offsets there, so only
+// the topology that the group's leader publishes tells.
+import type { Admin } from "../../../client/index.ts";
+import type { SurveyedGroup } from "../../../client/operations/survey/survey.ts";
+import { readSteps } from "../../../streams/plan/published-steps.ts";
+import { decodeOrders } from "../../../streams/runtime/member-data.ts";
+import { assignorName } from "../../../streams/runtime/tasks-assignor.ts";
+
+interface Published {
+  /** The members at the time. Another topology comes only with another member. */
+  readonly members: string;
+  readonly topics: readonly string[];
+}
+
+export class GlobalReaders {
+  readonly #admin: Admin;
+  #known = new Map<string, Published>();
+
+  constructor(admin: Admin) {
+    this.#admin = admin;
+  }
+
+  /** An application that has stopped keeps the topics that were last seen. */
+  topicsOf(groupId: string): readonly string[] {
+    return this.#known.get(groupId)?.topics ?? [];
+  }
+
+  /** `groups` are all that exist. Resolves with false if one could not be asked. */
+  async refresh(groups: readonly SurveyedGroup[]): Promise<boolean> {
+    const ids = new Set(groups.map(({ groupId }) => groupId));
+    this.#known = new Map([...this.#known].filter(([id]) => ids.has(id)));
+    const asked = groups.map(async ({ groupId, description: group }) => {
+      if (group instanceof Error || group.assignor !== assignorName || group.state !== "Stable") return;
+      const members = JSON.stringify(group.members.map(({ memberId }) => memberId));
+      if (this.#known.get(groupId)?.members === members) return;
+      const orders = [...(await this.#admin.assignorData(groupId, { of: "assignment" })).values()];
+      const topics = orders.flatMap((one) => readSteps(decodeOrders(one).steps)?.globals ?? []);
+      if (orders.length > 0) this.#known.set(groupId, { members, topics });
+    });
+    return (await Promise.allSettled(asked)).every(({ status }) => status === "fulfilled");
+  }
+}
