@@ -94,8 +94,7 @@ export function NoWorker({ search }: { search: WorkerSearch }): ReactNode {
         </Empty>
       </Card>
     );
-  const reason =
-    "Any member of a group can publish an address, so the console does not call these by itself.";
+  const reason = "Any group member can publish an address, so the console does not call these.";
   return (
     <>
       <Notice tone={first.problem ? "warning" : "info"} title="The console cannot use these workers yet.">
