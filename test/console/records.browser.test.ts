@@ -6,6 +6,7 @@ import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";
+import { writeWithSchema } from "./records-writes-visit.ts";
 
 const needle = '{"id":9007199254740993,"price":1.10,"2":"b","1":"<img src=x onerror=alert(1)>","id":"again"}';
 
@@ -238,7 +239,7 @@ async function copyATime(tab: ConsoleTab, cluster: Cluster): Promise<void> {
 const visits = [
   { name: "finds one record in a million", steps: [findOneInAMillion] },
   { name: "follows without a gap, and explains a bad condition", steps: [followAndFail] },
-  { name: "writes, opens and copies exact bytes", steps: [writeAndOpen] },
+  { name: "writes, opens and copies exact bytes", steps: [writeAndOpen, writeWithSchema] },
   {
     name: "marks matches, shows fields as columns, and keeps a time's zone",
     steps: [foldAndChooseColumns, copyATime],

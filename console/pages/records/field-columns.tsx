@@ -57,7 +57,7 @@ export function useFieldColumns(selection: Selection, topicId: string): FieldCol
     if (wanted.length === 0) return;
     const stop = new AbortController();
     const { topic, keyDecoder, valueDecoder } = selection;
-    const places = wanted.map(({ partition, offset }) => ({ partition, offset }));
+    const places = wanted.map(({ partition, offset, leaderEpoch }) => ({ partition, offset, leaderEpoch }));
     const asked = { topic, topicId, places, fields: [...fields], keyDecoder, valueDecoder };
     json(api.read.records.fields.$post({ json: asked }, { init: { signal: stop.signal } })).then(
       (lines) => {

@@ -6,7 +6,7 @@ import type { Problem } from "../../server/problem.ts";
 import type { Selection } from "../../server/records/routes.ts";
 import type { Part, WholeRecord } from "../../server/records/rows.ts";
 import { api, asProblem, json } from "../api/client.ts";
-import { typeNames } from "../schemas/schemas-page.tsx";
+import { typeNames } from "../schemas/schema-text.tsx";
 import { DialogButton } from "../ui/action.tsx";
 import { moment } from "../ui/amounts.ts";
 import { Command } from "../ui/command.tsx";
@@ -18,7 +18,7 @@ import { href } from "../ui/view.ts";
 import { ColumnToggle, useFields } from "./field-columns.tsx";
 import { soughtIn } from "./marks.ts";
 import { PartLine, WholePart } from "./part.tsx";
-import { CopyDialog, type Place } from "./write-dialogs.tsx";
+import { CopyDialog, EditDialog, type Place } from "./write-dialogs.tsx";
 
 const headersMax = 200;
 
@@ -52,7 +52,7 @@ function SchemaLink({ decoded }: { decoded: Part["decoded"] }): ReactNode {
 export function RecordDetails({ place, selection }: { place: Place; selection: Selection }): ReactNode {
   const { conditions, keyDecoder = "auto", valueDecoder = "auto" } = selection;
   const chosen = useFields();
-  const { topic, topicId, partition, offset } = place;
+  const { topic, topicId, partition, offset, leaderEpoch } = place;
   const [record, setRecord] = useState<WholeRecord | Problem | null>(null);
   const isLoading = record === null;
   // Not through the pages' cache, which would keep large records and fetch them again after every change.
@@ -64,6 +64,7 @@ export function RecordDetails({ place, selection }: { place: Place; selection: S
       topicId,
       partition: `${partition}`,
       offset: `${offset}`,
+      ...(leaderEpoch !== undefined && { leaderEpoch: `${leaderEpoch}` }),
       keyDecoder,
       valueDecoder,
     };
@@ -72,7 +73,7 @@ export function RecordDetails({ place, selection }: { place: Place; selection: S
       (error) => stop.signal.aborted || setRecord(asProblem(error)),
     );
     return () => stop.abort();
-  }, [topic, topicId, partition, offset, keyDecoder, valueDecoder, isLoading]);
+  }, [topic, topicId, partition, offset, leaderEpoch, keyDecoder, valueDecoder, isLoading]);
   if (record === null) return <Loading />;
   if ("kind" in record)
     return (
@@ -106,6 +107,12 @@ export function RecordDetails({ place, selection }: { place: Place; selection: S
           dialog={(close) => <CopyDialog place={place} record={record} origin={null} onClose={close} />}
         >
           Write again
+        </DialogButton>
+        <DialogButton
+          icon="edit"
+          dialog={(close) => <EditDialog place={place} record={record} onClose={close} />}
+        >
+          Edit and resend
         </DialogButton>
         <Command command={recordCommand(topic, partition, offset)} />
       </div>

@@ -1,10 +1,10 @@
 // adapter: the list of records that a search and the live view share, and its download.
 import { type ReactNode, useState } from "react";
-import type { Offline } from "../../server/records/reading.ts";
+import type { Offline, ProblemLine } from "../../server/records/reading.ts";
 import type { Selection } from "../../server/records/routes.ts";
 import type { Row } from "../../server/records/rows.ts";
-import { ApiError, api, asProblem } from "../api/client.ts";
-import { bytes, moment, momentWidth } from "../ui/amounts.ts";
+import { ApiError, api, asProblem, jsonLines } from "../api/client.ts";
+import { bytes, counted, moment, momentWidth } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
 import { Badge, Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
@@ -68,9 +68,9 @@ export function RecordTable(props: Listed & { empty: ReactNode }): ReactNode {
         label="Records"
         columns={columnsOf(props, columns)}
         {...{ rows, keyOf, empty, onShown }}
-        details={({ partition, offset }) => (
+        details={({ partition, offset, leaderEpoch }) => (
           <RecordDetails
-            place={{ topic: selection.topic, topicId, partition, offset }}
+            place={{ topic: selection.topic, topicId, partition, offset, leaderEpoch }}
             selection={selection}
           />
         )}
@@ -91,19 +91,35 @@ export function ListActions(listed: Listed): ReactNode {
   );
 }
 
+/** A download that fails midway ends with a line that says why. Then this rejects. */
+async function remarksOn(file: Blob): Promise<string> {
+  let uncommitted = 0;
+  let undecoded = 0;
+  for await (const lines of jsonLines<ProblemLine | object>({ body: file.stream() }))
+    for (const line of lines) {
+      if ("problem" in line) throw new ApiError(line.problem);
+      if ("transaction" in line) uncommitted++;
+      if ("keyProblem" in line || "valueProblem" in line) undecoded++;
+    }
+  const remarks = [
+    uncommitted > 0 && `Marked as aborted or open: ${counted(uncommitted, "record")}.`,
+    undecoded > 0 && `Not decoded, with the reason in the file: ${counted(undecoded, "record")}.`,
+  ];
+  return remarks.filter(Boolean).join(" ");
+}
+
 function DownloadButton({ selection, topicId, rows, isDecoded }: Listed & { isDecoded: boolean }): ReactNode {
   const { topic, keyDecoder, valueDecoder } = selection;
   const [isBusy, setIsBusy] = useState(false);
   const download = async (): Promise<void> => {
     setIsBusy(true);
     try {
-      const places = rows.map(({ partition, offset }) => ({ partition, offset }));
+      const places = rows.map(({ partition, offset, leaderEpoch }) => ({ partition, offset, leaderEpoch }));
       const json = { topic, topicId, places, ...(isDecoded && { isDecoded, keyDecoder, valueDecoder }) };
       const file = await (await api.read.records.download.$post({ json })).blob();
-      // A download that fails midway ends with a line that says why. Such a file is not saved.
-      const [, failure] = /\n(\{"problem":[^\n]*)\n$/.exec(await file.slice(-10_000).text()) ?? [];
-      if (failure !== undefined) throw new ApiError(JSON.parse(failure).problem);
+      const remarks = await remarksOn(file);
       save(file, `${topic}${isDecoded ? "-decoded" : ""}.jsonl`);
+      if (remarks !== "") toast(`Saved. ${remarks}`);
     } catch (error) {
       toast(asProblem(error));
     }

@@ -4,6 +4,7 @@ import { indentJson } from "../../../base/indent-json.ts";
 import type { Expectation, SchemaChoice } from "../../server/records/topic-schemas.ts";
 import { api, asProblem } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
+import { typeNames } from "../schemas/schema-text.tsx";
 import { Button, Field, Input, Select } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
@@ -22,8 +23,6 @@ export interface KnownSchemas {
   readonly value: Expectation;
   readonly subjects: readonly string[];
 }
-
-export const typeNames = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON Schema" };
 
 const optionsOf = (names: readonly (string | number)[]): Record<string, string> =>
   Object.fromEntries(names.map((name) => [name, `${name}`]));

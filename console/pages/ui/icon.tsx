@@ -28,6 +28,7 @@ const paths = {
   close: "M4 4l8 8M12 4l-8 8",
   right: "M6 3.5L10.5 8 6 12.5",
   copy: "M5.5 5.5h8v8h-8zM10.5 3.5v-1h-8v8h1",
+  edit: "M2.5 13.5l1-3.5 7.5-7.5 2.5 2.5-7.5 7.5zM9.5 4l2.5 2.5",
   calendar: "M2.5 3.5h11v10h-11zM2.5 6.5h11M5.5 2v2.5M10.5 2v2.5",
   columns: "M2.5 3h11v10h-11zM6.2 3v10M9.8 3v10",
   options: "M2.5 5h11M2.5 11h11M6 3v4M10 9v4",

@@ -5,13 +5,13 @@ import { isJson, JsonText, stepsOf, textAt } from "../../../base/json-text.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { asBuffer } from "../../../registry/tools/filter.ts";
 import type { ConsoleContext } from "../context.ts";
-import { body, list, object, oneOf, refuse, text, type ValueOf, whole } from "../input.ts";
+import { body, list, object, oneOf, refuse, text, type ValueOf } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import type { Decoding } from "./decoding.ts";
 import { decoderFields } from "./filter.ts";
 import { Readings, Turns } from "./reading.ts";
 import { type Part, sizeOf } from "./rows.ts";
-import { partition, recordsAt, topic, topicId, wholeRecords } from "./whole-records.ts";
+import { placeFields, recordsAt, topic, topicId, wholeRecords } from "./whole-records.ts";
 
 const fieldShape = object({
   part: oneOf(["value", "key", "header"]),
@@ -39,7 +39,7 @@ const repeatsMax = 10;
 
 export function fieldRoutes(context: ConsoleContext) {
   const readings = context.shared(Readings);
-  const places = list(object({ partition, offset: whole() }), 200);
+  const places = list(object(placeFields), 200);
   const asked = body({ topic, topicId, places, fields: list(fieldShape, 20), ...decoderFields });
   return new Hono().post("/read/records/fields", asked, async (c) => {
     const given = c.req.valid("json");
@@ -51,18 +51,20 @@ export function fieldRoutes(context: ConsoleContext) {
       const decoding = readings.decoding(signal, given);
       const turns = new Turns(signal);
       for (const [partition, group] of Map.groupBy(given.places, (place) => place.partition)) {
-        const offsets = [...new Set(group.map(({ offset }) => offset))].sort((a, b) => a - b);
-        while (offsets.length > 0) {
+        const left = [...new Map(group.map((one) => [one.offset, one])).values()].sort(
+          (a, b) => a.offset - b.offset,
+        );
+        while (left.length > 0) {
           try {
-            for await (const record of recordsAt(log, partition, offsets)) {
+            for await (const record of recordsAt(log, partition, left)) {
               const cells = await cellsOf(record, given.fields, decoding);
-              lines.push({ partition, offset: offsets.shift()!, cells });
+              lines.push({ partition, offset: left.shift()!.offset, cells });
               if (turns.isOverAfter(sizeOf(record))) await turns.giveWay();
             }
           } catch (error) {
             if (!(error instanceof ProblemError) || error.kind !== "missing") throw error;
             const cells = given.fields.map(() => ({ problem: error.message }));
-            lines.push({ partition, offset: offsets.shift()!, cells });
+            lines.push({ partition, offset: left.shift()!.offset, cells });
           }
         }
       }

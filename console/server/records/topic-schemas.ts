@@ -193,10 +193,12 @@ export class TopicSchemas {
 
   /** A subject such as `orders-shop.Refund`. It could also be that of another topic, so its schema decides. */
   async #byRecordName(subjects: readonly string[]): Promise<SchemaChoice | null> {
-    const nameIn = (subject: string): string => subject.slice(this.#topic.length + 1);
-    for (const subject of subjects.filter((one) => !/-(key|value)$/.test(one)).slice(0, 10)) {
+    const prefix = `${this.#topic}-`;
+    const isCandidate = (subject: string): boolean =>
+      subject.startsWith(prefix) && !/-(key|value)$/.test(subject);
+    for (const subject of subjects.filter(isCandidate).slice(0, 10)) {
       const schema = await this.client.withImports(await this.client.version(subject));
-      const name = nameIn(subject);
+      const name = subject.slice(prefix.length);
       if (namesOf(schema).includes(name))
         return { subject, ...(schema.type === "PROTOBUF" && { message: name }) };
     }

@@ -30,12 +30,10 @@ interface Place {
 export async function* recordsAt(
   log: TopicLog,
   partition: number,
-  places: readonly (Place | number)[],
+  places: readonly Place[],
 ): AsyncGenerator<LogRecord> {
   chosenPartitions(log, [partition]);
-  const epochs = new Map(
-    places.map((one) => (typeof one === "number" ? [one, undefined] : [one.offset, one.leaderEpoch])),
-  );
+  const epochs = new Map(places.map(({ offset, leaderEpoch }) => [offset, leaderEpoch]));
   const wanted = [...epochs.keys()].sort((a, b) => b - a);
   const missing = (): Error => {
     const place = `Partition ${partition} has no record at offset ${wanted.at(-1)}.`;
