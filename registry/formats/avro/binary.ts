@@ -1,6 +1,5 @@
 // core: the primitives of Avro's binary encoding, and the limits on one value.
 
-import { isUtf8 } from "node:buffer";
 import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import { AvroValueError } from "./messages.ts";
@@ -176,7 +175,7 @@ export class AvroInput {
       if (bits <= 0x7f) return (this.latin1 ??= bytes.toString("latin1")).slice(start, end);
     }
     const text = bytes.toString("utf8", start, end);
-    if (!text.includes("\ufffd") || isUtf8(bytes.subarray(start, end))) return text;
+    if (!text.includes("\ufffd") || Buffer.from(text).equals(bytes.subarray(start, end))) return text;
     throw new AvroValueError("it is not valid UTF-8, so a string cannot hold it. Read it as bytes");
   }
 

@@ -2,7 +2,7 @@
 //
 // The encoder takes the first branch that holds a value. If that may not be the one that the value was read
 // from, the decoder leaves a mark under a symbol: on the value if it is an object, and otherwise on the
-// record, array or map that contains it. Marks on records and maps are enumerable, so `{ ...value }` has them.
+// record, array or map around it. Marks on records and maps are enumerable, so `{ ...value }` has them.
 import { Decimal } from "../../../base/decimal.ts";
 import { dayMs } from "./logical.ts";
 import { branchKey } from "./matching.ts";

@@ -244,6 +244,15 @@ class Compiler {
     if (from !== null && to !== null && from !== to) {
       return failing(() => `it was written as ${from}, which cannot be read as ${to}`);
     }
+    // An invalid decimal is read as bytes, which carry no scale.
+    if (
+      this.form !== "raw" &&
+      decimal === null &&
+      scale !== null &&
+      scale !== (writtenScale(reader) ?? scale)
+    ) {
+      return failing(() => `it was written with the scale ${scale}. Read it as a valid decimal`);
+    }
     if (to === "text") return this.readText;
     if (decimal === null) return size === null ? readBytes : (input) => input.copy(size);
     if (scale !== null) return (input) => readDecimal(input, size ?? input.length(), scale);

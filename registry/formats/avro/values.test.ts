@@ -87,6 +87,7 @@ describe("values", () => {
       ["bytes", Buffer.from([0xff]), "string", "not valid UTF-8"],
       [{ type: "bytes", logicalType: "big-decimal" }, Buffer.from("1"), "string", "as big-decimal"],
       [fixed({ logicalType: "duration" }), Buffer.alloc(12), sum, "as duration"],
+      [decimal(2), price, decimal(31), "with the scale 2"],
       ["int", 2 ** 24 + 1, "float", "exactly"],
       ["long", 2n ** 53n + 1n, "double", "exactly"],
     ]) {
