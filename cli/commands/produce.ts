@@ -135,12 +135,15 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
   checkTransaction(options);
   checkSchemas(options);
   if (options.input !== undefined) await checkReadable(options.input, `--input ${options.input}`);
-  const { Producer } = await import("../../client/index.ts");
-  const { writeAll } = await import("../input/write-records.ts");
   // With acks=all a write needs an active controller.
   await (options.acks === "all" ? reachController(options) : reachCluster(options));
   await reachAdvertised(options);
-  const encoders = await encodersOf(topic, options);
+  await withEncoders(topic, options, (encoders) => write(topic, options, encoders));
+}
+
+async function write(topic: string, options: ProduceOptions, encoders: Encoders): Promise<void> {
+  const { Producer } = await import("../../client/index.ts");
+  const { writeAll } = await import("../input/write-records.ts");
   const input = await openInput(inputOptions(options));
   const { transactionalId, transactionTimeout: transactionTimeoutMs } = options;
   if (input.format.kind === "csv" && input.format.isFound)
@@ -216,15 +219,20 @@ function checkSchemas({ schema, keySchema, keySeparator, message, include }: Pro
     throw new UsageError("--key-schema requires --key-separator, with the key as JSON before it");
 }
 
-async function encodersOf(topic: string, options: ProduceOptions): Promise<Encoders> {
+/** The registry stays open during `work`, so that the encoders notice a schema's permanent deletion. */
+async function withEncoders(
+  topic: string,
+  options: ProduceOptions,
+  work: (encoders: Encoders) => Promise<void>,
+): Promise<void> {
   const { schema, keySchema, message } = options;
-  if (schema === undefined && keySchema === undefined) return {};
+  if (schema === undefined && keySchema === undefined) return await work({});
   // A mistyped topic must not get a subject.
   await withReader(options, (admin) => admin.describeTopics([topic]));
   const { usingRegistry } = await import("../schemas/registry-access.ts");
   const { jsonEncoder } = await import("../schemas/json-encoder.ts");
   const { encodingSource } = await import("../schemas/candidates.ts");
-  return await usingRegistry(options, async (registry) => {
+  await usingRegistry(options, async (registry) => {
     const encoders: Encoders = {};
     for (const [part, given] of [
       ["key", keySchema],
@@ -235,7 +243,7 @@ async function encodersOf(topic: string, options: ProduceOptions): Promise<Encod
       const source = await encodingSource(registry.client, subject, given, options);
       encoders[part] = await jsonEncoder(registry, { subject, source, ...(part === "value" && { message }) });
     }
-    return encoders;
+    await work(encoders);
   });
 }
 

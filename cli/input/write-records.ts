@@ -154,6 +154,7 @@ async function send(
   try {
     parts = encoded(partsOf(record, writing), line, writing.encoders);
   } catch (error) {
+    if (error instanceof ClientError) return tally.fail({ recordNumber, line, bytes: 0, error });
     throw new UsageError(`${input.name}, ${(error as Error).message}`);
   }
   const fail = (error: Error): void =>
@@ -210,6 +211,7 @@ function encoded(parts: Parts, line: number, encoders: Encoders = {}): Parts {
     try {
       return encoders[part](typeof given === "string" ? given : utf8.decode(given));
     } catch (error) {
+      if (error instanceof ClientError) throw error;
       throw new Error(`line ${line}: the ${part} does not fit its schema: ${(error as Error).message}`);
     }
   };

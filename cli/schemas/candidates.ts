@@ -75,6 +75,8 @@ async function withCandidate<T>(
 ): Promise<T> {
   const schema = await readSchemaFile(file, options);
   const { normalize, include } = options;
+  if (include !== undefined && schema.type === "JSON")
+    throw new UsageError("--include is for Avro and Protobuf; a $ref is relative to its file");
   return await usingRegistry(options, async ({ client }) => {
     const given: NonNullable<LinkOptions["given"]>[number][] = [];
     for (const reference of schema.references ?? []) {

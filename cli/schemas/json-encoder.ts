@@ -5,7 +5,7 @@ import { RecordEncoder } from "../../registry/tools/record-encoder.ts";
 import { UsageError } from "../usage-error.ts";
 import { readSchemaFile } from "./schema-file.ts";
 
-/** Throws an error that names the field. */
+/** Throws an error that names the field, or a ClientError if the registry has lost the schema. */
 export type JsonEncoder = (json: string) => Uint8Array;
 
 /** `source` is "latest", an id or a file. */
@@ -17,7 +17,11 @@ export async function jsonEncoder(
   if (message !== undefined && schema.type !== "PROTOBUF")
     throw new UsageError(`--message is for Protobuf, but schema ${schema.id} is ${schema.type}`);
   const encoder = new RecordEncoder(schema);
-  return (json) => encoder.encode(schema.id, json, message);
+  return (json) => {
+    const refusal = registry.refusalOf(schema);
+    if (refusal !== undefined) throw refusal;
+    return encoder.encode(schema.id, json, message);
+  };
 }
 
 async function requestOf(subject: string, source: string): Promise<WriterRequest> {

@@ -47,6 +47,15 @@ const kindOf = (path: string): "file" | "folder" | null => {
   }
 };
 
+/** A pipe has no real path. */
+function realPathOf(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path;
+  }
+}
+
 const shown = (path: string): string => (path.startsWith(process.cwd()) ? relative(".", path) : path);
 
 /** Throws UsageError. If it finds other files, the whole is known to parse. */
@@ -71,7 +80,7 @@ export async function linkFiles(
   const references = given.map(({ reference }) => reference);
   const linker = new Linker(type, path, include, given);
   // Files are searched only for a schema that is not complete without them.
-  const uses = problemOf(known) === null ? [] : await linker.usesOf(path, text, [realpathSync(path)]);
+  const uses = problemOf(known) === null ? [] : await linker.usesOf(path, text, [realPathOf(path)]);
   const files = [...linker.files.values()];
   const imports = [...known, ...files.map(({ name, text }) => ({ name, text }))];
   const hint = linker.hint();
@@ -119,7 +128,7 @@ class Linker {
     for (const names of namesOf(this.#type, text).needs) {
       const given = names.map((name) => this.#given.get(name)).find((reference) => reference !== undefined);
       const found = given ? null : await this.#find(names, path);
-      if (found !== null) uses.add(await this.#link(found.name, realpathSync(found.path), chain, ownName));
+      if (found !== null) uses.add(await this.#link(found.name, realPathOf(found.path), chain, ownName));
       else if (given) uses.add(given);
       else this.#missing.add(names[0]!);
     }

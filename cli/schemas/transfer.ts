@@ -46,8 +46,11 @@ export async function importSchemas(
   const changes = await usingTransfer(options, async (transfer) => {
     const prepared = await prepareImport(transfer, file, options);
     const { problems, steps } = prepared.plan;
-    if (problems.length > 0)
+    if (problems.length > 0) {
+      // An earlier import may have been cut off.
+      printModes(prepared.registry.settings.filter(({ mode }) => mode === "IMPORT"));
       throw new ClusterFailure(listed(`${path} cannot be imported, so nothing was changed:`, problems));
+    }
     const planned = changesOf(prepared.plan);
     if (dryRun || planned.length === 0) {
       printNotes(prepared);
@@ -69,9 +72,13 @@ export async function importSchemas(
 function printNotes({ plan, registry }: PreparedImport): void {
   const reprinted = "warning: the registry has printed these in its own way, so their guids differ:";
   if (plan.reprinted.length > 0) progress(listed(reprinted, plan.reprinted.map(versionText)));
-  const closed = registry.settings.filter(({ mode }) => mode !== null && mode !== "READWRITE");
+  printModes(registry.settings);
+}
+
+function printModes(settings: Snapshot["settings"]): void {
+  const closed = settings.filter(({ mode }) => mode !== null && mode !== "READWRITE");
   const notes = closed.map(({ subject, mode }) => modeNote(subject, mode!));
-  if (notes.length > 0) progress(listed("note:", notes));
+  if (notes.length > 0) progress(notes.length === 1 ? `note: ${notes[0]}` : listed("note:", notes));
 }
 
 /** An export can be larger than the other input files. */

@@ -21,6 +21,7 @@ interface TypesOptions extends ConnectionFlags {
 export async function writeTypes(sources: readonly string[], options: TypesOptions): Promise<void> {
   const { out, check, longs } = options;
   if (check && out === undefined) throw new UsageError("--check requires --out");
+  if (options.include && !sources.some(isFile)) throw new UsageError("--include requires a file as a source");
   if (options.json) throw new UsageError("schemas types prints TypeScript, so leave out --json");
   const schemas: { name: string; schema: SchemaText; hint?: string }[] = [];
   for (const source of sources) schemas.push(await schemaOf(source, sources, options));

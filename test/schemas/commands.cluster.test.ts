@@ -2,7 +2,13 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { openInput } from "../../base/formats/read-input.ts";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { writeAll } from "../../cli/input/write-records.ts";
+import { jsonEncoder } from "../../cli/schemas/json-encoder.ts";
+import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts";
+import { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type CommandEnd, ottla, runCommand } from "../process/command.ts";
 
@@ -131,6 +137,32 @@ it("takes schemas in several files, and exports and imports them", slow, async (
   );
   expect((await run("schemas", "import", saved)).out).toContain("with 2 changes");
   expect((await run("consume", "parcels", "--from-beginning", "--max", "1")).out).toContain(line);
+});
+
+it("stops writing when its schema is deleted permanently", slow, async () => {
+  const registry = emptyRegistry();
+  const { id } = registry.call<{ id: number }>("POST", "/subjects/s/versions", { schema: '"int"' }).answer;
+  await cluster.createTopic("lost", { partitions: 1 });
+  await using producer = cluster.producer();
+  using cache = new SchemaCache(realClientEnv(), memoryClient(registry), null);
+  const value = await jsonEncoder(cache, { subject: "s", source: String(id) });
+  for (const query of ["", "?permanent=true"]) registry.call("DELETE", `/subjects/s${query}`);
+  await vi.waitFor(() => expect(() => value("1")).toThrow("deleted permanently"), { timeout: 60_000 });
+  const defaults = { encoding: null, delimiter: null, allowsShortRows: false, key: null, isText: false };
+  const input = await openInput({ ...defaults, path: file("lost.jsonl", "1\n"), format: "jsonl" });
+  const { written, fault } = await writeAll({
+    producer,
+    transaction: null,
+    input,
+    skip: 0,
+    key: null,
+    keySeparator: null,
+    encoders: { value },
+    shared: { topic: "lost" },
+    stop: new AbortController().signal,
+    onProgress() {},
+  }).finally(() => input.close());
+  expect([written, String(fault)]).toEqual([0, expect.stringMatching(/^ClusterFailure.*line 1: schema 1 /)]);
 });
 
 it("commits nothing while it waits for a registry, and can be stopped", slow, async () => {
