@@ -1,10 +1,10 @@
 // core: compares an export with a registry, and works out the steps that make the registry contain it.
 // The plan depends only on those two, so an import that was cut off is finished by planning again.
-import { isDeepStrictEqual } from "node:util";
 import { limits } from "../../base/limits.ts";
 import { typedCommand } from "../../base/shell-command.ts";
 import type { WholeConfig } from "../../client/schemas/registry-answers.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
+import { canonicalFields, jsonOfFields } from "../../registry/core/kept-json.ts";
 import { Refusal } from "../../registry/core/responses.ts";
 import { checkName } from "../../registry/core/scene.ts";
 import { isSameContent, readContent } from "../../registry/core/schema-content.ts";
@@ -46,6 +46,8 @@ export function modeNote(scope: string | null, mode: string): string {
   const words = ["ottla", "schemas", "config", ...(scope === null ? [] : [scope]), "--mode", "READWRITE"];
   return `${scopeText(scope)} is in ${mode} mode; to allow new schemas: ${typedCommand(words)}`;
 }
+
+const canonical = (value: unknown): string => jsonOfFields(canonicalFields({ value }));
 
 const idOf = ({ subject, id }: SnapshotVersion): string => idKey(contextOf(subject), id);
 
@@ -254,7 +256,7 @@ class Planner {
       const own = this.#registry.settings.get(subject);
       const isWanted = ([name, value]: [string, unknown]): boolean => {
         const present = name === "mode" ? own?.mode : own?.config?.[name];
-        if (isDeepStrictEqual(present, value)) return false;
+        if (canonical(present) === canonical(value)) return false;
         const isDefault = (present ?? null) === null || (subject === null && defaults.includes(present));
         if (isDefault && (subject !== null || !isShared)) return true;
         const values = `${JSON.stringify(present ?? null)}, but ${JSON.stringify(value)} in the file`;
