@@ -252,3 +252,18 @@ test("--max counts matches, and a group commits the records before the last one"
   expect(first.lines.map(({ value }) => value)).toEqual(["20", "50"]);
   expect((await consume(...member, "--max", "1")).lines).toMatchObject([{ value: "60" }]);
 });
+
+test("conditions and decoders see a connector's configuration only with its secrets masked", async () => {
+  await cluster.createTopic("configs", { partitions: 1 });
+  await using producer = cluster.producer();
+  const value = JSON.stringify({ properties: { "connector.class": "x.Sink", pin: "swordfish" } });
+  await producer.send({ topic: "configs", key: "connector-a", value });
+  const count = async (query: Omit<SearchQuery, "topic">): Promise<number> =>
+    (await searchPage(web, { ...query, topic: "configs" })).rows.length;
+  const hex = Buffer.from("swordfish").toString("hex");
+  expect(await count(where("value", "contains", "SWORD", { ignoresCase: true }))).toBe(0);
+  expect(await count({ ...where("value", "contains", hex), valueDecoder: "hex" })).toBe(0);
+  expect(await count(where("json", "equals", "swordfish", { name: "properties.pin", isNot: true }))).toBe(1);
+  const { rows } = await searchPage(web, { topic: "configs", valueDecoder: "text" });
+  expect(shownOf(rows[0]!.value!)).toContain('"pin":"[hidden]"');
+});
