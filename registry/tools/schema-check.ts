@@ -1,4 +1,4 @@
-// adapter: what the command line and the console say about a schema before it is registered.
+// adapter: what there is to say about a schema before it is registered.
 
 import { RegistryError } from "../../client/errors.ts";
 import type { NewSchema } from "../../client/schemas/registry-answers.ts";
@@ -19,7 +19,7 @@ export async function logicalWarnings(
   schema: NewSchema,
 ): Promise<string[]> {
   if (schema.type !== "AVRO") return [];
-  const rootOf = async (one: NewSchema) => parseAvro(await client.withImports(one), { isStrict: false }).root;
+  const rootOf = async (one: NewSchema) => parseAvro(await client.withImports(one)).root;
   try {
     const latest = await client.version(subject);
     if (latest.type !== "AVRO") return [];

@@ -75,6 +75,13 @@ it("registers only one of several drafts that were checked against the same vers
   expect(answers.filter((one) => !("id" in one))).toMatchObject(Array(3).fill({ kind: "conflict" }));
 });
 
+it("finds a reference in the subject's own context", async () => {
+  await register(draft(":.eu:inner", "AVRO", record("Inner", "int")));
+  const references = [{ name: "Inner", subject: "inner", version: 1 }];
+  const verdict = await check(draft(":.eu:outer", "AVRO", record("Outer", "Inner"), references));
+  expect(verdict).toMatchObject({ isCompatible: true, references });
+});
+
 it("links only topics and subjects that exist", async () => {
   await cluster.createTopic("shop");
   for (const subject of ["shop-key", "shop-Order", "shop-common", "shop-eu-value"])

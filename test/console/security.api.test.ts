@@ -135,6 +135,12 @@ describe("who may use it", { timeout: 60_000 }, () => {
     // Brokers list all groups for a login that may describe the cluster.
     if (resources.includes("cluster")) found.delete("/api/groups/list");
     expect(mentions(found, "hidden")).toEqual([]);
+    const draft = { subject: "shown-value", type: "AVRO", text: '"int"', references: [], after: null };
+    const registered = await send(at(restricted), post("/api/schemas/register"), {}, draft);
+    expect(registered.body).toContain('"denied"');
+    const plan = await send(at(restricted), post("/api/read/brokers/plan"), {}, { drain: [1] });
+    expect(plan.body).toMatch(resources.includes("cluster") ? /The plan leaves out/ : /"denied"/);
+    expect(plan.body).not.toContain("hidden");
     const search = await send(at(restricted), post("/api/read/records/search"), {}, { topic: "hidden" });
     expect(search.body).toContain('"denied"');
   });

@@ -1,5 +1,6 @@
 // adapter: one subject: a version of its schema, and how that differs from another version.
 import type { ReactNode } from "react";
+import { contextOf, qualified } from "../../../registry/core/subject-names.ts";
 import { showSchema } from "../../commands/schemas.ts";
 import type { SchemaVersion } from "../../server/schemas/registering.ts";
 import type { Subject } from "../../server/schemas/routes.ts";
@@ -82,6 +83,10 @@ interface SchemaProps {
 
 function Schema({ subject, schema, before }: SchemaProps): ReactNode {
   const lines = useDiff(before, schema);
+  const references = schema.references.map((one) => ({
+    ...one,
+    subject: qualified(one.subject, contextOf(schema.subject)),
+  }));
   const query = { name: schema.subject, version: String(schema.version) };
   const referrers = usePolled(["referrers", query], () => api.schemas.referrers.$get({ query }), {
     everyMs: 30_000,
@@ -99,7 +104,7 @@ function Schema({ subject, schema, before }: SchemaProps): ReactNode {
             "Schema id": schema.id,
             Compatibility: <Badge>{subject.compatibility}</Badge>,
             Topic: subject.topic === null ? undefined : <TopicLink name={subject.topic} />,
-            References: placeLinks(schema.references),
+            References: placeLinks(references),
             "Referenced by": referrers && placeLinks(referrers.places, referrers.more),
           }}
         />

@@ -2,6 +2,7 @@
 import { RegistryError } from "../../../client/core.ts";
 import type { RegistryClient } from "../../../client/shells.ts";
 import type { SchemaReference, SchemaType } from "../../../proto/schemas/types.ts";
+import { contextOf, qualified } from "../../../registry/core/subject-names.ts";
 import { logicalWarnings, reasonIn } from "../../../registry/tools/schema-check.ts";
 import { ProblemError } from "../problem.ts";
 
@@ -53,9 +54,15 @@ function latestOf(registry: RegistryClient, subject: string): Promise<SchemaVers
   return registry.version(subject).then(versionOf, ifMissing(null));
 }
 
-async function resolved(registry: RegistryClient, reference: SchemaReference): Promise<SchemaReference> {
+async function resolved(
+  registry: RegistryClient,
+  reference: SchemaReference,
+  context: string,
+): Promise<SchemaReference> {
   const { name, subject, version } = reference;
-  const found = await registry.version(subject, version < 0 ? "latest" : version).catch(ifMissing(null));
+  const found = await registry
+    .version(qualified(subject, context), version < 0 ? "latest" : version)
+    .catch(ifMissing(null));
   if (found !== null) return { name, subject, version: found.version };
   const place = version < 0 ? `the subject ${subject}` : `version ${version} of ${subject}`;
   throw new ProblemError("invalid", `The reference ${name} names ${place}, which does not exist.`);
@@ -66,7 +73,7 @@ export async function checkDraft(registry: RegistryClient, draft: Draft): Promis
   // Read first: if a version is added during the check, registering then notices it.
   const latest = await latestOf(registry, subject);
   const references: SchemaReference[] = [];
-  for (const one of draft.references) references.push(await resolved(registry, one));
+  for (const one of draft.references) references.push(await resolved(registry, one, contextOf(subject)));
   const schema = { ...draft, references };
   const { isCompatible, messages } = await registry.checkCompatibility(subject, schema);
   const [existing, compatibility, warnings] = await Promise.all([
