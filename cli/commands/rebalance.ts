@@ -208,10 +208,9 @@ export async function runPlan(
 async function unthrottleOnceThere(admin: Admin, held: Throttled): Promise<void> {
   const moving = await admin.listPartitionReassignments();
   if (moving.length === 0) {
+    const remedy = ottlaCommand("cluster rebalance --cancel");
     for (const id of await unthrottle(admin, held))
-      progress(
-        `broker ${id} is down and keeps its throttle; remove it later with \`ottla cluster rebalance --cancel\``,
-      );
+      progress(`broker ${id} is down and keeps its throttle; once it is back, run: ${remedy}`);
     return;
   }
   progress(

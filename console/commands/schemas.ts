@@ -1,5 +1,4 @@
 // core: the commands that print, check and register schemas.
-import type { Draft } from "../server/schemas/registering.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export function showSchema(subject: string, version: number, flags: readonly string[]): OttlaCommand {
@@ -12,10 +11,20 @@ export function showSchemaById(id: string, flags: readonly string[]): OttlaComma
 
 export const schemaFiles = { AVRO: "schema.avsc", JSON: "schema.json", PROTOBUF: "schema.proto" } as const;
 
+interface Submitted {
+  readonly subject: string;
+  readonly type: keyof typeof schemaFiles;
+  readonly references: readonly {
+    readonly name: string;
+    readonly subject: string;
+    readonly version: number;
+  }[];
+}
+
 /** The command reads the text from one of `schemaFiles`. */
 export function submitSchema(
   verb: "check" | "register",
-  { subject, type, references }: Omit<Draft, "text">,
+  { subject, type, references }: Submitted,
   flags: readonly string[],
 ): OttlaCommand {
   const named = references.flatMap((one) => ["--reference", `${one.name}=${one.subject}:${one.version}`]);

@@ -64,6 +64,7 @@ export async function readEverything(
     "startedMs=1",
     "type=broker&name=1",
     `type=topic&name=${name}`,
+    `topic=${name}`,
     `topic=${name}&topicId=${encodeURIComponent(topicId)}&partition=0&offset=0`,
     `principal=${name}&operation=read&resource=topic:${name}`,
   ];

@@ -1,4 +1,4 @@
-// core: turns the state of a cluster into the plan of a rebalance or a drain, and says what stands in its way.
+// core: plans a rebalance or a drain from the state of a cluster, and says what stands in its way.
 // The command line and the console both plan here.
 import { type BalancePlan, type PlanBroker, type PlanPartition, planBalance } from "./plan.ts";
 

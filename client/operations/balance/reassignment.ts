@@ -29,7 +29,7 @@ interface CarryOutOptions {
   onProgress(progress: Progress): void;
   /** Time between two checks. */
   readonly pollIntervalMs?: number;
-  /** `startMoves` has sent them all, so they are only followed. Such a call can be repeated after a failure. */
+  /** `startMoves` has sent them all, so they are only followed. Such a call is safe to repeat. */
   readonly areStarted?: boolean;
   /** Stops following, and rejects. */
   readonly signal?: AbortSignal;

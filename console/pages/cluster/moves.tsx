@@ -15,6 +15,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text, visible } from "../ui/text.tsx";
 import { href } from "../ui/view.ts";
+import { useOverview } from "./parts.tsx";
 
 type Move = Pick<MovingRow, "topic" | "partition" | "from" | "to">;
 
@@ -161,7 +162,10 @@ function CancelDialog({ onClose }: { onClose: () => void }): ReactNode {
 function Ended({ run: { moves, drain }, outcome }: { run: Run; outcome: Outcome }): ReactNode {
   const { failed, reason, left } = outcome;
   const brokers = `Broker ${drain.join(", ")}`;
-  const isDrained = drain.length > 0 && left === 0;
+  // New topics can put replicas on a drained broker again, or it may have been removed.
+  const rows = useOverview().data?.data.brokers ?? [];
+  const isEmpty = (id: number): boolean => rows.some((row) => row.id === id && row.replicas === 0);
+  const isDrained = drain.length > 0 && left === 0 && drain.every(isEmpty);
   return (
     <Notice
       tone={failed + left > 0 ? "warning" : "good"}

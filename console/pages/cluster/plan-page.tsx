@@ -76,7 +76,8 @@ export function PlanPage(): ReactNode {
           <strong>Drain</strong>
           {brokers.map(({ id, rack, state }) => (
             <Check key={id} value={drain.includes(id)} onChange={(isOn) => toggle(id, isOn)}>
-              <Text>{`Broker ${id}${rack === null ? "" : ` in ${rack}`}${state === "up" ? "" : ` (${state})`}`}</Text>
+              <Text>{`Broker ${id}${rack === null ? "" : ` in ${rack}`}`}</Text>
+              {state !== "up" && `(${state})`}
             </Check>
           ))}
           <span className="muted">With none chosen, the plan evens out replicas and leaders.</span>
@@ -192,7 +193,8 @@ function StartDialog({ plan, onClose }: { plan: ShownPlan; onClose: () => void }
     const call = api.brokers["start-moves"].$post({ json: { plan: plan.id, throttle } });
     const { started, refused } = await json(call);
     if (location.hash === view) navigate("brokers");
-    return `Started ${counted(started, "move")}.${refused > 0 ? ` The cluster refused ${count(refused)}.` : ""}`;
+    const rest = refused > 0 ? ` The cluster refused ${count(refused)}.` : "";
+    return `Started ${counted(started, "move")}.${rest}`;
   };
   const hint =
     throttle === null

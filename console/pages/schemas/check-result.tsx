@@ -1,4 +1,4 @@
-// adapter: the registry's verdict on a draft, its difference from the latest version, and the Register button.
+// adapter: the registry's verdict on a draft, what the draft changes, and the Register button.
 import type { ReactNode } from "react";
 import { schemaFiles, submitSchema } from "../../commands/schemas.ts";
 import type { Draft, Verdict } from "../../server/schemas/registering.ts";
@@ -34,7 +34,8 @@ export function CheckResult({ draft, verdict, base, onRegistered }: CheckResultP
     const { id, version } = await json(api.schemas.register.$post({ json: given }));
     onRegistered();
     if (location.hash === view) navigate("subject", { name: subject, version });
-    return `Registered ${version === null ? "a version" : `version ${version}`} of ${subject}, with the id ${id}.`;
+    const what = version === null ? "a version" : `version ${version}`;
+    return `Registered ${what} of ${subject}, with the id ${id}.`;
   };
   const button = isReady && (
     <ActionButton look="primary" run={register} command={command}>

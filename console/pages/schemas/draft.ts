@@ -1,6 +1,5 @@
 // adapter: the schema that somebody is writing. The tab keeps it through a reload or a visit to another page.
 import { useState } from "react";
-import type { SchemaType } from "../../../proto/schemas/types.ts";
 import type { Draft, SchemaVersion } from "../../server/schemas/registering.ts";
 import { readable } from "./schema-text.tsx";
 
@@ -13,7 +12,7 @@ export interface ReferenceFields {
 
 export interface DraftFields {
   readonly subject: string;
-  readonly type: SchemaType;
+  readonly type: Draft["type"];
   readonly text: string;
   readonly references: readonly ReferenceFields[];
   /** The version that it started from. Null for a new subject. */

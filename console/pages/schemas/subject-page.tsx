@@ -1,6 +1,5 @@
 // adapter: one subject: a version of its schema, and how that differs from another version.
 import type { ReactNode } from "react";
-import { contextOf, qualified } from "../../../registry/core/subject-names.ts";
 import { showSchema } from "../../commands/schemas.ts";
 import type { SchemaVersion } from "../../server/schemas/registering.ts";
 import type { Subject } from "../../server/schemas/routes.ts";
@@ -83,9 +82,11 @@ interface SchemaProps {
 
 function Schema({ subject, schema, before }: SchemaProps): ReactNode {
   const lines = useDiff(before, schema);
+  // A reference that names no context is in that of the schema.
+  const context = /^:\.[^:]*:/.exec(schema.subject)?.[0] ?? "";
   const references = schema.references.map((one) => ({
     ...one,
-    subject: qualified(one.subject, contextOf(schema.subject)),
+    subject: one.subject.startsWith(":.") ? one.subject : context + one.subject,
   }));
   const query = { name: schema.subject, version: String(schema.version) };
   const referrers = usePolled(["referrers", query], () => api.schemas.referrers.$get({ query }), {
