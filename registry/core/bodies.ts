@@ -41,7 +41,6 @@ const readers: { readonly [Kind in keyof Bodies]: (body: JsonObject) => Bodies[K
     }),
     mentions: { metadata: (body.metadata ?? null) !== null, ruleSet: (body.ruleSet ?? null) !== null },
     id: shallow(body.id),
-    guid: typeof body.guid === "string" ? body.guid.slice(0, 100) : null,
     version: shallow(body.version),
   }),
   config(body) {

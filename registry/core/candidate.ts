@@ -63,10 +63,6 @@ export class Candidate {
     return this.#sent.type;
   }
 
-  get sentText(): string {
-    return this.#sent.text;
-  }
-
   /** With all that it refers to. Throws SchemaError. */
   source(): SchemaText {
     const { state, call } = this.#scene;

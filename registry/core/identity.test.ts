@@ -132,11 +132,15 @@ describe.each([
     expect(new MemoryRegistry(md5, registry.records).state.skipped).toBe(0);
   });
 
-  it("is imported as it is if its guid comes with it", () => {
+  it("is imported as it is with verbatim", () => {
     const { guid } = takenOver(type, theirs).post("old", theirs);
     const { registry, post } = takenOver(type);
     registry.call("PUT", "/mode", { mode: "IMPORT" });
-    expect(post("a/versions", theirs, { id: 7, guid })).toMatchObject({ id: 7, guid, schema: theirs });
+    expect(post("a/versions?verbatim=true", theirs, { id: 7 })).toMatchObject({
+      id: 7,
+      guid,
+      schema: theirs,
+    });
     expect(post("b/versions", sent, { id: 7 })).toMatchObject({ id: 7, guid, schema: theirs });
   });
 });

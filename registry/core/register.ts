@@ -89,7 +89,7 @@ export function* register(scene: Scene): Steps<Outcome> {
   }
   checkWritable(state, subject);
   const isImport = effectiveMode(state, subject) === "IMPORT";
-  if (isImport && id !== null) return yield* importSchema(scene, candidate, id, version, body.guid);
+  if (isImport && id !== null) return yield* importSchema(scene, candidate, id, version);
   if (!isImport && id === null) return yield* addVersion(scene, candidate, version);
   throw new Refusal(
     "notPermitted",
@@ -138,16 +138,12 @@ function* importSchema(
   candidate: Candidate,
   id: number,
   wanted: number | null,
-  guid: string | null,
 ): Steps<Outcome> {
   const { state, call } = scene;
   const { subject } = call;
   const context = contextOf(subject);
   const holder = state.ids.get(idKey(context, id))?.schema;
-  const printed = yield* candidate.content();
-  const asSent = { ...printed, text: candidate.sentText };
-  // Records can name their schema by its guid, which depends on how the other registry printed the text.
-  const content = guid !== null && guid === newGuid(scene, asSent) ? asSent : printed;
+  const content = yield* candidate.content();
   const isTaken = holder !== undefined && !isSameContent(holder, content);
   if (isTaken && (yield* candidate.findTwin([holder], content)) === undefined) {
     throw new Refusal("notPermitted", `Id ${id} belongs to another schema. Import into an empty context.`);

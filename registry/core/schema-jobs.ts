@@ -18,7 +18,6 @@ export interface Bodies {
     readonly content: SchemaContent | Refused;
     readonly mentions: { readonly metadata: boolean; readonly ruleSet: boolean };
     readonly id: unknown;
-    readonly guid: string | null;
     readonly version: unknown;
   };
   /** As `canonicalFields` returns them. A KeptJson may have lost its class. */
