@@ -8,7 +8,7 @@ export interface Shape {
 
 export const bytes = (limits = {}): fc.Arbitrary<Buffer> =>
   fc.uint8Array(limits).map((array) => Buffer.from(array));
-const scalars: Shape[] = [
+export const scalars: Shape[] = [
   { schema: "boolean", values: fc.boolean() },
   { schema: "int", values: fc.integer() },
   // avsc corrupts longs beyond this.

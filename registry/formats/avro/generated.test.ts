@@ -6,7 +6,14 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { DataError } from "../../../base/data-error.ts";
 import { Decimal } from "../../../base/decimal.ts";
-import { bytes, recordOf, type Shape, samples, textOf } from "../../../test/schemas/avro-generated.ts";
+import {
+  bytes,
+  recordOf,
+  type Shape,
+  samples,
+  scalars,
+  textOf,
+} from "../../../test/schemas/avro-generated.ts";
 import { snapshotOf } from "../../codecs/snapshot.ts";
 import { parseJson, plainJson, printJson } from "../json-text.ts";
 import { SchemaError } from "../schema-error.ts";
