@@ -27,6 +27,7 @@ const chips = (ids: readonly number[]): ReactNode => ids.map((id) => <BrokerChip
 export const moveColumns: readonly Column<Move>[] = [
   {
     title: "Partition",
+    minWidth: 130,
     sortBy: moveName,
     cell: (move) => (
       <a href={href("topic", { name: move.topic, tab: "partitions" })} title={visible(moveName(move))}>
@@ -34,14 +35,15 @@ export const moveColumns: readonly Column<Move>[] = [
       </a>
     ),
   },
-  { title: "From", isMinor: true, wraps: true, cell: ({ from }) => chips(from) },
-  { title: "To", wraps: true, cell: ({ to }) => chips(to) },
+  { title: "From", minWidth: 96, isMinor: true, wraps: true, cell: ({ from }) => chips(from) },
+  { title: "To", minWidth: 96, wraps: true, cell: ({ to }) => chips(to) },
 ];
 
 const columns: readonly Column<MovingRow>[] = [
   ...moveColumns,
   {
     title: "Copied",
+    minWidth: 110,
     isNumber: true,
     wraps: true,
     sortBy: (row) => row.bytes && row.copied / row.bytes,

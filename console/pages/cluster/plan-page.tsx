@@ -94,6 +94,7 @@ export function PlanPage(): ReactNode {
 function shareColumns({ before }: ShownPlan): Column<Share>[] {
   const column = (title: string, key: "replicas" | "leads" | "bytes", format = count): Column<Share> => ({
     title,
+    minWidth: 76,
     isNumber: true,
     wraps: true,
     cell(share) {
