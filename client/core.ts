@@ -72,6 +72,7 @@ export type {
   StoredSchema,
   SubjectVersion,
 } from "./schemas/registry-answers.ts";
+export { hasRules } from "./schemas/registry-answers.ts";
 export type { SchemaSource, WriterRequest } from "./schemas/schema-source.ts";
 export { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "./topic-partition.ts";
 export {

@@ -1,9 +1,9 @@
 // core: turns JSON text into registered keys and values, for tools that write topics of unknown types.
-import { isDeepStrictEqual } from "node:util";
 import { idBytes, readMessageIndexes } from "../../proto/schemas/framing.ts";
 import type { SchemaKey, SchemaText } from "../../proto/schemas/types.ts";
 import type { DynamicSchema } from "../formats/dynamic-format.ts";
 import { dynamicFormats } from "../formats/dynamic-formats.ts";
+import { parseJson, printJson } from "../formats/json-text.ts";
 
 /** The methods throw an error that names the field. */
 export class RecordEncoder {
@@ -58,7 +58,7 @@ export class RecordEncoder {
     const sorted = (one: Uint8Array): Uint8Array => new Uint8Array(this.#bodyOf(one)).sort();
     return (
       Buffer.compare(sorted(payload), sorted(again)) === 0 &&
-      isDeepStrictEqual(this.dynamic.decode(payload), this.dynamic.decode(again))
+      withSortedKeys(json) === withSortedKeys(this.dynamic.toJson(again))
     );
   }
 
@@ -66,6 +66,8 @@ export class RecordEncoder {
     return this.#type === "PROTOBUF" ? payload.subarray(readMessageIndexes(payload).end) : payload;
   }
 }
+
+const withSortedKeys = (json: string): string => printJson(parseJson(json), { sortsKeys: true });
 
 function keysIn(json: string): number {
   let count = 0;

@@ -7,7 +7,6 @@ import type { Selection } from "../../server/records/routes.ts";
 import type { Part, WholeRecord } from "../../server/records/rows.ts";
 import { api, asProblem, json } from "../api/client.ts";
 import { typeNames } from "../schemas/schema-text.tsx";
-import { DialogButton } from "../ui/action.tsx";
 import { moment } from "../ui/amounts.ts";
 import { Command } from "../ui/command.tsx";
 import { Button } from "../ui/controls.tsx";
@@ -18,7 +17,7 @@ import { href } from "../ui/view.ts";
 import { ColumnToggle, useFields } from "./field-columns.tsx";
 import { soughtIn } from "./marks.ts";
 import { PartLine, WholePart } from "./part.tsx";
-import { CopyDialog, EditDialog, type Place } from "./write-dialogs.tsx";
+import { type Place, ResendButtons } from "./write-dialogs.tsx";
 
 const headersMax = 200;
 
@@ -44,6 +43,28 @@ function SchemaLink({ decoded }: { decoded: Part["decoded"] }): ReactNode {
         <span className="mono muted record-header">
           <Text>{message}</Text>
         </span>
+      )}
+    </>
+  );
+}
+
+function Warnings({ record }: { record: WholeRecord }): ReactNode {
+  const { failure } = record;
+  return (
+    <>
+      {failure !== null && (
+        <Notice tone="warning" title="Failed with:">
+          <Text isMultiline>{failure}</Text>
+        </Notice>
+      )}
+      {record.transaction && (
+        <Notice
+          tone="warning"
+          title={`Its transaction ${record.transaction === "open" ? "is open" : "was aborted"}.`}
+        >
+          Consumers with read_committed{" "}
+          {record.transaction === "open" ? "get it only if that commits" : "never get it"}.
+        </Notice>
       )}
     </>
   );
@@ -79,7 +100,7 @@ export function RecordDetails({ place, selection }: { place: Place; selection: S
     return (
       <ProblemNotice problem={record} actions={<Button onClick={() => setRecord(null)}>Try again</Button>} />
     );
-  const { headers, origin, failure, timestamp } = record;
+  const { headers, timestamp } = record;
   const file = `${topic}-${partition}-${offset}`;
   const whole = (title: string, part: "key" | "value"): ReactNode => (
     <WholePart
@@ -94,42 +115,10 @@ export function RecordDetails({ place, selection }: { place: Place; selection: S
   return (
     <div className="record">
       <div className="row">
-        {origin && (
-          <DialogButton
-            icon="rewind"
-            dialog={(close) => <CopyDialog place={place} record={record} origin={origin} onClose={close} />}
-          >
-            Write to its origin
-          </DialogButton>
-        )}
-        <DialogButton
-          icon="copy"
-          dialog={(close) => <CopyDialog place={place} record={record} origin={null} onClose={close} />}
-        >
-          Write again
-        </DialogButton>
-        <DialogButton
-          icon="edit"
-          dialog={(close) => <EditDialog place={place} record={record} onClose={close} />}
-        >
-          Edit and resend
-        </DialogButton>
+        <ResendButtons place={place} record={record} />
         <Command command={recordCommand(topic, partition, offset)} />
       </div>
-      {failure !== null && (
-        <Notice tone="warning" title="Failed with:">
-          <Text isMultiline>{failure}</Text>
-        </Notice>
-      )}
-      {record.transaction && (
-        <Notice
-          tone="warning"
-          title={`Its transaction ${record.transaction === "open" ? "is open" : "was aborted"}.`}
-        >
-          Consumers with read_committed{" "}
-          {record.transaction === "open" ? "get it only if that commits" : "never get it"}.
-        </Notice>
-      )}
+      <Warnings record={record} />
       {whole("Value", "value")}
       <div className="stack">
         {whole("Key", "key")}

@@ -7,7 +7,7 @@ import type { Expectation } from "../../server/records/topic-schemas.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
-import { ActionDialog } from "../ui/action.tsx";
+import { ActionDialog, DialogButton } from "../ui/action.tsx";
 import { CopyButton, Field, Input } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { Loading } from "../ui/loaded.tsx";
@@ -132,7 +132,7 @@ function TransactionNotice({ record: { transaction } }: { record: WholeRecord })
   );
 }
 
-export function EditDialog({ place, record: original, onClose }: ResendProps): ReactNode {
+function EditDialog({ place, record: original, onClose }: ResendProps): ReactNode {
   const { data: known } = useSchemas(place.topic);
   const [record, setRecord] = useState(() => openRecord(original));
   const [topic, setTopic] = useState(place.topic);
@@ -173,12 +173,7 @@ export function EditDialog({ place, record: original, onClose }: ResendProps): R
 }
 
 /** An `origin` of null proposes the record's own topic and partition. */
-export function CopyDialog({
-  place,
-  record,
-  origin,
-  onClose,
-}: ResendProps & { origin: Origin | null }): ReactNode {
+function CopyDialog({ place, record, origin, onClose }: ResendProps & { origin: Origin | null }): ReactNode {
   const { commandLine } = useSession();
   const [topic, setTopic] = useState((origin ?? place).topic);
   const [partition, setPartition] = useState(`${(origin ?? place).partition ?? ""}`);
@@ -222,5 +217,33 @@ export function CopyDialog({
         </div>
       )}
     </ActionDialog>
+  );
+}
+
+export function ResendButtons({ place, record }: Omit<ResendProps, "onClose">): ReactNode {
+  const { origin } = record;
+  return (
+    <>
+      {origin && (
+        <DialogButton
+          icon="rewind"
+          dialog={(close) => <CopyDialog place={place} record={record} origin={origin} onClose={close} />}
+        >
+          Write to its origin
+        </DialogButton>
+      )}
+      <DialogButton
+        icon="copy"
+        dialog={(close) => <CopyDialog place={place} record={record} origin={null} onClose={close} />}
+      >
+        Write again
+      </DialogButton>
+      <DialogButton
+        icon="edit"
+        dialog={(close) => <EditDialog place={place} record={record} onClose={close} />}
+      >
+        Edit and resend
+      </DialogButton>
+    </>
   );
 }

@@ -3,9 +3,8 @@
 import type { PartName } from "../../../base/formats/decoders.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
-import { hasClientCode, RegistryError } from "../../../client/core.ts";
+import { hasClientCode, hasRules, RegistryError, type StoredSchema } from "../../../client/core.ts";
 import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
-import { hasRules, type StoredSchema } from "../../../client/schemas/registry-answers.ts";
 import { RegistryClient } from "../../../client/shells.ts";
 import { readFrame, schemaIdHeader, schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import type { SchemaKey, SchemaText } from "../../../proto/schemas/types.ts";
