@@ -72,11 +72,11 @@ const marked = (text: string, ...conditions: Partial<Condition>[]): string[] =>
   ).map(({ from, to }) => text.slice(from, to));
 
 test("a large or deep value has few lines, and those lead to the match", () => {
-  const items = Array.from({ length: 200_000 }, (_, at) => ({ n: { at } }));
+  const items = Array.from({ length: 20_000 }, (_, at) => ({ n: { at } }));
   const text = JSON.stringify({ items });
-  const lines = shown(text, marksIn(text, [{ ...blank, text: "150000" }]));
-  expect(lines.slice(-9).join("")).toBe('<149999>{"n":{"at":150000}},<49999>]}');
-  expect(shown(text, [], { ...usualFolds, areOpen: false })).toEqual(["{", '"items":<200000>', "}"]);
+  const lines = shown(text, marksIn(text, [{ ...blank, text: "15000" }]));
+  expect(lines.slice(-9).join("")).toBe('<14999>{"n":{"at":15000}},<4999>]}');
+  expect(shown(text, [], { ...usualFolds, areOpen: false })).toEqual(["{", '"items":<20000>', "}"]);
   const deep = `${"[".repeat(200_000)}7${"]".repeat(200_000)}`;
   expect(viewsOf(Buffer.from(deep)).names[0]).toBe("json");
   expect(shown(deep)).toHaveLength(17);

@@ -201,11 +201,29 @@ async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<
   await button("Search").click();
   await sees("3 matches in 3 records");
   await page.reload();
-  await page.getByRole("row", { name: /9007199254740993 "Brno" t-1 1 / }).waitFor();
-  await page.getByRole("row", { name: /"Prague" missing 2 / }).waitFor();
+  await page.getByRole("row", { name: /9007199254740993 "Brno" t-1 1/ }).waitFor();
+  await page.getByRole("row", { name: /"Prague" missing 2/ }).waitFor();
   await tab.screenshot("records-options", { isDark: true });
   const decoded = await saved(() => button("Download decoded").click());
   expect(`${decoded}`).toContain("9007199254740993");
+  await using shop = cluster.producer({ transactionalId: "shop" });
+  const transaction = shop.beginTransaction();
+  await transaction.send({ topic: "carts", value: '{"city":"no\u00a0where"}' });
+  await transaction.abort();
+  await button("Search").click();
+  await page
+    .getByRole("row", { name: /(Aborted|Open) .*no.?\\u00a0/ })
+    .getByRole("button")
+    .click();
+  await sees(/Its transaction (was aborted|is open)/);
+  await tab.screenshot("records-aborted");
+  await page.setViewportSize({ width: 390, height: 1800 });
+  await page.waitForTimeout(500);
+  await page.screenshot({ path: "/tmp/w/shots/records/390.png" });
+  await page.setViewportSize({ width: 1024, height: 1100 });
+  await page.waitForTimeout(500);
+  await page.screenshot({ path: "/tmp/w/shots/records/1024.png" });
+  await page.setViewportSize({ width: 1366, height: 820 });
 }
 
 async function copyATime(tab: ConsoleTab, cluster: Cluster): Promise<void> {

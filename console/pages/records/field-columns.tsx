@@ -43,12 +43,15 @@ interface FieldColumns {
 }
 
 /** What the rows near the screen do not tell is asked of the server, in one request at a time. */
-export function useFieldColumns(selection: Selection, topicId: string): FieldColumns {
+export function useFieldColumns(selection: Selection, topicId: string, rows: readonly Row[]): FieldColumns {
   const { fields } = useFields();
   // biome-ignore lint/correctness/useExhaustiveDependencies: other fields have other cells.
   const known = useMemo(() => new WeakMap<Row, readonly (Cell | undefined)[]>(), [fields]);
   const cellsIn = (row: Row) => known.get(row) ?? known.set(row, cellsOf(row, fields)).get(row)!;
-  const [shown, onShown] = useState<readonly Row[]>([]);
+  const [reported, onShown] = useState<readonly Row[]>([]);
+  // A row is replaced when its transaction ends.
+  const shownKeys = new Set(reported.map(keyOf));
+  const shown = fields.length > 0 ? rows.filter((row) => shownKeys.has(keyOf(row))) : [];
   const [answer, setAnswer] = useState<{ known: object; problem: Problem | null }>();
   const problem = answer?.known === known ? answer.problem : null;
   const wanted = problem ? [] : shown.filter((row) => cellsIn(row).includes(undefined)).slice(0, 200);

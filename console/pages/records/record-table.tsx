@@ -58,7 +58,7 @@ function columnsOf({ selection: { conditions }, rows }: Listed, fields: Column<R
 
 export function RecordTable(props: Listed & { empty: ReactNode }): ReactNode {
   const { selection, topicId, rows, empty } = props;
-  const { columns, onShown, problem, retry } = useFieldColumns(selection, topicId);
+  const { columns, onShown, problem, retry } = useFieldColumns(selection, topicId, rows);
   return (
     <>
       {problem && (

@@ -62,7 +62,6 @@ export function SearchForm({ initial, onSubmit, children }: FormProps): ReactNod
   return (
     <div className="records-form">
       <form
-        className="stack"
         onSubmit={(event) => {
           event.preventDefault();
           onSubmit(draft);

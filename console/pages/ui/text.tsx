@@ -2,8 +2,9 @@
 // markup. Characters that are invisible or change the writing direction are shown as their code points.
 import type { ReactNode } from "react";
 
-const hidden = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}])/u;
-const hiddenInLines = /((?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}])/u;
+/** Also spaces that look like the usual one, but not the selector that ordinary emoji have. */
+const hidden = /((?!\ufe0f)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{DI}\u00a0\u2000-\u200a\u202f\u205f])/u;
+const hiddenInLines = new RegExp(`(?![\\n\\t])${hidden.source}`, "u");
 /** A value full of control characters would otherwise become millions of elements. */
 const marksMax = 200;
 
