@@ -194,7 +194,7 @@ export function RecordFields({ topic, known, record, onChange, children }: Recor
           </div>
         );
       })}
-      <div className="record-input record-input-target">
+      <div className="record-input">
         {children}
         <Button icon="plus" onClick={add}>
           Add a header
