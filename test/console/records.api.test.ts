@@ -284,3 +284,15 @@ test("a login that may only describe a topic can neither read nor write it", slo
   const json = { to: { topic: "secret" }, record: { value: "v" } };
   expect((await ownWeb.api.records.write.$post({ json })).status).toBe(403);
 });
+
+test("reads fields beyond a list's preview, and tells a missing field from a missing record", async () => {
+  await filled("wide", [`{"pad":"${"x".repeat(5_000)}","id":9007199254740993,"id":1.10}`, "{}"]);
+  const { topicId } = (await searchPage(web, { topic: "wide" })).cursor;
+  const places = [2, 1, 0].map((offset) => ({ partition: 0, offset }));
+  const json = { topic: "wide", topicId, places, fields: [{ part: "value" as const, name: "id" }] };
+  expect(await (await web.api.read.records.fields.$post({ json })).json()).toMatchObject([
+    { offset: 0, cells: [{ json: "9007199254740993, 1.10" }] },
+    { offset: 1, cells: [null] },
+    { offset: 2, cells: [{ problem: expect.stringContaining("no record at offset 2") }] },
+  ]);
+});
