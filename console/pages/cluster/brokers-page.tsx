@@ -84,9 +84,10 @@ function columnsFor(brokers: readonly BrokerRow[]): Column<BrokerRow>[] {
 const memberColumns: readonly Column<QuorumView["members"][number]>[] = [
   { title: "Node", width: 90, cell: ({ id }) => <BrokerChip id={id} /> },
   { title: "Role", cell: ({ role }) => roles[role] },
-  { title: "Metadata lag", width: 130, isNumber: true, cell: ({ lag }) => count(lag) },
+  { title: "Metadata lag", width: 130, isMinor: true, isNumber: true, cell: ({ lag }) => count(lag) },
   {
     title: "Last contact",
+    isMinor: true,
     width: 130,
     isNumber: true,
     cell: ({ silentMs: ms }) => (ms === null ? "–" : ms < 2_000 ? "just now" : `${duration(ms)} ago`),

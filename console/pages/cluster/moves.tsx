@@ -27,7 +27,7 @@ const chips = (ids: readonly number[]): ReactNode => ids.map((id) => <BrokerChip
 export const moveColumns: readonly Column<Move>[] = [
   {
     title: "Partition",
-    minWidth: 130,
+    minWidth: 110,
     sortBy: moveName,
     cell: (move) => (
       <a href={href("topic", { name: move.topic, tab: "partitions" })} title={visible(moveName(move))}>
@@ -43,7 +43,7 @@ const columns: readonly Column<MovingRow>[] = [
   ...moveColumns,
   {
     title: "Copied",
-    minWidth: 110,
+    minWidth: 90,
     isNumber: true,
     wraps: true,
     sortBy: (row) => row.bytes && row.copied / row.bytes,

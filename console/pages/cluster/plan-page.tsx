@@ -112,7 +112,7 @@ function shareColumns({ before }: ShownPlan): Column<Share>[] {
     { title: "Broker", width: 124, cell: ({ id }) => <BrokerLink id={id} /> },
     column("Replicas", "replicas"),
     column("Leaders", "leads"),
-    column("Size", "bytes", bytes),
+    { ...column("Size", "bytes", bytes), minWidth: 150, isMinor: true },
   ];
 }
 
@@ -123,7 +123,8 @@ const columns: readonly Column<PlannedMove>[] = [
   ...moveColumns,
   {
     title: "To copy",
-    width: 104,
+    minWidth: 90,
+    wraps: true,
     isNumber: true,
     sortBy: (move) => move.bytes,
     cell: (move) => (copies(move) ? bytes(move.bytes) : "leader only"),
