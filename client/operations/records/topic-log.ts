@@ -91,8 +91,8 @@ export class TopicLog {
 
   /**
    * The offset of each partition, or the transient error that prevents finding it. "readable" is the last
-   * stable offset for a reader of committed records, and becomes the partition's anchor. A time after the last
-   * record gives -1.
+   * stable offset for a reader of committed records, and becomes the partition's anchor. A time after the
+   * last record gives -1.
    */
   async offsets(
     partitions: readonly number[],

@@ -102,12 +102,12 @@ export class TopicSchemas {
       if (!isOfRegistry(error)) throw error;
       if (await this.#hasNoRegistry()) {
         const isFramed = framed.length === filled.length && framed.some((one) => !mayBePlain(one[part]));
-        const reason = `The latest ${part}s begin like those of a schema registry, and the console knows of none.`;
+        const reason = `The latest ${part}s seem to name a schema, but the console knows of no registry.`;
         return isFramed ? { kind: "unknown", reason } : { kind: "plain" };
       }
       if (framed.length === 0 && (part === "key" ? records : filled).length > 0) return { kind: "plain" };
-      const reason = `The registry cannot say whether the ${part}s have a schema: ${problemOf(error).message}`;
-      return { kind: "unknown", reason };
+      const start = `The registry cannot say whether the ${part}s have a schema`;
+      return { kind: "unknown", reason: `${start}: ${problemOf(error).message}` };
     }
   }
 
@@ -119,7 +119,8 @@ export class TopicSchemas {
     const key = schemaKeyOf(record[part], part, record.headers);
     if (expected.kind === "unknown") return key ? null : expected.reason;
     const { subject, id, guid } = expected.choice;
-    const start = `The ${part}s of ${this.#topic} have a schema (${subject ?? `id ${id ?? guid}`}), but this ${part}`;
+    const name = subject ?? `id ${id ?? guid}`;
+    const start = `The ${part}s of ${this.#topic} have a schema (${name}), but this ${part}`;
     if (!key) return `${start} is not encoded with one.`;
     const fit = await this.#fit(record, part);
     return "problem" in fit ? `${start} ${fit.problem}.` : null;
@@ -190,7 +191,7 @@ export class TopicSchemas {
     }
   }
 
-  /** A subject such as `orders-shop.Refund`. It could also be that of another topic, so its schema decides. */
+  /** A subject such as `orders-shop.Refund`. It could be that of another topic, so its schema decides. */
   async #byRecordName(subjects: readonly string[]): Promise<SchemaChoice | null> {
     const prefix = `${this.#topic}-`;
     const isCandidate = (subject: string): boolean =>

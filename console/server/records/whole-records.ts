@@ -57,7 +57,7 @@ export async function* recordsAt(
       for (const record of records) {
         if (record.offset !== wanted.at(-1)) continue;
         if ((epochs.get(record.offset) ?? record.leaderEpoch) !== record.leaderEpoch) {
-          const lost = `Partition ${partition} has lost the record that was listed at offset ${record.offset}`;
+          const lost = `Partition ${partition} has lost the record listed at offset ${record.offset}`;
           throw new ProblemError("missing", `${lost}, and another has taken its place. Search again.`);
         }
         wanted.pop();
