@@ -1,5 +1,7 @@
 // core: the pure part of the client that Streams and Connect may import. shells.ts has the rest. Neither file
 // is public API: that is index.ts.
+
+export { timeOf } from "../base/times.ts";
 export type { QuorumDescription } from "./admin/quorum.ts";
 export { nodeCount } from "./cluster/metadata-cache.ts";
 export type { SkippedBatch } from "./consumer/batch-buffer.ts";
@@ -40,7 +42,6 @@ export {
 } from "./options/read-options.ts";
 export type { SchemaRegistryInput, SchemaRegistryOptions } from "./options/registry-options.ts";
 export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
-export { timeOf } from "./options/times.ts";
 export { murmur2 } from "./producer/accumulator.ts";
 export {
   type ProducerOptions,

@@ -14,6 +14,7 @@ const root = join(here, "..");
 const sources = [
   "console/{pages,commands}/**/*.*",
   "base/*.ts",
+  "base/formats/*.ts",
   "scripts/build-console.ts",
   "package-lock.json",
 ];

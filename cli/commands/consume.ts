@@ -3,9 +3,9 @@
 
 import { type Command, Option } from "commander";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { timeOf } from "../../base/times.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import type { Consumer, ConsumerRecord, From, RangePlace } from "../../client/index.ts";
-import { timeOf } from "../../client/options/times.ts";
 import { printed, printNext, progress } from "../output/print.ts";
 import type { RecordShape } from "../output/record-output.ts";
 import { UsageError } from "../usage-error.ts";

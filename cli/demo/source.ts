@@ -6,7 +6,7 @@
 
 import type { InputRecord } from "../../base/formats/lines.ts";
 import { defaultInput, openInput } from "../../base/formats/read-input.ts";
-import { timeOf } from "../../client/options/times.ts";
+import { timeOf } from "../../base/times.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface DemoRecord {

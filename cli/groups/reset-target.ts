@@ -1,7 +1,8 @@
 // core: parses the target of an offset reset.
+
+import { timeOf } from "../../base/times.ts";
 import { parseDuration } from "../../client/operations/reset/duration.ts";
 import type { ResetTarget } from "../../client/operations/reset/plan.ts";
-import { timeOf } from "../../client/options/times.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface TargetOptions {

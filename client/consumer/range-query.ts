@@ -9,9 +9,10 @@
 //   filter  records between the two with other timestamps are left out.
 //
 // When brokers set the timestamps (LogAppendTime), both ways read the same records.
+
+import { timeOf, timeShould } from "../../base/times.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import { timeOf, timeShould } from "../options/times.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 
 /** A time (a Date, Unix ms, or an ISO 8601 string, in UTC if it has no zone), or an offset. */

@@ -34,7 +34,8 @@ it("gives the browser only types from the server", () => {
   const loaded = loadedWith("console/pages/main.tsx");
   expect(loaded).toContain("console/pages/shell/menu.ts");
   // A clone rebuilds the pages only after a change in these places.
-  expect(loaded.filter((path) => !/^(console\/(pages|commands)\/|base\/[^/]+$)/.test(path))).toEqual([]);
+  const watched = /^(console\/(pages|commands)\/|base\/(formats\/)?[^/]+$)/;
+  expect(loaded.filter((path) => !watched.test(path))).toEqual([]);
 });
 
 it.each(["cli/main.ts", "cli/commands/start.ts", "cli/commands/dev.ts", "services/start.ts"])(

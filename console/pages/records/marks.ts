@@ -1,8 +1,8 @@
 // core: where the conditions of a search match in a text that is shown, and which parts of a long text to
 // show so that those matches are among them.
 import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
+import type { Condition } from "../../../base/formats/conditions.ts";
 import { JsonText, type Span, type Step, stepsOf, stringOf } from "../../../base/json-text.ts";
-import type { Condition } from "../../server/records/filter.ts";
 
 export const marksMax = 100;
 

@@ -36,7 +36,7 @@ function columnsOf({ selection: { conditions }, rows }: Listed, fields: Column<R
   };
   return [
     { title: "Partition", width: 76, isNumber: true, cell: (row) => row.partition },
-    { title: "Offset", width: 92, isNumber: true, cell: (row) => row.offset },
+    { title: "Offset", width: 104, isNumber: true, cell: (row) => row.offset },
     ...(rows.some((row) => row.transaction) ? [transaction] : []),
     {
       title: "Time",
@@ -110,6 +110,7 @@ async function remarksOn(file: Blob): Promise<string> {
 
 function DownloadButton({ selection, topicId, rows, isDecoded }: Listed & { isDecoded: boolean }): ReactNode {
   const { topic, keyDecoder, valueDecoder } = selection;
+  const purpose = isDecoded ? "with decoded keys and values" : "for ottla produce --records";
   const [isBusy, setIsBusy] = useState(false);
   const download = async (): Promise<void> => {
     setIsBusy(true);
@@ -129,7 +130,7 @@ function DownloadButton({ selection, topicId, rows, isDecoded }: Listed & { isDe
     <Button
       isSmall
       icon="download"
-      title={`The listed records, whole, as JSON lines ${isDecoded ? "with decoded keys and values" : "for ottla produce --records"}`}
+      title={`The listed records, whole, as JSON lines ${purpose}`}
       disabled={rows.length === 0}
       aria-busy={isBusy}
       onClick={() => void (isBusy || download())}

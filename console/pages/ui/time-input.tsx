@@ -1,7 +1,7 @@
 // adapter: the field for a point in time. It reads text as the command line does, so a time that is copied
 // from any page means the same instant, and it says how it has read any other text.
 import { type ReactNode, useId, useRef } from "react";
-import { timeOf } from "../../../client/options/times.ts";
+import { timeOf } from "../../../base/times.ts";
 import { moment } from "./amounts.ts";
 import { Button, Input } from "./controls.tsx";
 
