@@ -95,6 +95,7 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
       access: worker.access,
       mayEdit: flags.editConnectors ?? data !== undefined,
     },
+    standaloneUrl: data === undefined ? null : "http://127.0.0.1:8083",
     dev: data === undefined ? null : reportingKills(devControls(data), data),
     runCommand: data === undefined ? null : commandRunner(connectionArguments(cluster)),
     commandLine: {

@@ -24,6 +24,8 @@ export interface ConsoleOptions {
   readonly httpAccess: HttpAccess;
   /** Null lets the console look for a worker. */
   readonly connect: ConnectTarget | null;
+  /** Where to look for a standalone worker, which publishes no address. Null unless `dev` is set. */
+  readonly standaloneUrl: string | null;
   /** Null unless the console watches a cluster of `ottla dev`. */
   readonly dev: DevControls | null;
   /** Null unless `dev` is set. */

@@ -33,6 +33,7 @@ export async function testConsole(
     http: [],
     httpAccess: openAccess,
     connect: null,
+    standaloneUrl: null,
     dev: null,
     runCommand: null,
     commandLine: { program: ["ottla"], cluster, data: [], connect: [] },

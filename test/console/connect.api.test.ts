@@ -45,6 +45,13 @@ describe("with an Ottla worker", { timeout: 60_000 }, () => {
     await using worker = await TestWorker.start(cluster, { vault }, { "rest.mask.secrets": masks });
     await using shown = await consoleFor(worker.worker.localUrl);
     const { connect } = shown.api;
+    // A standalone worker is found at the one address that the console is told to try.
+    for (const standaloneUrl of masks ? [] : [worker.worker.localUrl, null]) {
+      await using other = await testConsole({ connection: { bootstrap: cluster.bootstrap }, standaloneUrl });
+      await expect
+        .poll(async () => (await (await other.api.connect.workers.$get()).json()).data)
+        .toMatchObject({ url: standaloneUrl, hasTracesOnly: standaloneUrl === null });
+    }
     const name = `a/../b?c#%2F ${masks}`;
     const save = async (isNew: boolean, changes: Record<string, string | null>): Promise<Verdict> =>
       await (await connect.save.$post(draftOf(name, isNew, changes))).json();

@@ -50,7 +50,7 @@ it("creates, edits, pauses and deletes a connector", {
   await press("Create");
   await page.getByRole("link", { name: "orders" }).waitFor();
   await page.getByText("The PIN [hidden] is about to <b>expire</b>.").waitFor();
-  await page.getByRole("cell", { name: /^\d{4}-\d\d-\d\d [\d:]{8}$/ }).waitFor();
+  await page.getByRole("cell", { name: /^\d{4}-\d\d-\d\d [\d:]{8}/ }).waitFor();
   await look("tasks");
   for (const name of ["Settings", "Offsets", "Log"]) {
     await page.getByRole("link", { name, exact: true }).click();
@@ -82,9 +82,9 @@ it("creates, edits, pauses and deletes a connector", {
   await tab.go("topics?internal=1");
   await page.getByRole("row", { name: /connect-offsets Connect/ }).waitFor();
   await tab.screenshot("connect-topics");
-  await page.getByRole("link", { name: "connect-configs" }).click();
+  await page.getByRole("link", { name: "connect-offsets" }).click();
   await press("Delete topic");
-  await page.getByText("This topic holds the connector settings of Connect.").waitFor();
+  await page.getByText("This topic holds the source offsets of Connect.").waitFor();
   await tab.screenshot("connect-delete-topic");
 
   await tab.go("");

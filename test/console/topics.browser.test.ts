@@ -80,6 +80,28 @@ test("a topic is created, configured, cut and deleted", skipWhen(missingChromium
   await see("No topics yet");
   await tab.go("topic?name=orders");
   await see("Not found.");
+
+  // The largest of many rows is far outside the window.
+  const many = Array.from({ length: 80 }, (_, at) => `t${100 + at}`);
+  await cluster.admin().createTopics(many.map((name) => ({ name, partitions: 1 })));
+  await cluster.producer().send({ topic: "t179", value: "v" });
+  for (const name of many)
+    await cluster.admin().alterGroupOffsets(name, [{ topic: name, partition: 0, offset: 0 }]);
+  const firstName = () => page.locator("tbody td").first().textContent();
+  for (const [view, title] of [
+    ["groups", "Lag"],
+    ["topics", "Size"],
+  ] as const) {
+    await tab.go(view);
+    await press(title);
+    await expect.poll(firstName, patiently).toBe("t179");
+  }
+  for (const width of [390, 768, 1_024, 1_280]) {
+    await page.setViewportSize({ width, height: 800 });
+    await expect
+      .poll(async () => (await page.locator("th").first().boundingBox())!.width)
+      .toBeGreaterThan(160);
+  }
 });
 
 test(

@@ -46,7 +46,11 @@ function stateOf({ found }: WorkerRow): ReactNode {
 const columns: readonly Column<WorkerRow>[] = [
   { title: "Worker", cell: ({ id }) => <Text>{id}</Text> },
   { title: "REST API", width: 130, cell: stateOf },
-  { title: "Group", isMinor: true, cell: ({ found }) => (found ? <GroupLink name={found.group} /> : "–") },
+  {
+    title: "Group",
+    isMinor: true,
+    cell: ({ found }) => (found?.group ? <GroupLink name={found.group} /> : "–"),
+  },
   { title: "Connectors", width: 100, isNumber: true, cell: (row) => count(row.connectors) },
   { title: "Tasks", width: 80, isNumber: true, cell: (row) => count(row.tasks) },
 ];
@@ -88,8 +92,9 @@ export function NoWorker({ search }: { search: WorkerSearch }): ReactNode {
     return (
       <Card>
         <Empty icon="connect" title="No Connect worker was found">
-          Start one with <code>ottla connect run</code>, and it appears here. You can also name an Ottla or
-          Kafka Connect worker with the console's flag <code>--connect URL</code>.
+          A worker of <code>ottla connect run --group NAME</code> appears here by itself, and on a dev cluster
+          so does a standalone one on port 8083. Name any other Ottla or Kafka Connect worker with the
+          console's flag <code>--connect URL</code>.
           {search.problem && <Text>{` ${search.problem.message}`}</Text>}
         </Empty>
       </Card>
@@ -98,7 +103,7 @@ export function NoWorker({ search }: { search: WorkerSearch }): ReactNode {
   return (
     <>
       <Notice tone={first.problem ? "warning" : "info"} title="The console cannot use these workers yet.">
-        <Text>{first.problem?.message ?? reason}</Text> To manage their connectors, start the console with{" "}
+        <Text>{first.problem?.message ?? reason}</Text> To manage connectors, start the console with{" "}
         <code>--connect {first.url}</code>
         {first.problem?.kind === "denied" && " and the worker's login"}.
       </Notice>

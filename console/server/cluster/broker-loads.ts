@@ -43,13 +43,14 @@ export class BrokerLoads {
     this.#listeners = context.shared(HttpListeners);
   }
 
-  /** `isIdle`: no page is waiting, so a guessed port that has never answered is rarely tried again. */
+  /** `isIdle`: no page is waiting, so slow listeners are awaited, and silent guessed ports rarely tried. */
   async read({ isIdle = false } = {}): Promise<Loads> {
     const addresses = await this.#listeners.addresses();
     const sources = sourcesFor(this.#sources, addresses, (address) => this.#sourceAt(address));
     const nowMs = performance.now();
     const isDue = (source: object): boolean => nowMs - (this.#triedMs.get(source) ?? -guessMs) >= guessMs;
     const asked = isIdle && this.#areGuessed ? sources.filter(isDue) : sources;
+    if (isIdle) await Promise.allSettled(asked.map((source) => source.readFresh()));
     const glances = await Promise.all(asked.map(glance));
     for (const [at, { data, problem }] of glances.entries())
       if (data === undefined && problem !== null) this.#triedMs.set(asked[at]!, nowMs);

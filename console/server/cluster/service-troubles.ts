@@ -54,7 +54,7 @@ export function connectorFindings(rows: readonly ConnectorRow[]): Findings {
 
 /** `isGiven`: the console calls the worker of `--connect`, whose address may be that of a load balancer. */
 export function workerFindings(
-  { url, workers, deserted, problem }: WorkerSearch,
+  { url, workers, deserted, hasTracesOnly, problem }: WorkerSearch,
   isGiven: boolean,
 ): Findings {
   const link = { page: "connect", tab: "workers", label: "Show the workers" };
@@ -79,6 +79,10 @@ export function workerFindings(
     const flag = `--connect ${workers.find((one) => one.group === group)!.url}`;
     return `The connectors of ${group}: to check them, start the console with ${flag}`;
   });
+  if (hasTracesOnly)
+    unchecked.push(
+      "Connect has a topic here, but no worker was found. Name a standalone one with --connect.",
+    );
   if (problem !== null) unchecked.push(`Connect workers: ${problem.message}`);
   return { troubles: some([...silent, ...gone], "worker", "connect"), unchecked };
 }

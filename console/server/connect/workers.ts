@@ -10,12 +10,14 @@ import { GroupState } from "../groups/group-state.ts";
 import type { ConnectTarget } from "../options.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Source, Sources } from "../source.ts";
+import { TopicOwners } from "../topics/owners.ts";
 import { Connectors } from "./connectors.ts";
 import { mayCall, publishedUrl } from "./published.ts";
 import { fieldsOf, Worker } from "./worker.ts";
 
 export interface FoundWorker {
-  readonly group: string;
+  /** Null for a standalone worker. */
+  readonly group: string | null;
   readonly url: string;
   /** False if the console may not call it. */
   readonly isCalled: boolean;
@@ -29,13 +31,15 @@ export interface WorkerSearch {
   readonly workers: readonly FoundWorker[];
   /** The groups of Connect that have no members. */
   readonly deserted: readonly string[];
+  /** A topic of Connect exists, but no worker is known. A standalone one may be running. */
+  readonly hasTracesOnly: boolean;
   /** Why workers may be missing. */
   readonly problem: Problem | null;
 }
 
 const groupsMax = 20;
 const workersMax = 50;
-const probeMs = 2_000;
+const probeMs = 5_000;
 
 export class Workers {
   readonly search = new Source(() => this.#search(), 2_000);
@@ -96,9 +100,19 @@ export class Workers {
         return { group, url, isCalled, problem: isCalled ? await this.#probe(url, cluster.clusterId) : null };
       }),
     );
+    const hasTraces = connect === null && groups.length === 0 && (await this.#hasTopic());
+    const url = this.#context.options.standaloneUrl;
+    if (hasTraces && url !== null && (await this.#probe(url, cluster.clusterId)) === null)
+      workers.push({ group: null, url, isCalled: true, problem: null });
     if (connect === null) this.#chooseAmong(workers);
+    const hasTracesOnly = hasTraces && workers.length === 0;
     const deserted = groups.filter(({ state }) => state === "Empty").map(({ groupId }) => groupId);
-    return { url: this.target?.url ?? null, workers, deserted, problem };
+    return { url: this.target?.url ?? null, workers, deserted, hasTracesOnly, problem };
+  }
+
+  async #hasTopic(): Promise<boolean> {
+    const { data } = await this.#context.shared(TopicOwners).source.readFresh();
+    return data.values().some(({ kind }) => kind === "connect");
   }
 
   /** It stays with one group while that has members, since another may have connectors of the same names. */

@@ -33,30 +33,27 @@ function ownerOfRecord(key: string, value: string): TopicOwner | null {
   return key === barrierKeys.offsets ? connectOwners.offsets : null;
 }
 
-export function ownerByRecords(records: FirstRecords): TopicOwner | null {
-  return records.map(([key, value]) => ownerOfRecord(key, value)).find((owner) => owner !== null) ?? null;
+export function ownerByRecords(name: string, records: FirstRecords): TopicOwner | null {
+  const found = records.map(([key, value]) => ownerOfRecord(key, value)).find((owner) => owner !== null);
+  if (found !== undefined || records.length === 0) return found ?? null;
+  // A connector's name and a source partition. Other programs can have such keys, so the name must agree.
+  const areOffsets = records.every(([key]) => /^\[".*",(\{.*\}|null)\]$/.test(key));
+  return areOffsets && /offset/i.test(name) ? connectOwners.offsets : null;
 }
 
 /**
- * For a topic whose records prove nothing, because it has none or they look like anybody's JSON. It has to be
- * named like the sibling of a topic that is known to hold connector settings.
+ * For an empty topic, which has no evidence. It must have a default name, or be named like the sibling of a
+ * topic that is known to hold connector settings.
  */
-export function ownerBySibling(
-  name: string,
-  hasOnlyOffsets: boolean,
-  known: ReadonlyMap<string, TopicOwner>,
-): TopicOwner | null {
+export function ownerOfEmpty(name: string, known: ReadonlyMap<string, TopicOwner>): TopicOwner | null {
+  if (name === "connect-offsets") return connectOwners.offsets;
   const [, start, word, end] = /^(.*)(offset|status)(?:e?s)?(.*)$/.exec(name) ?? [];
   const isSibling = ["config", "configs"].some(
     (one) => known.get(start + one + end) === connectOwners.configs,
   );
-  if (word === undefined || !isSibling || !hasOnlyOffsets) return null;
+  if (word === undefined || !isSibling) return null;
   return word === "offset" ? connectOwners.offsets : connectOwners.statuses;
 }
-
-/** True for no records, too. */
-export const hasOnlyOffsets = (records: FirstRecords): boolean =>
-  records.every(([key]) => /^\[".*",(\{.*\}|null)\]$/.test(key));
 
 export function streamsOwner(application: string, topic: string): TopicOwner {
   const holds = topic.endsWith("-repartition") ? "repartitioned records" : "state";

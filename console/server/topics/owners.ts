@@ -8,13 +8,13 @@ import { ClusterState } from "../cluster/cluster-state.ts";
 import { glance } from "../cluster/glance.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { GroupState } from "../groups/group-state.ts";
+import { problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
 import {
   type FirstRecords,
-  hasOnlyOffsets,
   isWorthReading,
   ownerByRecords,
-  ownerBySibling,
+  ownerOfEmpty,
   registryOwner,
   streamsOwner,
   type TopicOwner,
@@ -33,7 +33,6 @@ interface Evidence {
   readonly isFinal: boolean;
   readonly isEmpty: boolean;
   readonly owner: TopicOwner | null;
-  readonly hasOnlyOffsets: boolean;
   /** The ids of the topics that a manifest names. */
   readonly listed: ReadonlySet<string>;
 }
@@ -41,8 +40,8 @@ interface Evidence {
 const recordsMax = 20;
 const manifestRecordsMax = 10_000;
 const readsMax = 16;
-const readMs = 3_000;
-/** How long a topic that could not be read is left alone. */
+const readMs = 8_000;
+/** How long a topic that the login may not read is left alone. */
 const retryMs = 60_000;
 const keyOf = ({ name, topicId }: TopicDescription): string => `${name} ${topicId}`;
 
@@ -103,7 +102,7 @@ export class TopicOwners {
       const owner =
         owners.get(name) ??
         (java === undefined ? null : streamsOwner(java, name)) ??
-        (evidence === undefined ? null : ownerBySibling(name, evidence.hasOnlyOffsets, owners));
+        (evidence?.isEmpty ? ownerOfEmpty(name, owners) : null);
       if (owner !== null) found.set(keyOf(topic), owner);
     }
     return found;
@@ -165,19 +164,17 @@ export class TopicOwners {
     try {
       const records =
         end === 0 ? [] : await this.#read(topic.name, isManifest ? manifestRecordsMax : recordsMax);
-      const owner = ownerByRecords(records);
+      const owner = ownerByRecords(topic.name, records);
       const entries = isManifest ? [...decodeManifest(new Map(records)).topics] : [];
       this.#evidence.set(keyOf(topic), {
         end,
         isFinal: !isManifest && (owner !== null || records.length === recordsMax),
         isEmpty: records.length === 0,
         owner,
-        hasOnlyOffsets: hasOnlyOffsets(records),
         listed: new Set(entries.flatMap(([name, one]) => (one.isLeftover ? [] : `${name} ${one.topicId}`))),
       });
-    } catch {
-      // The login may not read it, or a leader is down.
-      this.#failedMs.set(keyOf(topic), performance.now());
+    } catch (error) {
+      if (problemOf(error).kind === "denied") this.#failedMs.set(keyOf(topic), performance.now());
     }
   }
 
