@@ -12,15 +12,16 @@ test("records from its start, and reports a registry that is down or refuses", {
   await cluster.admin().alterGroupOffsets("billing", [{ topic: "orders", partition: 0, offset: 0 }]);
   let status = 503;
   await using registry = await recorder((_, response) => response.writeHead(status).end());
-  let samples = 0;
+  const sampledMs: number[] = [];
   await using listener = await recorder((_, response) => {
-    samples++;
+    sampledMs.push(Date.now());
     response.writeHead(404).end();
   });
   const connection = { ...cluster.connection, schemaRegistry: `http://${registry.address}` };
   await using shown = await testConsole({ connection, http: [listener.address] });
   const { api } = shown;
-  await expect.poll(() => samples).toBeGreaterThan(1);
+  // The second round of samples has begun.
+  await expect.poll(() => sampledMs.at(-1)! - sampledMs[0]!).toBeGreaterThan(4_000);
   const askedMs = Date.now();
   const { points } = (await (await api.cluster.traffic.$get()).json()).data;
   const { history } = (await (await api.read.groups.one.$post({ json: { group: "billing" } })).json()).data;
