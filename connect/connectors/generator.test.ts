@@ -1,5 +1,6 @@
 // test: the generator.
 import { expect, test } from "vitest";
+import { toPayload } from "../data/json-payload.ts";
 import { tryOut } from "../try-out.ts";
 import { generator } from "./generator.ts";
 
@@ -26,6 +27,16 @@ test("the key is schema.keyfield, or else the record's own symbol", async () => 
   for (const { key, value } of await generated({ quickstart: "stock_trades" }))
     expect(value).toMatchObject({ symbol: key });
 });
+
+test.each(["orders", "users", "clickstream", "ratings", "stock_trades", "pageviews"])(
+  "with schema.generation.enabled, %s have a schema that they fit",
+  async (quickstart) => {
+    for (const { value, valueSchema } of await generated({ quickstart, "schema.generation.enabled": true })) {
+      expect(valueSchema).toMatchObject({ type: "struct", name: quickstart });
+      expect(toPayload(valueSchema!, value, { decimals: "NUMERIC", replacesNull: false })).toEqual(value);
+    }
+  },
+);
 
 test("an Avro schema is refused", async () => {
   await expect(generated({ "schema.string": "{}" })).rejects.toThrow("schema.string cannot be honoured");

@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Problems, type Source, source } from "../connector.ts";
-import { getField } from "../data/schema.ts";
-import { duration, ignored, integer, type Option, oneOf, text, unsupported } from "../options.ts";
+import { getField, type Schema } from "../data/schema.ts";
+import { duration, flag, ignored, integer, type Option, oneOf, text, unsupported } from "../options.ts";
 
 const kinds = ["orders", "users", "clickstream", "ratings", "stock_trades", "pageviews"] as const;
 type Kind = (typeof kinds)[number];
@@ -87,6 +87,15 @@ function sampleOf(kind: Kind, id: number, seed: number): Readonly<Record<string,
   }
 }
 
+/** Every record of a kind has the fields of its first. Only an order's price has decimals. */
+function schemaOf(kind: Kind): Schema {
+  const fields = Object.entries(sampleOf(kind, 0, 0)).map(([field, value]) => {
+    const number = kind === "orders" && field === "price" ? "float64" : "int64";
+    return { field, schema: { type: typeof value === "string" ? "string" : number } as const };
+  });
+  return { type: "struct", name: kind, fields };
+}
+
 export const generator: Source = source({
   name: "generator",
   help: "Generates sample records for demos and tests.",
@@ -97,6 +106,10 @@ export const generator: Source = source({
     "max.interval": duration("The longest random pause between two records, in milliseconds.", 500),
     iterations: integer("The number of records to generate. -1 means no limit.", -1, { min: -1 }),
     "schema.keyfield": text("The field to use as the key. By default the order, user or symbol.", ""),
+    "schema.generation.enabled": flag(
+      "Whether records get a schema, as a registry's converters need.",
+      false,
+    ),
     "random.seed": seed("Selects a different sequence of records. The same seed gives the same records."),
     "schema.filename": unsupported(onlyQuickstarts, ""),
     "schema.string": unsupported(onlyQuickstarts, ""),
@@ -115,12 +128,16 @@ export const generator: Source = source({
     const end = options.iterations < 0 ? Number.POSITIVE_INFINITY : options.iterations;
     const keyField = options["schema.keyfield"];
     const pauseMs = options["max.interval"];
+    const schemas = options["schema.generation.enabled"]
+      ? { keySchema: { type: "string" } as const, valueSchema: schemaOf(options.quickstart) }
+      : {};
     for (let next = offset.next; next < end && !signal.aborted; next++) {
       const value = sampleOf(options.quickstart, next, options["random.seed"] ?? 0);
       yield {
         ...(topic === null ? {} : { topic }),
         key: String(getField(value, keyField) ?? value[keyFields[options.quickstart] ?? "userid"]),
         value,
+        ...schemas,
         offset: { next: next + 1 },
       };
       if (pauseMs > 0) await sleep(Math.random() * pauseMs, null, { signal }).catch(() => {});

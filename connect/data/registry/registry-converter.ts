@@ -200,8 +200,8 @@ class RegistryConverter implements Converter {
     const plain = part === "key" ? "StringConverter" : "JsonConverter with schemas.enable=false";
     return new ConfigError(
       `the ${part}s for ${topic} have no schema, which ${classNames[type]} needs. Give them one ` +
-        `(${part}Schema in your own source, ${part}.schema in the folder source), ` +
-        `or set ${this.#option} to ${plain}`,
+        `(${part}Schema in your own source, ${part}.schema in the folder source, ` +
+        `schema.generation.enabled in the generator), or set ${this.#option} to ${plain}`,
       this.#option,
     );
   }
