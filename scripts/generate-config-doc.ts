@@ -24,7 +24,15 @@ const head = `# Configuration
 This page lists every broker and topic setting. Settings have Kafka's names, and Ottla's own begin with
 \`ottla.\`. Connect workers have [their own settings](../guide/connect/settings.md).
 
-    npx ottla start --config server.properties --set node.id=1
+<!--
+\`\`\`sh
+touch server.properties
+\`\`\`
+-->
+
+\`\`\`sh
+npx ottla start --config server.properties --set node.id=1
+\`\`\`
 
 A node takes each setting from the first of these sources that has it:
 
@@ -42,7 +50,9 @@ loopback address. Values can contain
 
 const dynamicIntroduction = `## Changing settings at run time
 
-    npx ottla config set --all-brokers log.retention.ms=86400000
+\`\`\`sh
+npx ottla config set --all-brokers log.retention.ms=86400000
+\`\`\`
 
 A value set for one broker overrides a value set for all brokers, which overrides the sources above. The
 column "Dynamic" below shows which settings can be changed this way: \`yes\` for one broker or all,
@@ -51,7 +61,15 @@ column "Dynamic" below shows which settings can be changed this way: \`yes\` for
 
 const topicsIntroduction = `## Topic settings
 
-    npx ottla config set --topic orders retention.ms=86400000
+<!--
+\`\`\`sh
+npx ottla topic create orders
+\`\`\`
+-->
+
+\`\`\`sh
+npx ottla config set --topic orders retention.ms=86400000
+\`\`\`
 
 A topic that does not override a setting follows the broker. Where several broker settings are listed, the
 first one that is set applies.

@@ -20,7 +20,7 @@ const title = "## Three nodes with Docker";
 function stepsOf(text: string): Step[] {
   const from = text.indexOf(title);
   const section = text.slice(from, text.indexOf("\n## ", from + title.length));
-  const blocks = [...section.matchAll(/^```(sh|text)\n(.*?)^```$/gms)];
+  const blocks = [...section.matchAll(/^```(sh|text) fragment=\S+\n(.*?)^```$/gms)];
   return blocks.flatMap(([, kind, commands], at) => {
     const next = blocks[at + 1];
     const output = next?.[1] === "text" ? next[2]!.trim() : null;

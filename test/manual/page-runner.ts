@@ -6,7 +6,8 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { ExpectStatic } from "vitest";
-import { type Block, commandsOf } from "./pages.ts";
+import { portsOf } from "../../cli/launch/ports.ts";
+import { type Block, commandsOf, contextOf, isRun } from "./pages.ts";
 
 /** What the page's addresses and variables stand for in this run. */
 export interface Surroundings {
@@ -19,16 +20,28 @@ export interface Surroundings {
 }
 
 const keepsRunning = /ottla connect run|^node server|--follow|ottla consume (?!.*--(max|to-))/;
-const patience = { timeout: 90_000, interval: 200 };
+/** Commands that run until Ctrl-C, each with what it prints once it works. */
+const untilCtrlC: readonly (readonly [command: RegExp, works: RegExp])[] = [
+  [/ottla console\b/, /^console https?:/m],
+  [/ottla schemas serve\b/, /is ready at/],
+  [/ottla watch\b(?!.*--once)/, /broker/],
+  [/ottla streams top\b/, /0_0/],
+  [/ottla demo traffic(?!.*--remove)/, /the flights are from/],
+  [/^curl -sN/, /event: /],
+];
+const patience = { timeout: Number(process.env.PAT ?? 90_000), interval: 200 };
 
-/** Stands in for npx, and moves a worker's default port to a free one. */
 const npx = `#!/bin/sh
-[ "$1" = node ] && exec "$@"
-[ "$1" = ottla ] || exit 127
-shift
+case "$1" in node | ottla) exec "$@" ;; esac
+exit 127
+`;
+
+/** Stands in for the command, and moves the default ports of servers to free ones. */
+const ottla = `#!/bin/sh
 case "$*" in
   *--listen*) ;;
   "connect run"*) set -- "$@" --listen "\${OTTLA_CONNECT_URL#http://}" ;;
+  console* | "schemas serve"*) set -- "$@" --listen "127.0.0.1:$SPARE_PORT" ;;
 esac
 exec node node_modules/ottla/bin/ottla.mjs "$@"
 `;
@@ -50,13 +63,19 @@ export class PageRunner implements AsyncDisposable {
   /** The test's own, because pages run concurrently. */
   readonly #expect: ExpectStatic;
   readonly #commands: Command[] = [];
+  /** The commands of the latest `sh` block. */
+  #latest: Command[] = [];
+  /** The `export` lines so far. */
+  #exports = "";
 
   constructor(folder: string, surroundings: Surroundings, expect: ExpectStatic) {
     this.#expect = expect;
     this.#folder = folder;
     this.#surroundings = surroundings;
-    this.#save("node_modules/.bin/npx", npx);
-    chmodSync(join(folder, "node_modules/.bin/npx"), 0o755);
+    for (const [name, script] of Object.entries({ npx, ottla })) {
+      this.#save(`node_modules/.bin/${name}`, script);
+      chmodSync(join(folder, "node_modules/.bin", name), 0o755);
+    }
   }
 
   /** Everything that the commands have printed, for a test that has failed. */
@@ -65,13 +84,12 @@ export class PageRunner implements AsyncDisposable {
   }
 
   async follow(blocks: readonly Block[]): Promise<void> {
-    for (const block of blocks) await this.#run(block);
+    for (const block of blocks.filter(isRun)) await this.#run(block, contextOf(block, blocks));
     this.#expectNoCrash();
   }
 
-  async #run({ language, title, mode, line, text: original }: Block): Promise<void> {
-    if (mode === "fragment" || mode === "context") return;
-    const text = this.#localize(original);
+  async #run({ language, title, mode, line, text: original }: Block, context: string): Promise<void> {
+    const text = this.#localize(title === null ? context + original : original);
     const isBackground = mode === "background";
     if (title !== null) this.#save(title, text);
     else if (language === "sql" && this.#surroundings.sql) await this.#surroundings.sql(text);
@@ -80,15 +98,18 @@ export class PageRunner implements AsyncDisposable {
       await this.#runProgram(`line-${line}.m${language}`, text, isBackground);
     } else if (language === "sh") {
       const commands = commandsOf(text);
+      const first = this.#commands.length;
       for (const [index, command] of commands.entries()) {
         await this.#execute(command, isBackground && index === commands.length - 1);
       }
+      this.#latest = this.#commands.slice(first);
     } else throw new Error(`line ${line}: a ${language} block cannot be run; add title="FILE" or "fragment"`);
   }
 
   /** Unlike a command, a program gets no second attempt. */
   async #runProgram(file: string, text: string, isBackground: boolean): Promise<void> {
     this.#save(file, text);
+    this.#latest = [];
     const command = this.#start(`node ${file}`, isBackground ? "background" : "program");
     if (isBackground) return;
     const hint = `${file} must end by itself, or be marked as "background"`;
@@ -102,12 +123,17 @@ export class PageRunner implements AsyncDisposable {
     }
   }
 
-  /** Replaces the page's ports and temporary folder with this test's own. */
+  /** Replaces the page's machines, ports and folders with this test's own. */
   #localize(text: string): string {
     const { ports } = this.#surroundings;
     return text
       .replace(/\b\d{4}\b/g, (port) => String(ports.get(Number(port)) ?? port))
-      .replaceAll(" /tmp/", ` ${this.#folder}/`);
+      .replace(/\b(?:[a-z]+-\d|[\w-]+\.example\.(?:com|org)|0\.0\.0\.0)(?=:\d{4})/g, "127.0.0.1")
+      .replace(
+        /--host broker-(\d) --port (\d+)/,
+        (_, id, port) => `--port ${portsOf(Number(port), Number(id)).kafka}`,
+      )
+      .replace(/(?<=[ =])\/(?:tmp|var\/lib)\//g, `${this.#folder}/`);
   }
 
   #save(name: string, text: string): void {
@@ -121,7 +147,7 @@ export class PageRunner implements AsyncDisposable {
     const path = [join(this.#folder, "node_modules/.bin"), dirname(process.execPath), process.env.PATH];
     const env = { ...Object.fromEntries(inherited), ...this.#surroundings.env, PATH: path.join(":") };
     // In a process group of its own, so that all of a pipeline can be ended.
-    const child = spawn("bash", ["-o", "pipefail", "-c", line], {
+    const child = spawn("bash", ["-o", "pipefail", "-c", this.#exports + line], {
       cwd: this.#folder,
       env,
       detached: true,
@@ -145,7 +171,7 @@ export class PageRunner implements AsyncDisposable {
   async #startBrokers(line: string): Promise<void> {
     const { ports, hasBrokers } = this.#surroundings;
     if (hasBrokers) return;
-    const dev = this.#start(`${line} --port ${ports.get(9092)}`, "background");
+    const dev = this.#start(`${line.replace(/ +#.*/, "")} --port ${ports.get(9092)}`, "background");
     // Waiting for the port would not do: if another cluster took it first, the page would run against that.
     await this.#expect
       .poll(() => dev.isClosed || dev.stdout.includes("ready bootstrap="), patience)
@@ -153,7 +179,33 @@ export class PageRunner implements AsyncDisposable {
     this.#expect(dev.child.exitCode, dev.output).toBeNull();
   }
 
+  /** Starts a command that does not end by itself, and waits until it has printed `works`. */
+  async #startServer(line: string, works: RegExp): Promise<Command> {
+    const command = this.#start(line);
+    const state = (): string =>
+      command.isClosed || works.test(command.output) ? "" : `${line} is not ready`;
+    await this.#expect.poll(state, patience).toBe("");
+    this.#expect(command.isClosed, `${line}: ${command.output}`).toBe(false);
+    return command;
+  }
+
   async #execute(line: string, isBackground: boolean): Promise<void> {
+    if (line.startsWith("# Stop the broker")) {
+      return await this.#end(this.#commands.findLast((one) => one.line.includes("broker join"))!, "SIGTERM");
+    }
+    if (line.startsWith("#")) return;
+    if (line.startsWith("export ")) {
+      this.#exports += `${line}\n`;
+      return;
+    }
+    if (line.endsWith(" &")) return void this.#start(line.slice(0, -2), "background");
+    if (line.includes("ottla broker join")) return void (await this.#startServer(line, /node started/));
+    if (line.startsWith("npx ottla start")) {
+      const listener = `PLAINTEXT://127.0.0.1:${this.#surroundings.ports.get(9092)}`;
+      return void (await this.#startServer(`${line} --set listeners=${listener}`, /node started/));
+    }
+    const works = untilCtrlC.find(([command]) => command.test(line))?.[1];
+    if (works !== undefined) return await this.#end(await this.#startServer(line, works), "SIGINT");
     if (/^npx ottla dev\b/.test(line)) return await this.#startBrokers(line);
     if (isBackground) return void this.#start(line, "background");
     if (!keepsRunning.test(line)) {
@@ -161,7 +213,8 @@ export class PageRunner implements AsyncDisposable {
       const succeeds = async (): Promise<string | null> => {
         const command = this.#start(line);
         await command.closed;
-        return command.child.exitCode === 0 ? null : `${line}: ${command.output}`;
+        const expected = Number(/# exits with (\d)$/.exec(line)?.[1] ?? (line.endsWith("# denied") ? 1 : 0));
+        return command.child.exitCode === expected ? null : `${line}: ${command.output}`;
       };
       return await this.#expect.poll(succeeds, patience).toBeNull();
     }
@@ -195,6 +248,7 @@ export class PageRunner implements AsyncDisposable {
       const whole = new RegExp(`^\\s*${pattern.source}\\s*$`);
       return this.#expect(command.stdout, command.line).toMatch(whole);
     }
+    if (this.#latest.some((one) => pattern.test(one.output))) return;
     const output = async (): Promise<string> => {
       if (command.kind === "command" && command.isClosed && !pattern.test(command.output)) {
         command = this.#start(command.line);

@@ -186,6 +186,13 @@ export const parts: readonly Part[] = [
     covers: ["README.md", "docs/guide/", "client/", "streams/", "testing/", "test/manual/"],
   },
   {
+    name: "operator-manual",
+    about: "the commands in the operator's manual and the reference, from the packed package",
+    files: ["test/manual/operator-pages.test.ts"],
+    needs: ["package"],
+    covers: ["docs/operate/", "docs/reference/input-files.md", "cli/"],
+  },
+  {
     name: "type-matrix",
     about: "every column type, from each source through each converter into each sink",
     files: ["test/connect/type-matrix/*.test.ts"],

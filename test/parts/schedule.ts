@@ -50,7 +50,15 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "delivery",
-    parts: ["commands", "package", "deploy", "containers", "console-browser", "schemas-processes"],
+    parts: [
+      "commands",
+      "package",
+      "deploy",
+      "containers",
+      "console-browser",
+      "schemas-processes",
+      "operator-manual",
+    ],
   },
 ];
 
