@@ -29,7 +29,7 @@ const untilCtrlC: readonly (readonly [command: RegExp, works: RegExp])[] = [
   [/ottla demo traffic(?!.*--remove)/, /the flights are from/],
   [/^curl -sN/, /event: /],
 ];
-const patience = { timeout: Number(process.env.PAT ?? 90_000), interval: 200 };
+const patience = { timeout: 90_000, interval: 200 };
 
 const npx = `#!/bin/sh
 case "$1" in node | ottla) exec "$@" ;; esac
