@@ -9,7 +9,7 @@ import { Admin } from "../../client/index.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 
-async function secureBroker(path: string, settingsOf: DevClusterOptions["settingsOf"]) {
+async function secureBroker(path: string, settingsOf: Required<DevClusterOptions>["settingsOf"]) {
   const firstPort = await freeFirstPort("127.0.0.1", 1);
   const settings = { "offsets.topic.num.partitions": "1" };
   const cluster = await DevCluster.start({ path, brokers: 1, firstPort, settings, settingsOf, secure: true });
