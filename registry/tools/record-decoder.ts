@@ -1,4 +1,4 @@
-// shell: turns registered keys and values into JSON text, for tools that show topics of unknown types.
+// adapter: turns registered keys and values into JSON text, for tools that show topics of unknown types.
 //
 // Any bytes can begin like a registered record, as a 64-bit number does. So a failure is a result and never
 // an error, bytes of a number's size need evidence of their schema, and a topic whose ids keep being unknown
