@@ -1,11 +1,8 @@
 // adapter: `ottla schemas register | check`, and the schema files of `ottla produce`.
 import { RegistryError } from "../../client/errors.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
-import type { SchemaText } from "../../proto/schemas/types.ts";
 import { contextOf, qualified } from "../../registry/core/subject-names.ts";
-import { logicalChanges } from "../../registry/formats/avro/compatibility.ts";
-import { parseAvro } from "../../registry/formats/avro/parse.ts";
-import { SchemaError } from "../../registry/formats/schema-error.ts";
+import { logicalWarnings } from "../../registry/tools/schema-check.ts";
 import type { ConnectionFlags } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -89,7 +86,8 @@ async function withCandidate<T>(
       given.push({ reference, imports: found.imports });
     }
     const linked = await linkFiles(file, schema, { include, given });
-    if (schema.type === "AVRO") await warnOfLogicalChanges(client, subject, linked.schema);
+    for (const warning of await logicalWarnings(client, subject, linked.schema))
+      progress(`warning: ${visible(warning)}`);
     return await blamingFile(linked, work(client, { subject, linked, normalize }));
   });
 }
@@ -100,23 +98,5 @@ async function blamingFile<T>({ root, hint }: LinkedSchema, work: Promise<T>): P
   } catch (error) {
     if (!(error instanceof RegistryError) || error.errorCode !== invalidSchema) throw error;
     throw new UsageError(`${root.path}: ${error.reason}${hint}`);
-  }
-}
-
-/** A registry accepts another decimal scale or time unit, although most readers then get wrong values. */
-async function warnOfLogicalChanges(
-  client: RegistryClient,
-  subject: string,
-  schema: SchemaText,
-): Promise<void> {
-  try {
-    const latest = await client.version(subject);
-    if (latest.type !== "AVRO") return;
-    const before = parseAvro(await client.withImports(latest)).root;
-    for (const change of logicalChanges(before, parseAvro(schema).root))
-      progress(`warning: ${visible(change)}; readers other than Ottla's get wrong values from older records`);
-  } catch (error) {
-    // The subject is new, or the registry is about to say what is wrong.
-    if (!(error instanceof RegistryError || error instanceof SchemaError)) throw error;
   }
 }

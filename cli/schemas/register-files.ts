@@ -5,6 +5,7 @@ import type { NewSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import { contextOf, qualified } from "../../registry/core/subject-names.ts";
+import { reasonIn } from "../../registry/tools/schema-check.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import type { LinkedFile, LinkedSchema } from "./linked-files.ts";
@@ -94,7 +95,7 @@ export async function registerReferences(
 }
 
 export function incompatibility(file: string, messages: readonly string[]): Error {
-  const reasons = messages.map((text) => /description:'(.*)'\}$/s.exec(text)?.[1] ?? text);
+  const reasons = messages.map(reasonIn);
   return new ClusterFailure([`${file} is not compatible:`, ...reasons.map(visible)].join("\n  "));
 }
 

@@ -3,7 +3,7 @@
 // How the folder works: `routes` reads a request, `RegistryCore.decide` turns it into a response and records
 // for the topic `_schemas`, and only `replay` of those records changes the state. The state holds schemas as
 // text; a decision that needs them parsed yields a job for `SchemaParser`.
-import type { SchemaKey, SchemaReference } from "../../proto/schemas/types.ts";
+import type { SchemaReference } from "../../proto/schemas/types.ts";
 import { SharedMap } from "./shared-map.ts";
 import { contextOf, defaultContext, qualified } from "./subject-names.ts";
 
@@ -160,12 +160,6 @@ export function referrersOf(state: RegistryState, targets: readonly Version[]): 
     }
   }
   return found;
-}
-
-/** Soft-deleted versions count, since their ids still resolve. */
-export function isRegisteredUnder(state: RegistryState, subject: string, key: SchemaKey): boolean {
-  const versions = versionsOf(state, qualified(subject), true);
-  return versions.some(({ schema }) => (typeof key === "number" ? schema.id : schema.guid) === key);
 }
 
 /** Where the settings of a subject come from, the most general first. */

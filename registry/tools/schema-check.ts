@@ -3,6 +3,7 @@
 import { RegistryError } from "../../client/errors.ts";
 import type { NewSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import type { SchemaText } from "../../proto/schemas/types.ts";
 import { logicalChanges } from "../formats/avro/compatibility.ts";
 import { parseAvro } from "../formats/avro/parse.ts";
 import { SchemaError } from "../formats/schema-error.ts";
@@ -16,10 +17,11 @@ export function reasonIn(message: string): string {
 export async function logicalWarnings(
   client: RegistryClient,
   subject: string,
-  schema: NewSchema,
+  schema: NewSchema | SchemaText,
 ): Promise<string[]> {
   if (schema.type !== "AVRO") return [];
-  const rootOf = async (one: NewSchema) => parseAvro(await client.withImports(one)).root;
+  const rootOf = async (one: NewSchema | SchemaText) =>
+    parseAvro("imports" in one ? one : await client.withImports(one)).root;
   try {
     const latest = await client.version(subject);
     if (latest.type !== "AVRO") return [];

@@ -8,7 +8,7 @@ import { AvroOutput } from "./binary.ts";
 import { JsonEncoder } from "./json-values.ts";
 import { int32Of, parseDecimalType, parseTimeType } from "./logical.ts";
 import { AvroValueError, fieldPath, nameText, typeText, valueText } from "./messages.ts";
-import { printAvro, printDefinition } from "./print.ts";
+import { printDefinition } from "./print.ts";
 import {
   type AvroEnum,
   type AvroField,
@@ -70,65 +70,35 @@ export function parseAvro(
   return { root: new Parser(known, options.isStrict).document(schema.text), imported };
 }
 
-export interface AvroFile {
-  readonly name: string;
-  readonly text: string;
-}
-
-/**
- * Completes each file with the named types that it uses and that the other files define. The files may come
- * in any order and use each other. A complete file keeps its text. Throws SchemaError, which names the file.
- */
-export function completeAvroFiles(files: readonly AvroFile[]): AvroFile[] {
-  const inFile = <T>(name: string, work: () => T): T => {
-    try {
-      return work();
-    } catch (error) {
-      throw error instanceof SchemaError ? new SchemaError(`${nameText(name)}: ${error.message}`) : error;
-    }
-  };
-  const all: Declarations = new Map();
-  for (const { name, text } of files) inFile(name, () => declare(all, jsonOf(text), "", name));
-  return files.map(({ name, text }) =>
-    inFile(name, () => {
-      const parser = new Parser(new Map(), false, { name, all });
-      const root = parser.document(text);
-      return { name, text: parser.usesOtherFiles ? printAvro(root) : text };
-    }),
-  );
-}
-
 interface Place {
   readonly namespace: string;
   readonly path: string;
   readonly depth: number;
-  /** Absent in the text that is being parsed. */
-  readonly file?: string | undefined;
 }
 
 /** A definition that has not been parsed, with the namespace around it. */
-interface Declaration extends Pick<Place, "namespace" | "file"> {
+interface Declaration extends Pick<Place, "namespace"> {
   readonly json: JsonObject;
 }
 
 /** By full name. */
 type Declarations = Map<string, Declaration[]>;
 
-function declare(found: Declarations, json: Json | undefined, outer: string, file?: string): void {
-  if (Array.isArray(json)) for (const branch of json) declare(found, branch, outer, file);
+function declare(found: Declarations, json: Json | undefined, outer: string): void {
+  if (Array.isArray(json)) for (const branch of json) declare(found, branch, outer);
   if (!(json instanceof Map)) return;
   const kind = json.get("type");
   const given = json.get("name");
   const fields = json.get("fields");
-  if (kind === "array" || kind === "map") declare(found, json.get(innerKeys[kind]), outer, file);
+  if (kind === "array" || kind === "map") declare(found, json.get(innerKeys[kind]), outer);
   if (typeof given !== "string" || !namedKinds.includes(kind)) return;
   const { name, namespace } = namesOf(given, json, outer);
   // The parser refuses it, and its types would each repeat it.
   if (namespace.length > nameLengthMax) return;
   if (!found.has(name)) found.set(name, []);
-  found.get(name)!.push({ json, namespace: outer, file });
+  found.get(name)!.push({ json, namespace: outer });
   if (kind === "enum" || kind === "fixed" || !Array.isArray(fields)) return;
-  for (const field of fields) if (field instanceof Map) declare(found, field.get("type"), namespace, file);
+  for (const field of fields) if (field instanceof Map) declare(found, field.get("type"), namespace);
 }
 
 function namesOf(
@@ -192,20 +162,16 @@ function defaultOf(json: Json | undefined, type: AvroType): Json | undefined {
 
 /** A type that is used before its definition is parsed at that use, which is also where it is printed. */
 class Parser {
-  usesOtherFiles = false;
   private readonly known: Map<string, AvroNamed>;
   private readonly isStrict: boolean;
-  private readonly files: { readonly name: string; readonly all: Declarations } | undefined;
   private readonly declared: Declarations = new Map();
   private readonly defined = new Map<string, AvroNamed>();
   private readonly parsed = new Map<JsonObject, AvroNamed>();
   private readonly repeated: [type: AvroNamed, place: Place][] = [];
-  private readonly firstFiles = new Map<string, string | undefined>();
   /** How many definitions are being parsed ahead of their place. */
   private ahead = 0;
 
-  constructor(known: Map<string, AvroNamed>, isStrict: boolean, files?: Parser["files"]) {
-    this.files = files;
+  constructor(known: Map<string, AvroNamed>, isStrict: boolean) {
     this.known = known;
     this.isStrict = isStrict;
   }
@@ -216,9 +182,8 @@ class Parser {
     const root = this.type(json, { namespace: "", path: "", depth: 0 });
     for (const [type, place] of this.repeated) {
       if (printDefinition(this.known.get(type.name)!) === printDefinition(type)) continue;
-      const files = [this.firstFiles.get(type.name), place.file].map((file) => file ?? this.files?.name);
-      const where = this.files ? `${files.join(" and ")}. Keep one` : "a reference. Use only its name here";
-      throw invalid(place, `${nameText(type.name)} is defined differently in ${where}`);
+      const remedy = "Use only its name here";
+      throw invalid(place, `${nameText(type.name)} is defined differently in a reference. ${remedy}`);
     }
     if (this.isStrict) {
       const records = [...this.defined.values()].filter((type) => type.kind === "record");
@@ -265,28 +230,16 @@ class Parser {
     const names = name.includes(".") ? [name.replace(/^\./, "")] : [`${place.namespace}.${name}`, name];
     // As in Java, a known type without a namespace wins over a local one that comes later.
     const known = this.ahead > 0 ? undefined : names.find((each) => this.known.has(each));
-    const found =
-      known ??
-      names.find((each) => this.known.has(each) || this.declarationsOf(each, place.file).length > 0) ??
-      names.find((each) => this.files?.all.has(each));
+    const found = known ?? names.find((each) => this.known.has(each) || this.declared.has(each));
     if (found === undefined) {
-      const remedy = this.files ? "add the file that defines it" : "add a reference to its schema";
+      const remedy = "add a reference to its schema";
       throw invalid(place, `the type ${quoted(name)} is unknown. Define it, or ${remedy}`);
     }
     if (this.known.has(found)) return this.known.get(found)!;
-    const near = this.declared.get(found) ?? this.declarationsOf(found, place.file);
     this.ahead++;
-    for (const { json, namespace, file } of near.length > 0 ? near : this.files!.all.get(found)!) {
-      this.usesOtherFiles ||= file !== undefined;
-      this.type(json, { ...place, namespace, file });
-    }
+    for (const { json, namespace } of this.declared.get(found)!) this.type(json, { ...place, namespace });
     this.ahead--;
     return this.known.get(found)!;
-  }
-
-  private declarationsOf(name: string, file: string | undefined): Declaration[] {
-    const all = file === undefined ? this.declared : this.files!.all;
-    return all.get(name)?.filter((each) => each.file === file) ?? [];
   }
 
   private checkName(name: string, what: string, place: Place): string {
@@ -327,16 +280,14 @@ class Parser {
   /** `complete` parses what may refer to the type itself. */
   private define(json: JsonObject, type: AvroNamed, place: Place, complete?: () => void): AvroNamed {
     const name = nameText(type.name);
-    if (this.defined.has(type.name) && this.declarationsOf(type.name, place.file).length > 1) {
+    if (this.defined.has(type.name) && (this.declared.get(type.name)?.length ?? 0) > 1) {
       throw invalid(place, `${name} is defined twice. Use only its name the second time`);
     }
     const imported = this.known.get(type.name);
     this.defined.set(type.name, imported ?? type);
     this.parsed.set(json, imported ?? type);
-    if (imported === undefined) {
-      this.known.set(type.name, type);
-      this.firstFiles.set(type.name, place.file);
-    } else this.repeated.push([type, place]);
+    if (imported === undefined) this.known.set(type.name, type);
+    else this.repeated.push([type, place]);
     complete?.();
     return imported ?? type;
   }

@@ -5,7 +5,7 @@ import { avroProblems, logicalChanges } from "./compatibility.ts";
 import { payloadDecoder } from "./decoder.ts";
 import { dynamicAvro } from "./dynamic.ts";
 import { payloadEncoder } from "./encoder.ts";
-import { completeAvroFiles, parseAvro } from "./parse.ts";
+import { parseAvro } from "./parse.ts";
 import { lookupKeyOf, printAvro } from "./print.ts";
 import type { AvroType, ValueForm } from "./schema.ts";
 import { avroTypeModule } from "./type-module.ts";
@@ -225,21 +225,6 @@ describe("names", () => {
     expect(printAvro(parse(early))).toBe(printAvro(parse(late)));
     expect(() => parse(record("A", { a: "Side", b: side, c: side }))).toThrow("Side is defined twice");
     expect(() => parse(["Side", side])).toThrow("the union has enum Side twice");
-  });
-
-  it("may be defined in other files, in any order", () => {
-    const complete = (...schemas: unknown[]): string[] =>
-      completeAvroFiles(schemas.map((each, i) => ({ name: `f${i}`, text: JSON.stringify(each) }))).map(
-        ({ text }) => printAvro(parseAvro({ text, imports: [] }).root),
-      );
-    const [a] = complete(record("A", { b: "B", s: side }), record("B", { a: ["null", "A"], s: side }));
-    expect(a).toBe(
-      printAvro(parse(record("A", { b: record("B", { a: ["null", "A"], s: side }), s: "Side" }))),
-    );
-    const other = { ...side, symbols: ["SELL"] };
-    expect(complete(side, other)).toHaveLength(2);
-    expect(() => complete(["Side"], side, other)).toThrow("f0: Side is defined differently in f1 and f2");
-    expect(() => complete(side, ["Lost"])).toThrow(/^f1: .*"Lost" is unknown.*add the file/);
   });
 });
 
