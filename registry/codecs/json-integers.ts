@@ -13,7 +13,7 @@ export function stringifyExactly(value: unknown): Uint8Array {
   try {
     return stringifyJson(value);
   } catch (error) {
-    if (!someBigint(value, () => true)) throw error;
+    if (![...leavesOf(value)].some((part) => typeof part === "bigint")) throw error;
     return Buffer.from(JSON.stringify(value, withDigits));
   }
 }
@@ -34,35 +34,54 @@ export function parseExactly(bytes: Uint8Array, staysNumber = (_digits: string):
   }
 }
 
-/** Returns the output of `validate`, which gets a bigint wherever a number would change the digits. */
+const rounding =
+  "a number would round this integer, which is beyond 2^53; to read it as a bigint, " +
+  "use z.unknown().pipe(z.coerce.bigint())";
+
+/**
+ * Returns the output of `validate`. It gets a bigint wherever a number would be written with other digits.
+ * If the schema has no use for an integer in the form that it got, it is offered the other form.
+ */
 export function readExactly(bytes: Uint8Array, validate: (value: unknown) => unknown): unknown {
-  const long: string[] = [];
-  const value = parseExactly(bytes, (digits) => long.push(digits) > 0 && survivesAsNumber(digits));
-  if (long.length === 0) return validate(value);
-  const isRounded = (digits: string): boolean => !survivesAsNumber(digits) && !isExact(digits);
+  const long = new Set<string>();
+  const value = parseExactly(bytes, (digits) => long.add(digits) && survivesAsNumber(digits));
+  if (long.size === 0) return validate(value);
+  const asNumbers = new Set([...long].filter(survivesAsNumber));
+  const read = (numbers: ReadonlySet<string>): unknown =>
+    validate(parseExactly(bytes, (digits) => numbers.has(digits)));
+  const attempt = (numbers: ReadonlySet<string>): { output: unknown } | null => {
+    try {
+      return { output: read(numbers) };
+    } catch {
+      return null;
+    }
+  };
+  const exact = new Set([...long].filter(isExact)).difference(asNumbers);
   let output: unknown;
   try {
     output = validate(value);
-  } catch (error) {
-    if (!(error instanceof FormatProblem)) throw error;
-    const numbers = validate(parseJson(bytes));
-    if (!long.some(isRounded)) return numbers;
+  } catch {
+    for (const digits of exact) asNumbers.add(digits);
     try {
-      return validate(parseExactly(bytes, (digits) => !isRounded(digits)));
-    } catch (refusal) {
-      const { issues } = refusal instanceof FormatProblem ? refusal : error;
-      const message =
-        "a number would round this integer, which is beyond 2^53; to read it as a bigint, " +
-        "use z.unknown().pipe(z.coerce.bigint())";
-      throw new FormatProblem(issues.map(({ path }) => ({ path, message })));
+      output = read(asNumbers);
+    } catch (error) {
+      if (!(error instanceof FormatProblem) || attempt(long) === null) throw error;
+      throw new FormatProblem(error.issues.map(({ path }) => ({ path, message: rounding })));
     }
   }
-  // A schema that makes a bigint of such a number would get the double's digits.
-  const altered = long.filter((digits) => survivesAsNumber(digits) && !isExact(digits));
-  const wrong = new Set(altered.map((digits) => BigInt(Number(digits))));
-  return wrong.size > 0 && someBigint(output, (one) => wrong.has(one))
-    ? validate(parseExactly(bytes))
-    : output;
+  // A `catch` or a union may have passed over a bigint that the schema would take as a number.
+  let kept = leavesOf(output);
+  const missed = [...exact.difference(asNumbers)].filter((digits) => !kept.has(BigInt(digits)));
+  if (missed.length > 0) {
+    kept = leavesOf(attempt(asNumbers.union(new Set(missed)))?.output);
+    for (const digits of missed) if (kept.has(Number(digits))) asNumbers.add(digits);
+    output = read(asNumbers);
+    kept = leavesOf(output);
+  }
+  // A transform of a number would see the double's digits, and not the stored ones.
+  const transformed = [...asNumbers].filter((digits) => !isExact(digits) && !kept.has(Number(digits)));
+  return ((transformed.length > 0 && attempt(asNumbers.difference(new Set(transformed)))) || { output })
+    .output;
 }
 
 /** True if the number is written with the same value again, as any that JavaScript wrote is. */
@@ -74,10 +93,12 @@ function isExact(digits: string): boolean {
   return Number.isFinite(Number(digits)) && BigInt(Number(digits)) === BigInt(digits);
 }
 
-function someBigint(value: unknown, test: (one: bigint) => boolean, seen = new Set<unknown>()): boolean {
-  if (typeof value === "bigint") return test(value);
-  if (typeof value !== "object" || value === null || seen.has(value)) return false;
-  seen.add(value);
-  const parts = value instanceof Map || value instanceof Set ? [...value] : Object.values(value);
-  return parts.some((part) => someBigint(part, test, seen));
+/** Also has the objects on the way, so that a cycle ends. */
+function leavesOf(value: unknown, found = new Set<unknown>()): Set<unknown> {
+  if (found.has(value)) return found;
+  found.add(value);
+  if (typeof value !== "object" || value === null) return found;
+  for (const part of value instanceof Map || value instanceof Set ? value : Object.values(value))
+    leavesOf(part, found);
+  return found;
 }

@@ -63,7 +63,9 @@ function serialize(value: unknown): Uint8Array {
   try {
     return stringifyJson(value);
   } catch (error) {
-    throw formatProblem(`${(error as Error).message}; ${remedy}`, error);
+    const { message } = error as Error;
+    const hint = message.includes("BigInt") ? "; no JSON codec stores a bigint, so map it to a string" : "";
+    throw formatProblem(`${message}; ${remedy}${hint}`, error);
   }
 }
 

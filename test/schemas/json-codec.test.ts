@@ -53,6 +53,12 @@ it("never rounds an integer", async () => {
     expect(() => number.decode(bytesOf(digits))).toThrow(/a number would round this integer/);
   for (const digits of [...long.slice(2), "0.12345678901234567", "1.5e300"])
     expect(number.decode(bytesOf(digits))).toEqual({ id: Number(digits) });
+  const text = await withId(z.unknown().pipe(z.coerce.bigint()).transform(String));
+  for (const digits of long) expect(text.decode(bytesOf(digits))).toEqual({ id: digits });
+  expect((await withId(z.number().catch(0))).decode(bytesOf(long[2]!))).toEqual({ id: 2 ** 60 });
+  const both = await withId(z.tuple([z.unknown().pipe(z.coerce.bigint()), z.number()]));
+  for (const digits of [...long.slice(0, 2), "1767000000123457000"])
+    expect(both.decode(bytesOf(`[${digits},${long[2]}]`))).toEqual({ id: [BigInt(digits), 2 ** 60] });
   expect(number.decode(bytesOf('1,"unused":9007199254740993'))).toEqual({ id: 1 });
   expect(() => number.decode(bytesOf('"a","unused":9007199254740993'))).toThrow(/expected number/);
 });
