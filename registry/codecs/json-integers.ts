@@ -21,10 +21,12 @@ export function stringifyExactly(value: unknown): Uint8Array {
 /** An integer beyond 2^53 is a bigint, unless `staysNumber` says otherwise. */
 export function parseExactly(bytes: Uint8Array, staysNumber = (_digits: string): boolean => false): unknown {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
-  const revive = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown =>
-    typeof value !== "number" || Number.isSafeInteger(value) || /[.e]/i.test(source) || staysNumber(source)
-      ? value
-      : BigInt(source);
+  const revive = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown => {
+    if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
+    // With an exponent or a fraction, it is a floating-point number.
+    const digits = /^(-?\d+)(\.0+)?$/.exec(source)?.[1];
+    return digits === undefined || staysNumber(digits) ? value : BigInt(digits);
+  };
   try {
     return longInteger.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
   } catch (error) {

@@ -53,6 +53,7 @@ it("never rounds an integer", async () => {
     expect(() => number.decode(bytesOf(digits))).toThrow(/a number would round this integer/);
   for (const digits of [...long.slice(2), "0.12345678901234567", "1.5e300"])
     expect(number.decode(bytesOf(digits))).toEqual({ id: Number(digits) });
+  expect(bigint.decode(bytesOf("9007199254740993.00"))).toEqual({ id: 9007199254740993n });
   const text = await withId(z.unknown().pipe(z.coerce.bigint()).transform(String));
   for (const digits of long) expect(text.decode(bytesOf(digits))).toEqual({ id: digits });
   expect((await withId(z.number().catch(0))).decode(bytesOf(long[2]!))).toEqual({ id: 2 ** 60 });
