@@ -7,6 +7,10 @@ export function controlCommand(control: Control, name: string): OttlaCommand {
   return { name: ["connect", control], operands: [name], target: "connect" };
 }
 
+export function manageCommand(url: string): OttlaCommand {
+  return { name: ["console"], flags: ["--connect", url] };
+}
+
 /**
  * `open` is the whole configuration, if the server has found no secret in it. Otherwise the command names a
  * file, because a mask or a placeholder would be stored as the password by whoever pastes it.

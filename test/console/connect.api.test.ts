@@ -179,6 +179,43 @@ it("finds a worker that starts later, its topics and its failures", { timeout: 6
     .toContainEqual(expect.objectContaining({ title: "Connect is unreachable." }));
 });
 
+it("changes only the Connect cluster that the page showed", { timeout: 90_000 }, async () => {
+  const start = async (group: string) => {
+    const topics = ["config", "offset", "status"].map((kind) => [
+      `${kind}.storage.topic`,
+      `${group}-${kind}`,
+    ]);
+    const worker = await TestWorker.start(
+      cluster,
+      { vault },
+      { "group.id": group, ...Object.fromEntries(topics) },
+    );
+    await worker.put("vault", { topics: "orders", address: group, pin: password });
+    return worker;
+  };
+  await using shown = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
+  const { connect } = shown.api;
+  const search = async () => (await (await connect.workers.$get()).json()).data;
+  const view = async () => (await (await connect.connector.$get({ query: { name: "vault" } })).json()).data;
+  const remove = async (of?: string) =>
+    (await connect.control.$post({ json: { name: "vault", control: "delete", cluster: of } })).status;
+  await using first = new AsyncDisposableStack();
+  first.use(await start("staging"));
+  await expect.poll(search).toMatchObject({ cluster: "the group staging" });
+  const staging = (await view()).cluster;
+  await using prod = await start("prod");
+  await first.disposeAsync();
+  await expect.poll(search).toMatchObject({ workers: [{ group: "prod", problem: null }] });
+  expect(await search()).toMatchObject({ url: null, cluster: staging });
+  expect([await remove(), await remove(staging)]).toEqual([409, 409]);
+
+  expect((await connect.manage.$post({ json: { cluster: "the group prod" } })).status).toBe(200);
+  await expect.poll(view).toMatchObject({ cluster: "the group prod" });
+  expect(await remove(staging)).toBe(409);
+  expect(await prod.ask("GET", "/connectors")).toEqual(["vault"]);
+  expect(await remove("the group prod")).toBe(200);
+});
+
 async function fakeWorker(respond: (path: string, response: ServerResponse) => unknown) {
   const calls: string[] = [];
   const server = createServer((request, response) => {

@@ -293,7 +293,7 @@ describe("addresses that it calls", { timeout: 90_000 }, () => {
     for (const route of posts.filter(({ path }) => path.includes("/connect/")))
       for (const isNew of [true, false]) {
         const { status } = await send(at(own), route, {}, { name: "files", isNew, changes });
-        expect(status, route.path).toBe(route.path.endsWith("/control") ? 400 : 403);
+        expect(status, route.path).toBe(/control|manage/.test(route.path) ? 400 : 403);
       }
     expect(worker.calls).toEqual([]);
   });

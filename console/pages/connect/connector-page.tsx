@@ -1,5 +1,5 @@
 // adapter: one connector: its tasks, settings, offsets and log, and the actions on it.
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { type Control, controlCommand } from "../../commands/connect.ts";
 import type { ConnectorView, LogLine, TaskRow } from "../../server/connect/connectors.ts";
 import type { Setting } from "../../server/connect/masking.ts";
@@ -79,10 +79,11 @@ export function ConnectorPage(): ReactNode {
 
 function Actions({ view }: { view: ConnectorView }): ReactNode {
   const { name, state } = view;
+  const [cluster] = useState(view.cluster);
   const action = (control: Control) => ({
     command: controlCommand(control, name),
     async run(): Promise<string> {
-      await api.connect.control.$post({ json: { name, control } });
+      await api.connect.control.$post({ json: { name, cluster, control } });
       if (control !== "delete") return `Asked the worker to ${control} ${name}.`;
       navigate("connect");
       return `Deleted ${name}.`;
@@ -111,9 +112,9 @@ function Actions({ view }: { view: ConnectorView }): ReactNode {
             {...action("delete")}
           >
             <p>
-              This ends {counted(view.tasks.length, "task")} and deletes the settings, including their
-              secrets. Topics and offsets stay, so a new connector of the same name continues where this one
-              stopped.
+              This ends {counted(view.tasks.length, "task")} of <Text>{cluster}</Text> and deletes the
+              settings, including their secrets. Topics and offsets stay, so a new connector of the same name
+              continues where this one stopped.
             </p>
           </ActionDialog>
         )}
@@ -147,6 +148,7 @@ function Connector({ view }: { view: ConnectorView }): ReactNode {
       <Card>
         <Facts
           facts={{
+            "Connect cluster": <Text>{view.cluster.replace(/^the (group )?/, "")}</Text>,
             Plugin: <Text>{view.plugin}</Text>,
             Type: <Text>{view.type ?? "–"}</Text>,
             Worker: <Text>{view.worker ?? "–"}</Text>,

@@ -18,6 +18,7 @@ import { ProblemNotice } from "../ui/loaded.tsx";
 import { Text, visible } from "../ui/text.tsx";
 import { navigate } from "../ui/view.ts";
 import { shortClass } from "./work.tsx";
+import { useWorkers } from "./workers.tsx";
 
 /** Without a connector, it creates one. */
 export function EditButton({ connector }: { connector?: ConnectorView }): ReactNode {
@@ -43,6 +44,8 @@ type Edits = ReadonlyMap<string, string | null>;
 function useDraft(connector: ConnectorView | undefined) {
   const [name, setName] = useState(connector?.name ?? "");
   const [plugin, setPlugin] = useState(connector?.className ?? "");
+  const managed = useWorkers().data?.data.cluster ?? undefined;
+  const [cluster] = useState(connector?.cluster ?? managed);
   const [revision] = useState(connector?.revision);
   const [edits, setEdits] = useState<Edits>(new Map());
   const [checked, setChecked] = useState<Verdict & { readonly of: string }>();
@@ -53,7 +56,7 @@ function useDraft(connector: ConnectorView | undefined) {
     )
     .map(([key, value]) => ({ name: key, value }));
   if (!connector) changes.push({ name: "connector.class", value: plugin });
-  const draft = { name: name.trim(), isNew: !connector, changes, revision };
+  const draft = { name: name.trim(), isNew: !connector, changes, revision, cluster };
   const submit = async (route: "validate" | "save"): Promise<Verdict> => {
     const verdict = await json(api.connect[route].$post({ json: draft }));
     setChecked({ ...verdict, of: JSON.stringify(draft) });

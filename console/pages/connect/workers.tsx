@@ -1,11 +1,13 @@
 // adapter: the Connect workers that the console has found in their groups.
 import { type ReactNode, useEffect } from "react";
+import { manageCommand } from "../../commands/connect.ts";
 import type { ConnectorRow } from "../../server/connect/connectors.ts";
 import type { FoundWorker, WorkerSearch } from "../../server/connect/workers.ts";
 import type { Reading } from "../../server/source.ts";
 import { api } from "../api/client.ts";
 import { type Polled, queryClient, usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
+import { ActionButton } from "../ui/action.tsx";
 import { count } from "../ui/amounts.ts";
 import { Badge, Card, Empty, Notice } from "../ui/layout.tsx";
 import { GroupLink } from "../ui/links.tsx";
@@ -85,9 +87,35 @@ export function WorkerTable({ rows }: { rows: readonly WorkerRow[] }): ReactNode
   );
 }
 
+async function manage(cluster: string): Promise<string> {
+  await api.connect.manage.$post({ json: { cluster } });
+  queryClient.removeQueries({ type: "inactive" });
+  return `The console manages ${cluster}.`;
+}
+
 /** For a console that has no worker to call. */
 export function NoWorker({ search }: { search: WorkerSearch }): ReactNode {
   const [first] = search.workers;
+  const others = search.workers.filter(
+    (one) => one.isCalled && !one.problem && one.cluster !== search.cluster,
+  );
+  if (search.cluster !== null && others.length > 0)
+    return (
+      <>
+        <Notice
+          tone="warning"
+          title={`The console cannot reach ${search.cluster}.`}
+          actions={[...Map.groupBy(others, ({ cluster }) => cluster)].map(([cluster, [one]]) => (
+            <ActionButton key={cluster} command={manageCommand(one!.url)} run={() => manage(cluster)}>
+              <Text>{`Manage ${cluster}`}</Text>
+            </ActionButton>
+          ))}
+        >
+          It waits for a worker to return, since another cluster may have connectors of the same names.
+        </Notice>
+        <WorkerTable rows={workersOf([], search)} />
+      </>
+    );
   if (first === undefined)
     return (
       <Card>

@@ -42,6 +42,8 @@ export interface ConnectorRow extends Work {
 }
 
 export interface ConnectorView extends ConnectorRow {
+  /** Its Connect cluster, in words. */
+  readonly cluster: string;
   readonly settings: readonly Setting[];
   /** Changes with the configuration. */
   readonly revision: string;
@@ -138,11 +140,13 @@ function rowOf(
 
 export class Connectors {
   readonly plugins: Plugins;
+  readonly cluster: string;
   readonly #worker: Worker;
   /** Without it, a revision would let a visitor test guesses of a secret. */
   readonly #revisionKey = randomBytes(32);
 
-  constructor(worker: Worker, builtIns: BuiltIns) {
+  constructor(worker: Worker, builtIns: BuiltIns, cluster: string) {
+    this.cluster = cluster;
     this.#worker = worker;
     this.plugins = new Plugins(worker, builtIns);
   }
@@ -205,6 +209,7 @@ export class Connectors {
     ]);
     return {
       ...rowOf(name, config, status, facts, (text) => redact(text).slice(0, traceMax)),
+      cluster: this.cluster,
       revision,
       settings: settingsOf(types, config).sort((one, other) => one.name.localeCompare(other.name, "en")),
       topics: tracked === null ? null : textsOf(fieldsOf(Object.values(fieldsOf(tracked))[0]).topics).sort(),

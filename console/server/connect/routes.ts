@@ -9,7 +9,10 @@ import { type Connectors, controls, type Draft, type Verdict } from "./connector
 import { Workers } from "./workers.ts";
 
 const name = text(1_000);
+/** The Connect cluster that the page showed. */
+const cluster = optional(text());
 const draft = {
+  cluster,
   name,
   isNew: flag,
   revision: optional(text(64)),
@@ -31,8 +34,11 @@ export function connectRoutes(context: ConsoleContext) {
       for (const sources of [views, offsets, logs]) sources.outdate(one);
     });
   /** Validation alone makes the worker read files and call URLs. */
-  const submit = async (given: Draft, isSaved: boolean): Promise<Verdict> => {
-    const connectors = await need();
+  const submit = async (
+    given: Draft & { cluster?: string | undefined },
+    isSaved: boolean,
+  ): Promise<Verdict> => {
+    const connectors = await workers.connectorsOf(given.cluster);
     if (connect?.mayEdit ?? dev !== null) return await connectors.submit(given, isSaved);
     throw new ProblemError(
       "denied",
@@ -55,13 +61,19 @@ export function connectRoutes(context: ConsoleContext) {
     )
     .post(
       "/connect/control",
-      body({ name, control: oneOf(Object.keys(controls) as Control[]) }),
+      body({ name, cluster, control: oneOf(Object.keys(controls) as Control[]) }),
       async (c) => {
         const given = c.req.valid("json");
-        await changing(given.name, (await need()).control(given.name, given.control));
+        const connectors = await workers.connectorsOf(given.cluster);
+        await changing(given.name, connectors.control(given.name, given.control));
         return c.json({});
       },
     )
+    .post("/connect/manage", body({ cluster: text() }), async (c) => {
+      await workers.manage(c.req.valid("json").cluster);
+      for (const sources of [views, offsets, logs]) sources.outdate();
+      return c.json({});
+    })
     .post("/connect/validate", body(draft), async (c) => c.json(await submit(c.req.valid("json"), false)))
     .post("/connect/save", body(draft), async (c) => {
       const given = c.req.valid("json");

@@ -18,6 +18,8 @@ import { fieldsOf, Worker } from "./worker.ts";
 export interface FoundWorker {
   /** Null for a standalone worker. */
   readonly group: string | null;
+  /** Its Connect cluster, in words. */
+  readonly cluster: string;
   readonly url: string;
   /** False if the console may not call it. */
   readonly isCalled: boolean;
@@ -28,6 +30,8 @@ export interface FoundWorker {
 export interface WorkerSearch {
   /** The worker that the console calls. */
   readonly url: string | null;
+  /** The Connect cluster that the console manages, even while that has no worker. */
+  readonly cluster: string | null;
   readonly workers: readonly FoundWorker[];
   /** The groups of Connect that have no members. */
   readonly deserted: readonly string[];
@@ -40,6 +44,9 @@ export interface WorkerSearch {
 const groupsMax = 20;
 const workersMax = 50;
 const probeMs = 5_000;
+const standalone = "the standalone worker";
+
+const portOf = (url: string | null): string | undefined => URL.parse(url ?? "")?.port;
 
 export class Workers {
   readonly search = new Source(() => this.#search(), 2_000);
@@ -49,11 +56,13 @@ export class Workers {
   #chosen: { readonly target: ConnectTarget; readonly connectors: Connectors } | null = null;
   /** By group. A group that is rebalancing does not report its members' data. */
   #published = new Map<string, readonly string[]>();
-  #group: string | null = null;
+  #cluster: string | null;
 
   constructor(context: ConsoleContext) {
     this.#context = context;
-    this.#choose(context.options.connect);
+    const { connect } = context.options;
+    this.#cluster = connect && `the worker at ${connect.url}`;
+    this.#choose(connect);
   }
 
   get target(): ConnectTarget | null {
@@ -63,7 +72,45 @@ export class Workers {
   async connectors(): Promise<Connectors> {
     if (this.#chosen === null) await this.search.read();
     if (this.#chosen !== null) return this.#chosen.connectors;
+    if (this.#cluster !== null)
+      throw new ProblemError("unavailable", `The console cannot reach ${this.#cluster}.`);
     throw new ProblemError("unsupported", "No Connect worker was found. Name one with --connect URL.");
+  }
+
+  /** For a change. `shown` is the Connect cluster that the visitor's page showed. */
+  async connectorsOf(shown: string | undefined): Promise<Connectors> {
+    if (this.#context.options.connect === null) await this.#searchNow();
+    if (this.#chosen === null && this.#cluster !== null)
+      throw new ProblemError("conflict", `The console cannot reach ${this.#cluster}. Nothing was changed.`);
+    const connectors = await this.connectors();
+    if (shown === undefined || shown === connectors.cluster) return connectors;
+    throw new ProblemError(
+      "conflict",
+      `This page was opened for ${shown}, but the console manages ${connectors.cluster}. ` +
+        "Nothing was changed. Reload the page.",
+    );
+  }
+
+  /** Turns to another Connect cluster, at a visitor's request. */
+  async manage(cluster: string): Promise<void> {
+    const { workers } = await this.#searchNow();
+    if (!workers.some((one) => one.cluster === cluster && one.isCalled && one.problem === null))
+      throw new ProblemError("conflict", `The console cannot reach ${cluster}.`);
+    this.#cluster = cluster;
+    this.#choose(null);
+    this.#chooseAmong(workers);
+    this.search.outdate();
+  }
+
+  /** Since the last search, a worker of another Connect cluster may have taken the address. */
+  async #searchNow(): Promise<WorkerSearch> {
+    const { list } = this.#context.shared(GroupState);
+    list.expire();
+    await list.readFresh();
+    this.search.expire();
+    const { data, problem } = await this.search.readFresh();
+    if (problem !== null) throw new ProblemError(problem.kind, problem.message);
+    return data;
   }
 
   #choose(target: ConnectTarget | null): void {
@@ -71,7 +118,7 @@ export class Workers {
     const { closing, options } = this.#context;
     this.#chosen = target && {
       target,
-      connectors: new Connectors(new Worker(target, closing), options.builtIns),
+      connectors: new Connectors(new Worker(target, closing), options.builtIns, this.#cluster!),
     };
     this.connectorList.outdate();
   }
@@ -97,17 +144,34 @@ export class Workers {
     const workers = await Promise.all(
       members.slice(0, workersMax).map(async ({ group, url }): Promise<FoundWorker> => {
         const isCalled = connect === null && mayCall(url, { hosts, isDev: dev !== null });
-        return { group, url, isCalled, problem: isCalled ? await this.#probe(url, cluster.clusterId) : null };
+        const problem = isCalled ? await this.#probe(url, cluster.clusterId) : null;
+        return { group, cluster: `the group ${group}`, url, isCalled, problem };
       }),
     );
     const hasTraces = connect === null && groups.length === 0 && (await this.#hasTopic());
     const url = this.#context.options.standaloneUrl;
-    if (hasTraces && url !== null && (await this.#probe(url, cluster.clusterId)) === null)
-      workers.push({ group: null, url, isCalled: true, problem: null });
+    // A group that is rebalancing may have a worker at that address without saying so yet.
+    const isKept = this.#cluster === standalone && !members.some((one) => portOf(one.url) === portOf(url));
+    const isUnknown = groups.some(
+      ({ groupId, state }) => state !== "Empty" && !this.#published.get(groupId)?.length,
+    );
+    if (
+      (hasTraces || (isKept && !isUnknown)) &&
+      url !== null &&
+      (await this.#probe(url, cluster.clusterId)) === null
+    )
+      workers.push({ group: null, cluster: standalone, url, isCalled: true, problem: null });
     if (connect === null) this.#chooseAmong(workers);
     const hasTracesOnly = hasTraces && workers.length === 0;
     const deserted = groups.filter(({ state }) => state === "Empty").map(({ groupId }) => groupId);
-    return { url: this.target?.url ?? null, workers, deserted, hasTracesOnly, problem };
+    return {
+      url: this.target?.url ?? null,
+      cluster: this.#cluster,
+      workers,
+      deserted,
+      hasTracesOnly,
+      problem,
+    };
   }
 
   async #hasTopic(): Promise<boolean> {
@@ -115,13 +179,15 @@ export class Workers {
     return data.values().some(({ kind }) => kind === "connect");
   }
 
-  /** It stays with one group while that has members, since another may have connectors of the same names. */
+  /** It never leaves a Connect cluster by itself, since another may have connectors of the same names. */
   #chooseAmong(workers: readonly FoundWorker[]): void {
-    const own = workers.filter(({ group }) => group === this.#group);
-    const usable = (own.length > 0 ? own : workers).filter((one) => one.isCalled && one.problem === null);
-    const isCurrent = ({ url }: FoundWorker): boolean => url === this.target?.url;
-    const best = usable.find(isCurrent) ?? usable[0];
-    this.#group = best?.group ?? this.#group;
+    // A group still lists a worker that has died, whose port a worker of another group may have taken.
+    const isShared = ({ url, group }: FoundWorker): boolean =>
+      workers.some((other) => other.url === url && other.group !== group);
+    const own = workers.filter((one) => this.#cluster === null || one.cluster === this.#cluster);
+    const usable = own.filter((one) => one.isCalled && one.problem === null && !isShared(one));
+    const best = usable.find(({ url }) => url === this.target?.url) ?? usable[0];
+    this.#cluster ??= best?.cluster ?? null;
     const mayEdit = this.#context.options.dev !== null;
     this.#choose(best === undefined ? null : { url: best.url, access: openAccess, mayEdit });
   }
