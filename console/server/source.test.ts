@@ -67,3 +67,15 @@ it("ignores an answer that was asked for before a change", async () => {
   loads[1]!.resolve("after");
   expect((await reading).data).toBe("after");
 });
+
+it("keeps a load in progress when its data expires", async () => {
+  const { source, loads } = manual();
+  const reading = source.read();
+  source.expire();
+  loads[0]!.resolve("slow");
+  expect([(await reading).data, loads.length]).toEqual(["slow", 1]);
+  source.expire();
+  const next = source.read();
+  loads[1]!.resolve("new");
+  expect((await next).data).toBe("new");
+});

@@ -52,6 +52,11 @@ export class Source<T> {
     return { data: this.#last.data, ageMs: performance.now() - this.#last.atMs, problem: this.#problem() };
   }
 
+  /** The data counts as old. Unlike `outdate`, it keeps a load in progress. */
+  expire(): void {
+    this.#isOutdated = true;
+  }
+
   /** Call it after a change. The next `read` loads again, and a load in progress is ignored. */
   outdate(): void {
     this.#isOutdated = true;

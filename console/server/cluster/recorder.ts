@@ -20,7 +20,7 @@ export function startRecording(context: ConsoleContext): void {
       // A failure leaves a gap, and a page that asks gets its reason.
       const failure = await sample().then(() => null, problemOf);
       // A page that opens next should get the topics of that moment.
-      context.shared(ClusterState).topics.outdate();
+      context.shared(ClusterState).topics.expire();
       await pause(failure?.kind === "denied" ? deniedMs : everyMs, closing);
     }
   };

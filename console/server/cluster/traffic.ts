@@ -24,6 +24,8 @@ export interface Traffic {
 }
 
 const partitionsMax = 20_000;
+/** A page that has asked since then is still open, and no sample may keep it waiting for a slow listener. */
+const idleMs = 4_000;
 
 export class TrafficWatch {
   readonly #source = new Source(() => this.#sample(), sampleMs);
@@ -32,7 +34,7 @@ export class TrafficWatch {
   #origin: Traffic["origin"] = "metrics";
   #points: readonly TrafficPoint[] = [];
   #offsets: EndOffsets | null = null;
-  #isWatched = false;
+  #watchedMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: ConsoleContext) {
     this.#state = context.shared(ClusterState);
@@ -41,13 +43,12 @@ export class TrafficWatch {
 
   /** For a page. */
   read(): Promise<Reading<Traffic>> {
-    this.#isWatched = true;
+    this.#watchedMs = performance.now();
     return this.#source.read();
   }
 
   /** Takes a sample, unless a page has just caused one. */
   record(): Promise<unknown> {
-    this.#isWatched = false;
     return this.#source.readFresh();
   }
 
@@ -60,7 +61,7 @@ export class TrafficWatch {
   async #rates(): Promise<Rates> {
     const [{ data }, { byId, isPending }] = await Promise.all([
       this.#state.brokers.readFresh(),
-      this.#loads.read({ isIdle: !this.#isWatched }),
+      this.#loads.read({ isIdle: performance.now() - this.#watchedMs > idleMs }),
     ]);
     const upIds = data.brokers.filter(({ state }) => state === "up").map(({ id }) => id);
     if (upIds.length === 0 || isPending) return unknownRates;

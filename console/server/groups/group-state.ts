@@ -107,7 +107,7 @@ export class GroupState {
       source.outdate();
   }
 
-  /** Adds a sample to the history of each group, unless the overview has just done so. */
+  /** Adds a sample to the history of each group, unless the overview does so. */
   async record(): Promise<void> {
     if (performance.now() - this.#allMeasuredMs < allGroupsFreshMs) return;
     const { groups } = await this.#list();
@@ -232,10 +232,12 @@ export class GroupState {
 
   async #worst(): Promise<{ groups: GroupSummary[]; total: number; unknown: number; isComplete: boolean }> {
     const { data, problem } = await this.list.read();
-    const all = (await this.#measure(data.groups.map(({ groupId }) => groupId))).map(
-      ({ summary }) => summary,
-    );
-    this.#allMeasuredMs = performance.now();
+    // The recorder would ask the same on the same connections, and delay the page.
+    this.#allMeasuredMs = Number.POSITIVE_INFINITY;
+    const measured = await this.#measure(data.groups.map(({ groupId }) => groupId)).finally(() => {
+      this.#allMeasuredMs = performance.now();
+    });
+    const all = measured.map(({ summary }) => summary);
     const behind = all.filter(({ lag }) => lag !== null && lag > 0);
     return {
       groups: behind.sort(byLag).slice(0, worstMax),
