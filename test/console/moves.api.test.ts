@@ -83,6 +83,17 @@ describe("moving replicas", { timeout: 120_000 }, () => {
       return now;
     });
     expect(moving[0]!.bytes).toBeGreaterThan(Math.max(2_500_000, moving[0]!.copied));
+    // A new replica that is still copying is out of sync on no page.
+    const { api } = served;
+    const { partition, to } = moving[0]!;
+    await eventually(async () => {
+      const { data } = await (await api.topics.one.$get({ query: { name: "orders" } })).json();
+      expect([data.layout[partition]!.adding, data.underReplicated]).toEqual([to, 0]);
+    });
+    const overview = (await (await api.cluster.overview.$get()).json()).data;
+    expect(overview.brokers.filter(({ outOfSync }) => outOfSync)).toEqual([]);
+    expect((await (await api.cluster.map.$get({ query: {} })).json()).data.outOfSync).toBe(0);
+    expect((await (await api.topics.list.$get()).json()).data).toMatchObject([{ underReplicated: 0 }]);
     const remove = () => served.api.brokers["remove-throttle"].$post({ json: {} });
     expect((await remove()).status).toBe(409);
     await admin.alterPartitionReassignments([{ ...moving[0]!, replicas: null }]);

@@ -7,6 +7,7 @@ import type { Clock } from "../../../base/ports/clock.ts";
 import type { QuorumDescription } from "../../admin/quorum.ts";
 import { asError } from "../../errors.ts";
 import { addressText } from "../../options/connection-options.ts";
+import { AddingWatch } from "./adding-watch.ts";
 import * as ask from "./broker-questions.ts";
 import type { ClusterProbe } from "./cluster-probe.ts";
 import type { BrokerAnswer } from "./cluster-problems.ts";
@@ -42,7 +43,6 @@ export interface Health {
 
 const freshMs = 2_000;
 const expiredMs = 15_000;
-const controllerMs = 2_000;
 /** How long a member of the quorum may lag. */
 const settleMs = 3_000;
 
@@ -85,15 +85,15 @@ export class HealthWatch {
   readonly #probe: ClusterProbe;
   #disks = new Map<number, Polled<Disks>>();
   readonly #minIsr: Polled<ReadonlyMap<string, number>>;
-  readonly #adding: Polled<ReadonlyMap<string, readonly number[]>>;
+  readonly #adding: AddingWatch;
   /** Of the current term, oldest first. At most one is older than `settleMs`. */
   #quorums: { readonly quorum: QuorumDescription; readonly atMs: number }[] = [];
 
-  constructor(clock: Clock, probe: ClusterProbe) {
+  constructor(clock: Clock, probe: ClusterProbe, adding: AddingWatch = new AddingWatch(clock, probe)) {
     this.#clock = clock;
     this.#probe = probe;
     this.#minIsr = new Polled(clock);
-    this.#adding = new Polled(clock);
+    this.#adding = adding;
   }
 
   /** Asks for what `health` needs besides its argument. Never rejects. */
@@ -109,7 +109,7 @@ export class HealthWatch {
     if (lagging.length > 0)
       asked.push(
         this.#minIsr.refresh(() => probe.askAny("settings", (one) => ask.minIsrOf(one, lagging))),
-        this.#adding.refresh(() => probe.askAny("moves", (one) => ask.reassignmentsAt(one, controllerMs))),
+        this.#adding.refresh(topics),
       );
     await Promise.all(asked);
   }
@@ -179,20 +179,13 @@ export class HealthWatch {
   }
 
   #topicState({ name: topic, isInternal, partitions }: ProbedTopic): TopicState {
-    const moves = this.#adding.answer;
     return {
       name: topic,
       isInternal,
       minIsr: this.#minIsr.answer?.get(topic) ?? 1,
       partitions: partitions.map(({ partition, leader, replicas, isr }) => {
-        return {
-          topic,
-          partition,
-          leader,
-          replicas,
-          isr,
-          adding: moves?.get(`${topic} ${partition}`) ?? null,
-        };
+        const adding = this.#adding.adding(topic, { partition, replicas, isr });
+        return { topic, partition, leader, replicas, isr, adding };
       }),
     };
   }

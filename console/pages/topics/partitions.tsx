@@ -1,7 +1,8 @@
 // adapter: a topic's partitions, and the dialog that deletes their records.
 import { type ReactNode, useState } from "react";
 import { deleteRecordsCommand } from "../../commands/topics.ts";
-import type { PartitionDescription, PartitionLog } from "../../server/topics/client-types.ts";
+import type { PartitionLayout } from "../../server/cluster/cluster-state.ts";
+import type { PartitionLog } from "../../server/topics/client-types.ts";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
 import { api } from "../api/client.ts";
 import { ActionDialog, DialogButton } from "../ui/action.tsx";
@@ -16,22 +17,23 @@ import { AddPartitions, type TopicDialogProps } from "./topic-dialogs.tsx";
 
 interface PartitionsProps {
   readonly topic: TopicRow;
-  readonly layout: readonly PartitionDescription[];
+  readonly layout: readonly PartitionLayout[];
   readonly logs: readonly PartitionLog[] | undefined;
 }
 
-function inSync({ leader, isr, replicas }: PartitionDescription): ReactNode {
+function inSync({ leader, isr, replicas, adding }: PartitionLayout): ReactNode {
   if (leader < 0) return <Badge tone="bad">Offline</Badge>;
   const text = `${isr.length} of ${replicas.length}`;
+  if (adding && isr.length + adding.length === replicas.length) return <Badge tone="info">Moving</Badge>;
   return isr.length < replicas.length ? <Badge tone="warning">{text}</Badge> : text;
 }
 
 export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode {
-  const recordsOf = ({ partition }: PartitionDescription): number | null => {
+  const recordsOf = ({ partition }: PartitionLayout): number | null => {
     const { start = null, end = null } = logs?.[partition] ?? {};
     return start === null || end === null ? null : end - start;
   };
-  const columns: Column<PartitionDescription>[] = [
+  const columns: Column<PartitionLayout>[] = [
     {
       title: "Partition",
       width: 84,

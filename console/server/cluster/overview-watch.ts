@@ -53,7 +53,7 @@ export class OverviewWatch {
   constructor(context: ConsoleContext) {
     this.#context = context;
     this.#state = context.shared(ClusterState);
-    this.#health = new HealthWatch(realClientEnv().clock, this.#state.probe);
+    this.#health = new HealthWatch(realClientEnv().clock, this.#state.probe, this.#state.adding);
   }
 
   async read(): Promise<Reading<Overview>> {
@@ -72,7 +72,7 @@ export class OverviewWatch {
     const probed = { cluster, topics: described ?? [], quorum: found };
     await Promise.race([this.#health.refresh(probed), pause(reportsMs)]);
     const health = this.#health.health(probed);
-    const replicas = described && replicaCounts(described);
+    const replicas = described && replicaCounts(health.topics);
     const brokers = allBrokers(cluster, topics.data ?? [], this.#devBrokers()).map((broker): BrokerRow => {
       const last = loads.byId.get(broker.id);
       const load = last && (broker.state !== "down" || current(last)) ? last : undefined;

@@ -59,16 +59,16 @@ export function allBrokers(
 }
 
 export function replicaCounts(
-  topics: readonly ProbedTopic[],
+  topics: readonly TopicState[],
 ): Map<number, { leaders: number; replicas: number; outOfSync: number }> {
   const counts: ReturnType<typeof replicaCounts> = new Map();
   for (const { partitions } of topics)
-    for (const { leader, replicas, isr } of partitions)
+    for (const { leader, replicas, isr, adding } of partitions)
       for (const id of replicas) {
         const count = counts.get(id) ?? { leaders: 0, replicas: 0, outOfSync: 0 };
         count.replicas++;
         if (id === leader) count.leaders++;
-        if (!isr.includes(id)) count.outOfSync++;
+        if (!isr.includes(id) && !adding?.includes(id)) count.outOfSync++;
         counts.set(id, count);
       }
   return counts;

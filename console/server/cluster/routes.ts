@@ -25,7 +25,7 @@ export function clusterRoutes(context: ConsoleContext) {
       moves.see(topics.data, performance.now());
       const hasInternal = c.req.valid("query").internal === "true";
       const marked = await context.shared(TopicOwners).mark(topics.data);
-      const shown = marked.filter(({ isInternal }) => hasInternal || !isInternal);
+      const shown = await state.withAdding(marked.filter(({ isInternal }) => hasInternal || !isInternal));
       const lostIds = cluster.data.brokers.filter(isLost).map(({ id }) => id);
       return c.json({ ...topics, data: partitionMap(shown, lostIds, moves) });
     })

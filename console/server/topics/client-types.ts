@@ -5,6 +5,5 @@ export type {
   GroupListing,
   GroupMember,
   GroupState,
-  PartitionDescription,
 } from "../../../client/index.ts";
 export type { LagRow, PartitionLog, TotalLag } from "../../../client/operations/survey/lags.ts";

@@ -62,7 +62,8 @@ async function deleteRecords(
 }
 
 export function topicsRoutes(context: ConsoleContext) {
-  const { topics } = context.shared(ClusterState);
+  const cluster = context.shared(ClusterState);
+  const { topics } = cluster;
   const state = context.shared(TopicState);
   const owners = context.shared(TopicOwners);
   const { changer } = context.shared(SharedClients);
@@ -79,15 +80,16 @@ export function topicsRoutes(context: ConsoleContext) {
   return new Hono()
     .get("/topics/list", async (c) => {
       const reading = await topics.read();
-      return c.json({ ...reading, data: (await owners.mark(reading.data)).map(rowOf) });
+      const marked = await cluster.withAdding(await owners.mark(reading.data));
+      return c.json({ ...reading, data: marked.map(rowOf) });
     })
     .post("/read/topics/figures", body({ names: optional(list(topicName, shownMax)) }), async (c) =>
       c.json(await state.figures.read(keyOf(c.req.valid("json").names))),
     )
     .get("/topics/one", query(named), async (c) => {
       const reading = await state.descriptions.read(c.req.valid("query").name);
-      const [topic] = await owners.mark([reading.data]);
-      return c.json({ ...reading, data: { ...rowOf(topic!), layout: reading.data.partitions } });
+      const [topic] = await cluster.withAdding(await owners.mark([reading.data]));
+      return c.json({ ...reading, data: { ...rowOf(topic!), layout: topic!.partitions } });
     })
     .get("/topics/logs", query(named), async (c) => c.json(await state.logs.read(c.req.valid("query").name)))
     .post("/topics/create", body(newTopic), async (c) => {

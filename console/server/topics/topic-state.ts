@@ -1,8 +1,9 @@
 // adapter: what the pages poll about single topics, and about the topics in view.
 import type { ConfigEntry, ConfigSubject, TopicDescription } from "../../../client/index.ts";
+import { laggingReplicas } from "../../../client/operations/status/partition-health.ts";
 import type { PartitionLog, TopicLogs } from "../../../client/operations/survey/lags.ts";
 import type { Survey } from "../../../client/operations/survey/survey.ts";
-import { ClusterState } from "../cluster/cluster-state.ts";
+import { ClusterState, type WithAdding } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 import { Sources } from "../source.ts";
@@ -34,7 +35,7 @@ export interface TopicFigures {
   readonly cleanup: string | null;
 }
 
-export function rowOf({ name, topicId, isInternal, owner, partitions }: OwnedTopic): TopicRow {
+export function rowOf({ name, topicId, isInternal, owner, partitions }: WithAdding<OwnedTopic>): TopicRow {
   const led = partitions.filter(({ leader }) => leader >= 0);
   return {
     name,
@@ -48,7 +49,7 @@ export function rowOf({ name, topicId, isInternal, owner, partitions }: OwnedTop
       partitions[0]?.replicas.length ?? 0,
     ),
     offline: partitions.length - led.length,
-    underReplicated: led.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+    underReplicated: led.filter((one) => laggingReplicas(one).length > 0).length,
   };
 }
 
