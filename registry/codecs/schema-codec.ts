@@ -1,5 +1,6 @@
 // shell: what avro(), jsonSchema() and protobuf() share: their options, subjects, the id in front of each
 // key or value, and one reader for each schema that records were written with.
+import { ignoringMarks } from "../../base/union-marks.ts";
 import {
   type BoundCodec,
   ClientError,
@@ -252,10 +253,14 @@ class Writing<In> {
     binding: CodecBinding,
     writerFor: (schema: RegisteredSchema) => PayloadWriter<In>,
   ) {
-    this.#writeOwn = format.write;
+    const forPart = (write: PayloadWriter<In>) => (binding.part === "key" ? ignoringMarks(write) : write);
+    this.#writeOwn = forPart(format.write);
     this.#request = request;
     this.#binding = binding;
-    this.#writerFor = writerFor;
+    this.#writerFor = (schema) => {
+      const write = writerFor(schema);
+      return write === format.write ? this.#writeOwn : forPart(write);
+    };
   }
 
   ready(): Promise<void> | undefined {

@@ -1,6 +1,6 @@
 // core: a deep copy of a value that has to wait for its schema, because the caller may change the original.
 import { limits } from "../../base/limits.ts";
-import { withMarksOf } from "../formats/avro/branches.ts";
+import { withMarksOf } from "../../base/union-marks.ts";
 
 /** Instances of classes other than Date, Map and Uint8Array are shared: copying them is not safe. */
 export function snapshotOf<T>(root: T): T {

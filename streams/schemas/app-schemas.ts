@@ -4,6 +4,7 @@
 // stores and queries exchange them here for bound ones. Schemas to write with are fetched before any task
 // starts, and those of stored entries while they are restored. Anything else that is missing, such as the
 // schema of an input record or of a topic chosen per record, makes that work wait: see schema-gate.ts.
+import { ignoringMarks } from "../../base/union-marks.ts";
 import {
   type AnyTopic,
   asError,
@@ -174,7 +175,10 @@ export class AppSchemas implements TaskCodecs {
       ownSubject: home?.isWritten === false ? `${own.topic}-${own.part}` : null,
       registers: this.#access.mode !== "plan",
     });
-    const binding = { ...this.#bind(codec, home ?? own, schemas), schemas };
+    const { bound, codec: gated } = this.#bind(codec, home ?? own, schemas);
+    // The codec of a topic's values may serve for the keys of a store.
+    const encode = own.part === "key" ? ignoringMarks(gated.encode) : gated.encode;
+    const binding = { bound, codec: { ...gated, encode }, schemas };
     this.#internal.set(codec, binding);
     return binding;
   }

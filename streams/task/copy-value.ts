@@ -1,5 +1,6 @@
 // core: deep copies of keys and values, so that a function that mutates its argument does not affect other
 // consumers of the same record.
+import { withMarksOf } from "../../base/union-marks.ts";
 
 /**
  * Copies plain objects, arrays, bytes, dates, maps and sets. Instances of other classes are shared, because a
@@ -14,7 +15,7 @@ const plainDepthMax = 8;
 
 function copy(value: unknown, depth: number, seen: Map<object, unknown> | null): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (value instanceof Uint8Array) return copyBytes(value);
+  if (value instanceof Uint8Array) return withMarksOf(value, copyBytes(value));
   const copies = seen ?? (depth > plainDepthMax ? new Map<object, unknown>() : null);
   const known = copies?.get(value);
   if (known !== undefined) return known;
@@ -24,7 +25,7 @@ function copy(value: unknown, depth: number, seen: Map<object, unknown> | null):
     const items: unknown[] = [];
     copies?.set(value, items);
     for (const item of value as unknown[]) items.push(inner(item));
-    return items;
+    return withMarksOf(value, items);
   }
   if (prototype === Object.prototype || prototype === null) {
     // Spreading keeps a field named `__proto__` an ordinary field.
@@ -33,9 +34,9 @@ function copy(value: unknown, depth: number, seen: Map<object, unknown> | null):
     copies?.set(value, fields);
     for (const name of Object.keys(fields))
       if (typeof fields[name] === "object") fields[name] = inner(fields[name]);
-    return fields;
+    return withMarksOf(value, fields);
   }
-  if (prototype === Date.prototype) return new Date((value as Date).getTime());
+  if (prototype === Date.prototype) return withMarksOf(value, new Date((value as Date).getTime()));
   if (prototype === Map.prototype) {
     const map = new Map<unknown, unknown>();
     copies?.set(value, map);

@@ -168,3 +168,62 @@ describe("the test driver", () => {
     expect(driver.read(topic("out", { value: latest }))).toMatchObject([{ value: { name: "Ada" } }]);
   });
 });
+
+describe("union branches", () => {
+  const holding = (type: unknown): Codec<unknown> =>
+    avro(JSON.stringify({ type: "record", name: "Id", fields: [{ name: "id", type }] }));
+  const payloads = (driver: StreamsDriver, name: string, part: "key" | "value"): string[] =>
+    driver
+      .read(topic(name, { key: bytes(), value: bytes() }))
+      .map((record) => Buffer.from(record[part]!).toString("hex", 5));
+
+  it("do not split a key in stores, lookups or output topics", () => {
+    const key = holding(["int", "long"]);
+    const app = new Streams("app");
+    const events = app.stream(topic("in", { key, value: string() }));
+    events.to(topic("out", { key, value: string() }));
+    const counts = events.groupByKey().count("counts");
+    const names = app.globalTable(topic("names", { key, value: string() }));
+    const driver = new StreamsDriver(app);
+    for (const type of ["int", "long"])
+      for (const name of ["in", "names"])
+        driver.pipe(topic(name, { key: holding(type), value: string() }), { key: { id: 5 }, value: type });
+    expect(driver.get(counts, { id: 5 })).toBe(2);
+    expect(driver.get(names, { id: 5 })).toBe("long");
+    expect(payloads(driver, "out", "key")).toEqual(["000a", "000a"]);
+  });
+
+  it("do not split a key that was read as a value", () => {
+    const value = holding(["int", "long"]);
+    const app = new Streams("app");
+    const counts = app
+      .stream(topic("in", { value }))
+      .selectKey((found) => found)
+      .codecs({ key: value })
+      .groupByKey("by-id")
+      .count("counts");
+    const driver = new StreamsDriver(app);
+    for (const type of ["int", "long"])
+      driver.pipe(topic("in", { value: holding(type) }), { key: "k", value: { id: 5 } });
+    expect(driver.get(counts, { id: 5 })).toBe(2);
+  });
+
+  it("are kept in the values that several operators receive", () => {
+    const date = { type: "int", logicalType: "date" };
+    const map = { type: "map", values: "int" };
+    const retry = { type: "record", name: "Retry", fields: [{ name: "n", type: "int", default: 3 }] };
+    for (const [first, second, id, hex] of [
+      ["int", "long", 5, "020a"],
+      [{ type: "long", logicalType: "timestamp-millis" }, date, new Date(0), "0200"],
+      [retry, map, {}, "0200"],
+    ]) {
+      const value = holding([first, second]);
+      const app = new Streams("app");
+      const events = app.stream(topic("in", { value }));
+      for (const name of ["a", "b"]) events.to(topic(name, { value }));
+      const driver = new StreamsDriver(app);
+      driver.pipe(topic("in", { value: holding(second) }), { key: "k", value: { id } });
+      expect(["a", "b"].flatMap((name) => payloads(driver, name, "value"))).toEqual([hex, hex]);
+    }
+  });
+});

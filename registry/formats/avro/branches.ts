@@ -1,30 +1,17 @@
 // core: which branch of a union a bare value belongs to.
 //
 // The encoder takes the first branch that holds a value. If that may not be the one that the value was read
-// from, the decoder leaves a mark under a symbol: on the value if it is an object, and otherwise on the
-// record, array or map around it. Marks on records and maps are enumerable, so `{ ...value }` has them.
+// from, the decoder marks the value if it is an object, and otherwise the record, array or map around it.
 import { Decimal } from "../../../base/decimal.ts";
+import { ensureMarks, type ItemMarks, marksOf } from "../../../base/union-marks.ts";
 import { dayMs } from "./logical.ts";
 import { branchKey } from "./matching.ts";
 import { type AvroRecord, type AvroType, type AvroUnion, decimalOf, isDate } from "./schema.ts";
 
 export type Fields = Record<string, unknown>;
 
-const ownMark = Symbol.for("ottla.avro.branch");
-const itemMarks = Symbol.for("ottla.avro.branches");
 /** With more rivals, a value is always marked, because asking each would take too long. */
 const askedRivalsMax = 32;
-
-/** By field, key or index. A mark holds only as long as the item has the value that was read. */
-export interface ItemMarks {
-  readonly branches: Record<string | number, string>;
-  readonly values: Record<string | number, unknown>;
-}
-
-interface Marked {
-  [ownMark]?: string;
-  [itemMarks]?: ItemMarks;
-}
 
 export function isInt(value: unknown): value is number {
   return typeof value === "number" && (value | 0) === value;
@@ -146,33 +133,24 @@ function markFor(key: string, value: object): string {
   return typeof tag === "string" ? `${key} ${tag}` : key;
 }
 
-function define(target: object, key: symbol, value: unknown): void {
-  const enumerable = isObject(target);
-  Object.defineProperty(target, key, { value, enumerable, writable: true, configurable: true });
-}
-
 export function markObject(value: object, type: AvroType): void {
-  define(value, ownMark, markFor(branchKey(type), value));
+  ensureMarks(value).own = markFor(branchKey(type), value);
 }
 
 /** The `branchKey` of the branch that an object was read from, if it is marked. */
 export function markOfObject(value: object): string | undefined {
-  const mark = (value as Marked)[ownMark];
+  const mark = marksOf(value)?.own;
   if (mark === undefined) return undefined;
   const ending = markFor("", value);
   return mark.endsWith(ending) ? mark.slice(0, mark.length - ending.length) : undefined;
 }
 
 export function markItem(container: object, key: string | number, value: unknown, branch: string): void {
-  if (marksOfItems(container) === undefined)
-    define(container, itemMarks, { branches: Object.create(null), values: Object.create(null) });
-  const { branches, values } = marksOfItems(container)!;
-  branches[key] = branch;
-  values[key] = value;
+  (ensureMarks(container).items ??= new Map()).set(key, { branch, value });
 }
 
 export function marksOfItems(container: object): ItemMarks | undefined {
-  return (container as Marked)[itemMarks];
+  return marksOf(container)?.items;
 }
 
 export function markOfItem(
@@ -180,12 +158,6 @@ export function markOfItem(
   key: string | number,
   value: unknown,
 ): string | undefined {
-  return marks !== undefined && Object.is(marks.values[key], value) ? marks.branches[key] : undefined;
-}
-
-/** Returns `copy`. */
-export function withMarksOf<T extends object>(original: object, copy: T): T {
-  for (const key of [ownMark, itemMarks] as const)
-    if (key in original) define(copy, key, (original as Marked)[key]);
-  return copy;
+  const mark = marks?.get(key);
+  return mark !== undefined && Object.is(mark.value, value) ? mark.branch : undefined;
 }

@@ -187,8 +187,7 @@ describe("generated unions", () => {
           expect(String(error)).toMatch(/too large for a number|beyond the range of a Date/);
           continue;
         }
-        for (const each of [value, { ...value, x: 1 }, snapshotOf(value)])
-          expect(raw(encode(each))).toEqual(raw(payload));
+        for (const each of [value, snapshotOf(value)]) expect(raw(encode(each))).toEqual(raw(payload));
       }
     });
     fc.assert(property, { numRuns: 3 * numRuns });

@@ -77,7 +77,6 @@ describe("values", () => {
     expect(String(read("bytes", "07", decimal(2)))).toBe("0.07");
     expect(resolved("bytes", Buffer.from("\ufffd"), "string")).toBe("\ufffd");
     expect(resolved("long", 2n ** 60n, "float")).toBe(2 ** 60);
-    expect(read(record("A", { gone: "string" }), "02ff", record("A", {}))).toEqual({});
     const fixed = (more: object): object => ({ type: "fixed", name: "F", size: 12, ...more });
     const sum = fixed({ logicalType: "decimal", precision: 9 });
     for (const [writer, value, reader, problem] of [
@@ -98,20 +97,42 @@ describe("values", () => {
     ]);
   });
 
-  it("marks only the values that could be written as another branch", () => {
+  it("remembers a branch without a trace in the value", () => {
     const retry = record("Retry", { attempts: "int" }, { attempts: 3 });
     const union = [retry, { type: "map", values: "int" }];
     const empty = read(union, "0200") as object;
-    expect([empty, { ...empty, attempts: 1 }, {}].map((each) => hexOf(union, each).slice(0, 2))).toEqual([
-      "02",
-      "02",
-      "00",
-    ]);
-    expect(JSON.stringify(empty)).toBe("{}");
-    expect(hexOf([...union, record("B", {})], { ...empty, $type: "B" })).toBe("04");
-    expect(Reflect.ownKeys(resolved(union, { a: 1 }, union) as object)).toEqual(["a"]);
-    const count = record("A", { n: ["int", "long"] });
-    expect(Reflect.ownKeys(read(count, "0002") as object)).toEqual(["n"]);
+    expect(
+      [empty, Object.assign(read(union, "0200") as object, { attempts: 1 }), {}].map((each) =>
+        hexOf(union, each).slice(0, 2),
+      ),
+    ).toEqual(["02", "02", "00"]);
+    expect(Reflect.ownKeys(empty)).toEqual([]);
+    expect(hexOf([...union, record("B", {})], Object.assign(empty, { $type: "B" }))).toBe("04");
+    for (const [schema, hex] of [
+      [record("A", { n: ["int", "long"] }), "0202"],
+      [{ type: "map", values: ["int", "long"] }, "02026e020200"],
+    ] as const) {
+      const value = read(schema, hex) as object;
+      expect(Reflect.ownKeys(value)).toEqual(["n"]);
+      expect(hexOf(schema, value)).toBe(hex);
+    }
+  });
+
+  it("refuses nothing in a field that the reader skips", () => {
+    for (const [gone, hex] of [
+      ["string", "02ff"],
+      [{ type: "string", logicalType: "uuid" }, "02ff"],
+      [["null", "bytes", "string"], "0402ff"],
+      [{ type: "array", items: record("B", { text: "string" }) }, "0202ff00"],
+      [{ type: "map", values: "string" }, "0202ff02ff00"],
+      [["float", "int"], `02${hexOf("int", 2 ** 24 + 1)}`],
+      [["double", "long"], `02${hexOf("long", 2n ** 53n + 1n)}`],
+    ]) {
+      const writer = record("A", { gone, n: "int" });
+      const reader = record("A", { n: "int" });
+      expect(read(writer, `${hex}02`, reader)).toEqual({ n: 1 });
+      expect(read(writer, `${hex}02`, reader, "raw")).toEqual([1]);
+    }
   });
 
   it("writes the first branch that holds a value exactly", () => {

@@ -1,0 +1,49 @@
+// core: remembers which branch of a union a decoded value came from, where the value itself does not say.
+//
+// Marks are kept beside the values, so that validators, deep equality and logs never see them. A copy has
+// none unless it is made with `withMarksOf`.
+
+/** By field, key or index. A mark holds only as long as the item has the value that was read. */
+export type ItemMarks = Map<string | number, { readonly branch: string; readonly value: unknown }>;
+
+export interface Marks {
+  /** The branch of the object itself. */
+  own?: string;
+  /** The branches of the primitives in it. */
+  items?: ItemMarks;
+}
+
+/** Null until the first mark, so that most programs never look one up. */
+let marksByValue: WeakMap<object, Marks> | null = null;
+let areHidden = false;
+
+export function marksOf(value: object): Readonly<Marks> | undefined {
+  return areHidden ? undefined : marksByValue?.get(value);
+}
+
+export function ensureMarks(value: object): Marks {
+  marksByValue ??= new WeakMap();
+  let marks = marksByValue.get(value);
+  if (marks === undefined) marksByValue.set(value, (marks = {}));
+  return marks;
+}
+
+/** Returns `copy`. */
+export function withMarksOf<T extends object>(original: object, copy: T): T {
+  const marks = marksOf(original);
+  if (marks !== undefined) marksByValue!.set(copy, marks);
+  return copy;
+}
+
+/** Makes an encoder for keys: equal keys must have equal bytes, whichever branch each was read from. */
+export function ignoringMarks<In, Out>(encode: (value: In) => Out): (value: In) => Out {
+  return (value) => {
+    const wereHidden = areHidden;
+    areHidden = true;
+    try {
+      return encode(value);
+    } finally {
+      areHidden = wereHidden;
+    }
+  };
+}
