@@ -8,7 +8,7 @@ export interface Decimal {
   readonly nearest: number;
 }
 
-const pattern = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,15}))?$/;
+const pattern = /^(?:(-)|\+)?(?=\.?\d)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,15}))?$/;
 
 export function parseDecimal(text: string): Decimal | null {
   const [, minus, whole, fraction = "", exponent = "0"] = pattern.exec(text) ?? [];

@@ -13,6 +13,14 @@ export function timeOf(given: unknown): number | null {
   return typeof time === "number" && Number.isSafeInteger(time) && time >= 0 ? time : null;
 }
 
+/** Nanoseconds since 1970, also before it. Null unless the text is an ISO 8601 time with a zone. */
+export function nanosecondsOf(text: string): bigint | null {
+  if (iso.exec(text)?.[3] === undefined) return null;
+  const [fraction = "", digits = ""] = /[.,](\d+)/.exec(text) ?? [];
+  const ms = parseIso(text.replace(fraction, ""));
+  return Number.isNaN(ms) ? null : BigInt(ms) * 1_000_000n + BigInt(digits.padEnd(9, "0"));
+}
+
 function parseIso(text: string): number {
   if (/^\d+$/.test(text)) return Number(text);
   const match = iso.exec(text.trim());

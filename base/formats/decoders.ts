@@ -34,8 +34,8 @@ export type Decoded =
       readonly message?: string;
     }
   | { readonly decoder: PlainDecoder; readonly text: string }
-  /** With `isSkipped`, the record may well have a schema. */
-  | { readonly problem: string; readonly isSkipped?: true };
+  /** With `isSkipped`, the record may well have a schema. `reading` is its JSON if the fit is no accident. */
+  | { readonly problem: string; readonly isSkipped?: true; readonly reading?: string };
 
 export const decoderOf = ({ keyDecoder, valueDecoder }: Decoders, part: PartName): DecoderName =>
   (part === "key" ? keyDecoder : valueDecoder) ?? "auto";

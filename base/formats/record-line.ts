@@ -50,7 +50,11 @@ export function contentOfLine(line: unknown): RecordContent {
   const record = fieldsOf(line, "a record", recordFields);
   const { headers = [] } = record;
   if (record.transaction !== undefined)
-    throw new Error('its transaction was not committed; to write it anyway, remove the field "transaction"');
+    throw new Error(
+      'its transaction was not committed; to leave such records out, search with "Committed only" or ' +
+        "consume with --isolation-level read_committed; to write it anyway, " +
+        'remove the field "transaction"',
+    );
   if (!Array.isArray(headers)) throw new Error("headers should be a list");
   return {
     key: record.key === undefined ? null : read(record, "key"),

@@ -64,8 +64,8 @@ export async function printerOf(
   const filter = await filterOf(where, decoding, to.signal);
   return (record) => {
     const verdict = filter(record);
-    if (typeof verdict === "boolean") return verdict ? output.of(record) : null;
-    return verdict.then((isMatch) => (isMatch ? output.of(record) : null));
+    if (typeof verdict === "boolean") return verdict ? output.of(record) : decoding.passOver(record);
+    return verdict.then((isMatch) => (isMatch ? output.of(record) : decoding.passOver(record)));
   };
 }
 

@@ -14,6 +14,7 @@ import type { ConsumerRecord } from "../../client/index.ts";
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import type { RecordDecoder } from "../../registry/tools/record-decoder.ts";
+import { Undecoded } from "../../registry/tools/undecoded.ts";
 import type { CommandConnection } from "../commands/connection.ts";
 import { progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -22,6 +23,7 @@ const notesMax = 10;
 
 export class RecordDecoding {
   readonly decoders: Decoders;
+  readonly undecoded = new Undecoded();
   readonly #connection: CommandConnection;
   readonly #signal: AbortSignal;
   #registry: SchemaCache | null = null;
@@ -36,7 +38,7 @@ export class RecordDecoding {
     this.decoders = decoders;
     this.#connection = connection;
     this.#signal = signal;
-    signal.addEventListener("abort", () => this.#registry?.close(), { once: true });
+    signal.addEventListener("abort", () => this.#close(), { once: true });
   }
 
   /** Whether `decode` needs the registry. Ids begin at 1, so small binary numbers do not. */
@@ -75,6 +77,20 @@ export class RecordDecoding {
     const place = `the ${part} at ${record.topic}-${record.partition}:${record.offset}`;
     const last = this.#notes === notesMax ? " (further ones are not reported)" : "";
     progress(`${place} is printed undecoded: ${visible(decoded.problem)}${last}`);
+  }
+
+  /** For a record that does not match. Reports the first undecoded one, and in the end how many. */
+  passOver(record: ConsumerRecord): null {
+    if (!this.undecoded.passOver(record) || this.undecoded.count > 1) return null;
+    const place = `${record.topic}-${record.partition}:${record.offset}`;
+    progress(`--where skips ${place}, which could not be decoded (${visible(this.undecoded.problem!)})`);
+    return null;
+  }
+
+  #close(): void {
+    this.#registry?.close();
+    const { count } = this.undecoded;
+    if (count > 1) progress(`--where skipped ${count} records that could not be decoded`);
   }
 
   async #connect(): Promise<RecordDecoder> {

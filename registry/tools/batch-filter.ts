@@ -4,19 +4,25 @@ import { type Decoders, decoderOf, isPlainDecoder, type PartName } from "../../b
 import { RecordCursor } from "../../proto/batch/record-cursor.ts";
 import { prefixKey, schemaIdHeaders } from "../../proto/schemas/framing.ts";
 import { decodedPartOf } from "./filter.ts";
-import { needlesOf } from "./text-tests.ts";
+import { needlesOf, shownBytesOf } from "./text-tests.ts";
 
 /** True only if none of these uncompressed records matches. */
 export type BatchFilter = (records: Buffer) => boolean;
 
+interface Needle {
+  readonly bytes: Buffer;
+  readonly orBytes: Buffer | null;
+  readonly part: PartName | null;
+}
+
 /** Null if no batch can be ruled out. The conditions must be ones that `compileFilter` accepts. */
 export function compileBatchFilter(conditions: readonly Condition[], decoders: Decoders): BatchFilter | null {
-  const needlesIn = (condition: Condition): { bytes: Buffer; part: PartName | null }[] => {
+  const needlesIn = (condition: Condition): Needle[] => {
     const part = decodedPartOf(condition, decoders);
     // At a path, an escape can hide the text.
     if (condition.isNot || condition.field === "json") return [];
     if (part !== null && isPlainDecoder(decoderOf(decoders, part))) return [];
-    return needlesOf(condition).map((bytes) => ({ bytes, part }));
+    return needlesOf(condition).map((bytes) => ({ bytes, orBytes: shownBytesOf(condition), part }));
   };
   const alternatives = alternativesOf(conditions).map((all) => all.flatMap(needlesIn));
   if (alternatives.some((needles) => needles.length === 0)) return null;
@@ -24,8 +30,10 @@ export function compileBatchFilter(conditions: readonly Condition[], decoders: D
     const isPlain: Partial<Record<PartName, boolean>> = {};
     return alternatives.every((needles) =>
       needles.some(
-        ({ bytes, part }) =>
-          !records.includes(bytes) && (part === null || (isPlain[part] ??= !mayNameSchema(records, part))),
+        ({ bytes, orBytes, part }) =>
+          !records.includes(bytes) &&
+          !(orBytes && records.includes(orBytes)) &&
+          (part === null || (isPlain[part] ??= !mayNameSchema(records, part))),
       ),
     );
   };

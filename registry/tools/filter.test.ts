@@ -89,6 +89,17 @@ test.for([
   ['{"day":null}', "day", "greater", "2026-02", false],
   ['{"day":{}}', "day", "greater", "2026-02", false],
   ['{"day":17}', "day", "less", "2026-02", false],
+  ['{"a":0.5}', "a", "greater", ".3", true],
+  ['{"a":10}', "a", "greater", "+9", true],
+  ['{"a":"+10"}', "a", "greater", "+9", true],
+  ['{"city":"Zürich"}', "city", "equals", '"Zürich"', true],
+  ['{"city":"Zürich"}', "city", "contains", 'rich"', true],
+  ['{"city":"Bern"}', "city", "greater", '"Chur"', false],
+  ['{"at":"2023-11-14T22:13:20.005Z"}', "at", "greater", "2023-11-14T22:13:20Z", true],
+  ['{"at":"2023-11-14T22:13:20.000Z"}', "at", "less", "2023-11-14T22:13:20Z", false],
+  ['{"at":"2023-11-14T22:13:20.000Z"}', "at", "greater", "2023-11-15 03:43:19.000+05:30", true],
+  ['{"at":"2023-11-14T22:13:20.000Z"}', "at", "equals", "2023-11-15 03:43:20+05:30", true],
+  ['{"at":"1969-12-31T23:59:59.000002Z"}', "at", "greater", '"1970-01-01T00:59:59.000001+01:00"', true],
   ['{"id":1,', "id", "equals", "1", false],
   [null, "id", "exists", "", false],
 ] as const)("in %s, %s %s %s is %s", async ([value, name, operator, text, expected]) => {
@@ -105,6 +116,12 @@ test("tells null from empty, and sees binary keys and every repeated header", as
   expect(await matches("", key, { field: "header", name: "other", operator: "exists" })).toBe(false);
   await expect(matches("", { ...key, text: "f" })).rejects.toThrow(/^Hex should be/);
   await expect(matches("", { field: "json", name: "a..b", operator: "exists" })).rejects.toThrow(/^The path/);
+});
+
+test("finds binary data by the digits that are listed, and text only as text", async () => {
+  expect(await matches("", { field: "key", operator: "equals", text: "ff 00" })).toBe(true);
+  expect(await matches("\0\0*", { field: "value", operator: "contains", text: "00 2A" })).toBe(true);
+  expect(await matches("**", { field: "value", operator: "contains", text: "2a 2a" })).toBe(false);
 });
 
 test("matches a large value on a thread", { timeout: 30_000 }, async () => {

@@ -14,6 +14,7 @@ import {
   type PartName,
 } from "../../base/formats/decoders.ts";
 import type { RecordContent } from "../../base/formats/record-line.ts";
+import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import { FilterError } from "./filter-error.ts";
 import { parsePath, someAtPath, stringAt } from "./json-path.ts";
 import {
@@ -22,17 +23,20 @@ import {
   isJson,
   needlesOf,
   operandOf,
+  orShownInHex,
   type PatternSource,
   type Test,
   testOf,
   type Verdict,
 } from "./text-tests.ts";
+import type { Undecoded } from "./undecoded.ts";
 
 /** One call at a time. */
 export type Filter<R = RecordContent> = (record: R) => Verdict;
 
 export interface PartDecoding<R = RecordContent> {
   readonly decoders: Decoders;
+  readonly undecoded?: Undecoded | undefined;
   /** Whether the part may have a registered schema. */
   applies(record: R, part: PartName): boolean;
   /** Rejects or waits while the registry is away, so that no match is missed unnoticed. */
@@ -61,7 +65,7 @@ export function compileFilter<R extends RecordContent>(
     (one.field === "json" ? 2 : 0) +
     (decodedPartOf(one, decoding.decoders) === null ? 0 : 1);
   const signed = (condition: Condition): Filter<R> => {
-    const filter = compile(condition, patterns, once);
+    const filter = compile(withoutQuotes(condition), patterns, once);
     if (!condition.isNot) return filter;
     return (record) => {
       const verdict = filter(record);
@@ -89,10 +93,18 @@ export function until<R>(decisive: boolean, filters: readonly Filter<R>[]): Filt
   return (record) => from(0, record);
 }
 
+/** A string that is copied from displayed JSON has quotes, which would decide its order. */
+function withoutQuotes(condition: Condition): Condition {
+  const { field, operator, text = "" } = condition;
+  const isOrder = field === "json" && (operator === "less" || operator === "greater");
+  return isOrder && /^"[^"]*"$/.test(text) ? { ...condition, text: text.slice(1, -1) } : condition;
+}
+
 function onceForEachRecord<R>(decoding: PartDecoding<R>): PartDecoding<R> {
   const last: Partial<Record<PartName, { record: R; decoded: Promise<Decoded | null> }>> = {};
   return {
     decoders: decoding.decoders,
+    undecoded: decoding.undecoded,
     applies: (record, part) => decoding.applies(record, part),
     decode(record, part) {
       if (last[part]?.record !== record) last[part] = { record, decoded: decoding.decode(record, part) };
@@ -108,30 +120,40 @@ function compile<R extends RecordContent>(
 ): Filter<R> {
   const { field } = condition;
   const test = testOf(condition, patterns);
-  if (field === "header") return headerFilter(condition, test);
-  const onBytes = field === "json" ? pathTest(condition, test) : test;
+  if (field === "header") return headerFilter(condition, orShownInHex(condition, test));
+  const decoder = decoderOf(decoding.decoders, field === "key" ? "key" : "value");
+  const onBytes =
+    field === "json" ? pathTest(condition, test) : decoder === "text" ? test : orShownInHex(condition, test);
   const stored: Filter =
     field === "key"
       ? ({ key }) => key !== null && onBytes(asBuffer(key))
       : ({ value }) => value !== null && onBytes(asBuffer(value));
   const part = decodedPartOf(condition, decoding.decoders);
   if (part === null) return stored;
-  const decoder = decoderOf(decoding.decoders, part);
+  const undecoded = (record: R, problem: string): Verdict => {
+    decoding.undecoded?.note(record, part, problem);
+    return stored(record);
+  };
   if (isPlainDecoder(decoder)) {
     if (meansBytes(condition, decoder)) return compile({ ...condition, isHex: true }, patterns, decoding);
     const onText = field === "json" ? onBytes : plainTest(condition, decoder, test, patterns);
     return (record) => {
       const bytes = record[part];
       const decoded = bytes && decodePlain(decoder, bytes);
+      if (decoded !== null && "problem" in decoded) return undecoded(record, decoded.problem);
       return decoded !== null && "text" in decoded ? onText(Buffer.from(decoded.text)) : stored(record);
     };
   }
   const onJson = field === "json" ? onBytes : jsonTest(condition, test);
+  const noRegistry = "it may name a schema, but the cluster has no schema registry";
   return (record) => {
-    if (!decoding.applies(record, part)) return stored(record);
+    if (!decoding.applies(record, part))
+      return schemaKeyOf(record[part], part, record.headers) ? undecoded(record, noRegistry) : stored(record);
     return decoding.decode(record, part).then((decoded) => {
       if (decoded !== null && "json" in decoded) return onJson(Buffer.from(decoded.json));
-      if (decoded === null || !("isSkipped" in decoded)) return stored(record);
+      if (decoded === null || !("problem" in decoded)) return undecoded(record, noRegistry);
+      if (decoded.reading !== undefined) return either(stored(record), onJson, Buffer.from(decoded.reading));
+      if (!decoded.isSkipped) return undecoded(record, decoded.problem);
       const remedy = `To search the stored bytes, choose the ${part} decoder "text".`;
       throw new FilterError("unavailable", `The search could miss records: ${decoded.problem}. ${remedy}`);
     });
@@ -185,9 +207,10 @@ function pathTest(condition: Condition, test: Test): Test {
   const needles = number === null ? needlesOf(condition) : [];
   // As bytes, null would come after every date.
   const isForStrings = (operator === "less" || operator === "greater") && (isHex || !parseDecimal(text));
-  // A text with escapes may have been copied from the displayed JSON.
-  const mayBeEscaped =
-    (operator === "contains" || operator === "equals") && operandOf(condition).includes(0x5c);
+  // A text with escapes or quotes may have been copied from the displayed JSON.
+  const isLiteral = operator === "contains" || operator === "equals";
+  const mayBeEscaped = isLiteral && operandOf(condition).includes(0x5c);
+  const mayBeQuoted = isLiteral && operandOf(condition).includes(0x22);
   return (bytes) => {
     // Only an escape can hide the text.
     for (const needle of needles) if (!bytes.includes(needle) && !bytes.includes(0x5c)) return false;
@@ -196,6 +219,7 @@ function pathTest(condition: Condition, test: Test): Test {
       if (bytes[from] === 0x22) {
         verdict = either(verdict, test, stringAt(bytes, from, to));
         if (mayBeEscaped) verdict = either(verdict, test, bytes.subarray(from + 1, to - 1));
+        if (mayBeQuoted) verdict = either(verdict, test, bytes.subarray(from, to));
       } else if (isForStrings) return false;
       else if (number === null) verdict = either(verdict, test, bytes.subarray(from, to));
       else verdict = compareDecimal(bytes.toString("latin1", from, to), number) === 0;

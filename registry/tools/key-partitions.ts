@@ -4,7 +4,7 @@ import { type DecoderName, storedForms } from "../../base/formats/decoders.ts";
 import type { TopicLog } from "../../client/operations/records/topic-log.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import { meansBytes } from "./filter.ts";
-import { operandOf, spellingsOf } from "./text-tests.ts";
+import { operandOf, shownBytesOf, spellingsOf } from "./text-tests.ts";
 
 const sampledPartitionsMax = 8;
 const lookUpMs = 500;
@@ -26,7 +26,8 @@ export async function keyPartitions(
       ? [operandOf({ ...key, isHex: true })]
       : spellingsOf(key.text ?? "").flatMap((text) => storedForms(decoder, text)),
   );
-  return [...new Set(stored.map((bytes) => log.partitionOf(bytes)))];
+  const binary = keys.flatMap((key) => (decoder !== "text" && shownBytesOf(key)) || []);
+  return [...new Set([...stored, ...binary].map((bytes) => log.partitionOf(bytes)))];
 }
 
 /** Judges by the oldest and newest batches of some partitions. False if they have no keys. */

@@ -24,8 +24,9 @@ type Opened = { schema: RegisteredSchema; dynamic: DynamicSchema; recordName: st
 const unknownIdsMax = 100;
 /** Confluent's registry cuts a list at a multiple of this. */
 const listPage = 1_000;
-/** Of a 64-bit number and a UUID. Shorter numbers have no room for an id. */
-const plainSizes = [8, 16];
+/** Shorter numbers have no room for an id. */
+const longBytes = 8;
+const uuidBytes = 16;
 const originHeader = /^(ottla-error-|__connect\.errors\.|__streams\.errors\.)topic$/;
 
 export class RecordDecoder {
@@ -39,7 +40,12 @@ export class RecordDecoder {
   readonly #budget = new DecodingBudget();
   #turn: Promise<void> | null = null;
 
-  constructor(source: SchemaCache) {
+  readonly #subjects = new Map<number, string[]>();
+  readonly #uses: Set<string>;
+
+  /** `uses` collects which schemas have been met beyond doubt in which topics. Decoders can share it. */
+  constructor(source: SchemaCache, uses = new Set<string>()) {
+    this.#uses = uses;
     this.#source = source;
   }
 
@@ -72,18 +78,44 @@ export class RecordDecoder {
     } catch (error) {
       return { problem: `it does not fit schema ${key}: ${(error as Error).message}` };
     }
-    const hasPlainSize = plainSizes.includes(bytes!.length);
-    if (topic === null || isInHeader || (!hasPlainSize && schema.type !== "AVRO")) return decoded;
+    const isLong = bytes!.length === longBytes;
+    if (topic === null || isInHeader) return decoded;
+    const hasPlainSize = isLong || bytes!.length === uuidBytes;
+    const use = `${topic} ${part} ${key}`;
     const name = decoded.message ?? opened.recordName;
-    const isOwn = await this.#isUnder(subjectsOf(record, part, topic, name), schema);
+    const isOwn =
+      (hasPlainSize || schema.type === "AVRO") &&
+      (await this.#isUnder(subjectsOf(record, part, topic, name), schema));
     if (isOwn && !hasPlainSize) return decoded;
-    const remedy = `choose a ${part} decoder, such as schema or ${bytes!.length === 16 ? "uuid" : "int64"}`;
+    const plain = bytes!.length === uuidBytes ? "uuid" : "int64";
+    const remedy = `choose a ${part} decoder, such as schema or ${plain}`;
     if (schema.type === "AVRO" && hasUnreadBytes(dynamic, payload, decoded.json))
-      return { problem: `only its start fits schema ${key}; ${remedy}` };
-    if (isOwn || !hasPlainSize) return decoded;
-    return {
-      problem: `it fits schema ${key} of another topic, but may be a binary number or UUID; ${remedy}`,
-    };
+      return { problem: `only its start fits schema ${key}; ${remedy}`, reading: decoded.json };
+    if (!hasPlainSize) {
+      if (this.#uses.size >= limits.schemasCachedMax) this.#uses.clear();
+      this.#uses.add(use);
+    }
+    // Chance hardly explains that 11 bytes or more fit completely.
+    if (isOwn || !isLong || this.#uses.has(use)) return decoded;
+    if (await this.#isUnder(await this.#subjectsBySibling(record, part), schema)) return decoded;
+    const problem = `it fits schema ${key} of another topic, but may be a binary number; ${remedy}`;
+    return { problem, reading: decoded.json };
+  }
+
+  /** A value whose schema is under "orders-value" suggests "orders-key" for its key, and the reverse. */
+  async #subjectsBySibling(record: RecordContent, part: PartName): Promise<string[]> {
+    const other = part === "key" ? "value" : "key";
+    const id = schemaKeyOf(record[other], other, record.headers);
+    if (typeof id !== "number" || id === 0 || !this.#mayAskForSubjects) return [];
+    let subjects = this.#subjects.get(id);
+    if (subjects === undefined) {
+      if (this.#subjects.size >= unknownIdsMax) return [];
+      // Without this evidence, the record is still shown and searched.
+      const uses = await this.#source.client.usesOf(id).catch(() => null);
+      subjects = uses?.map(({ subject }) => subject) ?? [];
+      this.#subjects.set(id, subjects);
+    }
+    return subjects.flatMap((one) => (one.endsWith(`-${other}`) ? one.slice(0, -other.length) + part : []));
   }
 
   async #isUnder(subjects: readonly string[], schema: RegisteredSchema): Promise<boolean> {

@@ -2,6 +2,7 @@
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
 import type { Condition } from "../../base/formats/conditions.ts";
 import { indentJson } from "../../base/indent-json.ts";
+import { nanosecondsOf } from "../../base/times.ts";
 import { FilterError } from "./filter-error.ts";
 
 /** A promise only for a registered part, or a regular expression that is too costly for the main thread. */
@@ -22,6 +23,25 @@ export function operandOf({ text = "", isHex }: Condition): Buffer {
   if (!isHex) return Buffer.from(text);
   if (!isHexText(text)) throw new FilterError("invalid", "Hex should be pairs of the digits 0-9 and a-f.");
   return Buffer.from(text.replace(/\s/g, ""), "hex");
+}
+
+/** The bytes that a text such as "00 2a" stands for, since binary data is displayed like that. */
+export function shownBytesOf({ field, operator, text = "", isHex }: Condition): Buffer | null {
+  if (isHex || field === "json" || (operator !== "contains" && operator !== "equals")) return null;
+  const digits = /^\s*(?:hex\s+)?([0-9a-f]{2}(?:\s+[0-9a-f]{2})*)\s*$/i.exec(text)?.[1];
+  return digits === undefined ? null : Buffer.from(digits.replace(/\s/g, ""), "hex");
+}
+
+const isBinary = (bytes: Buffer): boolean =>
+  bytes.includes(0) || !Buffer.from(bytes.toString()).equals(bytes);
+
+/** For stored bytes, which are displayed in hex unless they are text. */
+export function orShownInHex(condition: Condition, test: Test): Test {
+  const operand = shownBytesOf(condition);
+  if (operand === null) return test;
+  const isEquals = condition.operator === "equals";
+  return (bytes) =>
+    ((isEquals ? bytes.equals(operand) : bytes.includes(operand)) && isBinary(bytes)) || test(bytes);
 }
 
 /** Both directions are needed for ß, ẞ and the final sigma. The dot of a Turkish İ is dropped. */
@@ -47,7 +67,7 @@ export function needlesOf(condition: Condition): Buffer[] {
   const { operator, text = "", isHex, ignoresCase } = condition;
   if (operator !== "contains" && operator !== "equals") return [];
   if (isHex) return [operandOf(condition)];
-  if (ignoresCase) return [];
+  if (ignoresCase || (operator === "equals" && nanosecondsOf(text) !== null)) return [];
   // White space around the colon is gone when JSON is indented.
   const pieces = text.search(displaySpace) < 0 ? [text] : text.split(/[\s:]/);
   return pieces.flatMap((piece) => piece.split(displayEscape)).map((piece) => Buffer.from(piece));
@@ -74,7 +94,26 @@ export function testOf(condition: Condition, patterns: PatternSource): Test {
   };
 }
 
+/** Two times with zones compare as instants. */
 function comparison(condition: Condition): (bytes: Buffer) => boolean {
+  const { operator, text = "", isHex } = condition;
+  const otherwise = plainComparison(condition);
+  const wanted = isHex || operator === "contains" ? null : nanosecondsOf(text);
+  if (wanted === null) return otherwise;
+  return (bytes) => {
+    const instant = bytes.length <= instantBytesMax ? nanosecondsOf(bytes.toString("latin1")) : null;
+    if (instant === null) return otherwise(bytes);
+    return operator === "equals"
+      ? instant === wanted
+      : operator === "less"
+        ? instant < wanted
+        : instant > wanted;
+  };
+}
+
+const instantBytesMax = "2026-01-31T12:00:00.123456789+05:30".length;
+
+function plainComparison(condition: Condition): (bytes: Buffer) => boolean {
   const { operator, text = "", isHex } = condition;
   const ignoresCase = condition.ignoresCase && !isHex;
   const operand = ignoresCase ? Buffer.from(folded(text)) : operandOf(condition);
@@ -93,7 +132,8 @@ function comparison(condition: Condition): (bytes: Buffer) => boolean {
   return (bytes) => sign * bytes.compare(operand) > 0;
 }
 
-const startsNumber = (byte = 0): boolean => byte === 0x2d || (byte >= 0x30 && byte <= 0x39);
+const startsNumber = (byte = 0): boolean =>
+  byte === 0x2b || byte === 0x2d || byte === 0x2e || (byte >= 0x30 && byte <= 0x39);
 
 export function isJson(bytes: Buffer): boolean {
   try {

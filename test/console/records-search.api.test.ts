@@ -234,6 +234,55 @@ test("takes bytes of a number's size for a registered key only on evidence", slo
   expect(await shown("trailing", Buffer.concat([stringKey("a"), Buffer.alloc(5)]))).toBeUndefined();
 });
 
+test("finds copied records of a number's size, and counts those that it cannot decode", slow, async () => {
+  const inKey = await writer("users-key", "AVRO", '"string"');
+  const inValue = await writer("users-value", "AVRO", record("User", { name: "city", type: "string" }));
+  await using producer = cluster.producer();
+  const search = async (topic: string, text: string) =>
+    await searchPage(web, {
+      topic,
+      from: "oldest",
+      conditions: [{ field: "key", operator: "equals", text }],
+    });
+  const filled = async (topic: string, keys: Buffer[], value: Buffer | string = "v"): Promise<void> => {
+    await cluster.createTopic(topic, { partitions: 1 });
+    for (const key of keys) await producer.send({ topic, key, value });
+  };
+  const shown = async (topic: string, text: string): Promise<unknown[]> =>
+    (await search(topic, text)).rows.map(({ key }) => key!.decoded);
+  await filled("alone", [inKey("ab"), inKey("user-12345")]);
+  expect(await shown("alone", "user-12345")).toMatchObject([{ json: '"user-12345"' }]);
+  for (const text of ["ab", inKey("ab").toString("hex").replace(/../g, "$& ")])
+    expect(await shown("alone", text)).toEqual([{ problem: expect.stringContaining("binary number") }]);
+  await filled("neighbours", [inKey("abc"), inKey("ab")]);
+  await filled("siblings", [inKey("ab")], inValue({ city: "Bern" }));
+  for (const topic of ["neighbours", "siblings"])
+    expect(await shown(topic, "ab")).toMatchObject([{ json: '"ab"' }]);
+  await filled("small", [Buffer.from([0, 0, 0, 42])]);
+  expect(await shown("small", "00 00 00 2a")).toHaveLength(1);
+
+  const foreign = Buffer.from([0, 0, 9, 9, 9, 2, 97]);
+  await filled("foreign", [foreign, foreign, Buffer.from("a")]);
+  const undecodedProblem = "key: the registry has no schema 592137";
+  expect(await search("foreign", "a")).toMatchObject({
+    rows: [{ offset: 2 }],
+    undecoded: 2,
+    undecodedProblem,
+  });
+  const { notes } = await consume(
+    "foreign",
+    "--group",
+    "f",
+    "--from-beginning",
+    "--where",
+    "key = a",
+    "--max",
+    "1",
+  );
+  expect(notes).toContain(`skips foreign-0:0, which could not be decoded (${undecodedProblem})`);
+  expect(notes).toContain("skipped 2 records");
+});
+
 test("fails while the registry is away, unless the conditions do not need it", slow, async () => {
   // The client port is no registry.
   const connection = { ...cluster.connection, schemaRegistry: `http://${cluster.bootstrap}` };

@@ -54,6 +54,7 @@ export function LiveResults({
             received: (before?.received ?? 0) + line.rows.length,
             skipped: (before?.skipped ?? 0) + line.skipped,
             deleted: (before?.deleted ?? 0) + line.deleted,
+            undecoded: (before?.undecoded ?? 0) + line.undecoded,
           }));
         }
       throw new ApiError({ kind: "unavailable", message: "The stream was cut off." });
@@ -73,6 +74,7 @@ export function LiveResults({
   const notes = [
     skipped > 0 && `${count(skipped)} skipped above 100 a second`,
     deleted > 0 && `${counted(deleted, "offset")} deleted before they were read`,
+    seen.undecoded > 0 && `${counted(seen.undecoded, "record")} not decoded, and so perhaps missed`,
     received > rowsMax && "the last 1,000 are kept",
   ];
   return (

@@ -2,6 +2,7 @@
 
 import { type ReactNode, useState } from "react";
 import { parseDecimal } from "../../../base/compare-decimal.ts";
+import { nanosecondsOf } from "../../../base/times.ts";
 import { moment } from "../ui/amounts.ts";
 import { Button, Check, Input, Select } from "../ui/controls.tsx";
 import { instantOf, TimeInput } from "../ui/time-input.tsx";
@@ -213,7 +214,13 @@ function ConditionFields({ value, isFirst, hasMore, onChange }: ConditionProps):
       )}
       {(operator === "less" || operator === "greater") && text !== "" && (
         <span className="muted" title="Numbers are written like 1000, -2.5 or 1e6.">
-          {isHex && takesHex(value) ? "as bytes" : parseDecimal(text) ? "as a number" : "as text"}
+          {isHex && takesHex(value)
+            ? "as bytes"
+            : parseDecimal(text)
+              ? "as a number"
+              : nanosecondsOf(text) === null
+                ? "as text"
+                : "as a time"}
         </span>
       )}
       {hasCase(value) && (

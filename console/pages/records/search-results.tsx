@@ -9,6 +9,7 @@ import { about, bytes, count, counted } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
 import { Empty, Notice } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
+import { Text } from "../ui/text.tsx";
 import { ListActions, OfflineNotice, RecordTable } from "./record-table.tsx";
 
 /** The sums of all requests so far. */
@@ -24,6 +25,8 @@ const nothing: Found = {
   bytes: 0,
   left: 0,
   deleted: 0,
+  undecoded: 0,
+  undecodedProblem: null,
   held: 0,
   leftOut: [],
   offline: [],
@@ -41,6 +44,8 @@ function added(before: Found, latest: Found, line: SearchLine): Found {
     scanned: before.scanned + line.scanned,
     bytes: before.bytes + line.bytes,
     deleted: before.deleted + line.deleted,
+    undecoded: before.undecoded + line.undecoded,
+    undecodedProblem: before.undecodedProblem ?? line.undecodedProblem,
     held: before.held + line.held,
     leftOut: [...before.leftOut, ...line.leftOut],
   };
@@ -113,7 +118,7 @@ export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
   if (cursor === undefined)
     return problem ? <ProblemNotice problem={problem} actions={retry} /> : <Loading />;
   const isFiltered = query.conditions!.length > 0;
-  const isWhole = left === 0 && held + deleted + leftOut.length === 0 && !query.isByKeyHash;
+  const isWhole = left === 0 && held + deleted + found.undecoded + leftOut.length === 0 && !query.isByKeyHash;
   const why = state === "resting" && reasons[reason as keyof typeof reasons];
   const empty =
     state === "running" ? (
@@ -169,6 +174,12 @@ export function SearchResults({ query }: { query: SearchQuery }): ReactNode {
       {held > 0 && (
         <Notice tone="info" title="A transaction is open.">
           It holds back the last {counted(held, "offset")}, which this search does not include.
+        </Notice>
+      )}
+      {found.undecoded > 0 && (
+        <Notice tone="warning" title={`${counted(found.undecoded, "record")} could not be decoded.`}>
+          Only the stored bytes were searched, and did not match. The first record's{" "}
+          <Text>{found.undecodedProblem ?? ""}</Text>.
         </Notice>
       )}
       {deleted > 0 && (

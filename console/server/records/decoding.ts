@@ -12,11 +12,14 @@ import { type ConnectionConfig, hasClientCode } from "../../../client/core.ts";
 import { openSchemaCache, type SchemaCache } from "../../../client/shells.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import { type Decoded, RecordDecoder } from "../../../registry/tools/record-decoder.ts";
+import { Undecoded } from "../../../registry/tools/undecoded.ts";
 import { patience } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 
 const attemptsMax = 2;
 const askAgainMs = 5_000;
+/** Outlives a request, so that a record opens as it was listed. */
+const schemaUses = new WeakMap<ConnectionConfig, Set<string>>();
 
 export interface TopicDecoders extends Decoders {
   readonly topic: string;
@@ -24,6 +27,7 @@ export interface TopicDecoders extends Decoders {
 
 export class Decoding {
   readonly decoders: TopicDecoders;
+  readonly undecoded = new Undecoded();
   readonly #connection: ConnectionConfig;
   readonly #signal: AbortSignal;
   #open: { cache: SchemaCache; decoder: RecordDecoder } | null = null;
@@ -78,7 +82,8 @@ export class Decoding {
         this.#close();
       },
     });
-    return { cache, decoder: new RecordDecoder(cache) };
+    if (!schemaUses.has(this.#connection)) schemaUses.set(this.#connection, new Set());
+    return { cache, decoder: new RecordDecoder(cache, schemaUses.get(this.#connection)) };
   }
 
   #close(): void {

@@ -47,6 +47,8 @@ export interface FollowLine {
   /** Matches that were dropped since the last line, and offsets that were deleted before they were read. */
   readonly skipped: number;
   readonly deleted: number;
+  /** Since the last line: records that did not match as stored bytes and could not be decoded. */
+  readonly undecoded: number;
   readonly offline: readonly Offline[];
   /** Where to resume: after all that was sent or counted. */
   readonly positions: Positions;
@@ -163,6 +165,7 @@ export class Follow {
       for (const record of records.map(withoutSecrets)) {
         const verdict = this.#filter(record);
         if (verdict === true || (verdict !== false && (await verdict))) matches.push(record);
+        else this.#decoding.undecoded.passOver(record);
         if (this.#turns.isOver) await this.#turns.giveWay();
       }
       matches = this.#newest(matches);
@@ -220,7 +223,12 @@ export class Follow {
       partition,
       reason: offlineReason(reason),
     }));
-    const counts = { skipped: this.#skipped, deleted: this.#deleted };
+    const counts = {
+      skipped: this.#skipped,
+      deleted: this.#deleted,
+      undecoded: this.#decoding.undecoded.count,
+    };
+    this.#decoding.undecoded.count = 0;
     this.#skipped = 0;
     this.#deleted = 0;
     return { rows, ended, ...counts, offline, positions: { topicId: this.#log.id, offsets, open } };

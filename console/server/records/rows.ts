@@ -58,7 +58,7 @@ export async function rowOf(
       throw error;
     });
     if (part === null || decoded === null) return part;
-    if ("problem" in decoded) return { ...part, decoded };
+    if ("problem" in decoded) return { ...part, decoded: { problem: decoded.problem } };
     // A slice would keep the whole text in memory, and a few bytes can decode to megabytes.
     const cut = (text: string): string =>
       text.length <= lengthMax ? text : structuredClone(text.slice(0, lengthMax));

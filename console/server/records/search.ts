@@ -31,6 +31,9 @@ export interface SearchLine extends Omit<Range, "spans"> {
   readonly left: number;
   /** Offsets that were deleted before this request could read them. */
   readonly deleted: number;
+  /** Records that did not match as stored bytes and could not be decoded, and the first one's reason. */
+  readonly undecoded: number;
+  readonly undecodedProblem: string | null;
   /** Partitions that are in the cursor and cannot be read at present. */
   readonly offline: readonly Offline[];
   readonly cursor: Cursor;
@@ -173,6 +176,7 @@ export class Search {
       if (isMatch === null) return;
       if (isMatch) lane.hasMatch = true;
       else {
+        this.#plan.decoding.undecoded.passOver(record);
         lane.pass();
         this.#scanned++;
       }
@@ -251,7 +255,7 @@ export class Search {
   }
 
   async #report(reason: SearchLine["reason"]): Promise<void> {
-    const { cursor, range, send } = this.#plan;
+    const { cursor, range, send, decoding } = this.#plan;
     const open = this.#lanes.filter((lane) => !lane.isFinished);
     const rows = this.#rows;
     this.#rows = [];
@@ -261,6 +265,8 @@ export class Search {
       bytes: this.#bytes,
       left: this.#left(),
       deleted: this.#deleted,
+      undecoded: decoding.undecoded.count,
+      undecodedProblem: decoding.undecoded.problem,
       leftOut: range.leftOut,
       held: range.held,
       offline: open.flatMap(({ partition, failure }) =>
