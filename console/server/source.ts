@@ -57,6 +57,13 @@ export class Source<T> {
     this.#isOutdated = true;
   }
 
+  /** Call it when the origin is another one. The last data is never served again. */
+  clear(): void {
+    this.#last = null;
+    this.#failure = null;
+    this.#loading = null;
+  }
+
   /** Call it after a change. The next `read` loads again, and a load in progress is ignored. */
   outdate(): void {
     this.#isOutdated = true;
@@ -105,6 +112,10 @@ export class Sources<T> {
     this.#sources.set(name, source);
     if (this.#sources.size > sourcesMax) this.#sources.delete(this.#sources.keys().next().value!);
     return source.read();
+  }
+
+  clear(): void {
+    for (const source of this.#sources.values()) source.clear();
   }
 
   /** Without a name, all of them. */

@@ -210,7 +210,7 @@ it("changes only the Connect cluster that the page showed", { timeout: 90_000 },
   expect([await remove(), await remove(staging)]).toEqual([409, 409]);
 
   expect((await connect.manage.$post({ json: { cluster: "the group prod" } })).status).toBe(200);
-  await expect.poll(view).toMatchObject({ cluster: "the group prod" });
+  expect(await view()).toMatchObject({ cluster: "the group prod" });
   expect(await remove(staging)).toBe(409);
   expect(await prod.ask("GET", "/connectors")).toEqual(["vault"]);
   expect(await remove("the group prod")).toBe(200);

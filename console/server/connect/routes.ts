@@ -71,7 +71,7 @@ export function connectRoutes(context: ConsoleContext) {
     )
     .post("/connect/manage", body({ cluster: text() }), async (c) => {
       await workers.manage(c.req.valid("json").cluster);
-      for (const sources of [views, offsets, logs]) sources.outdate();
+      for (const sources of [all, views, offsets, logs]) sources.clear();
       return c.json({});
     })
     .post("/connect/validate", body(draft), async (c) => c.json(await submit(c.req.valid("json"), false)))
