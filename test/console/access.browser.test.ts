@@ -22,10 +22,9 @@ function stepsOf(tab: ConsoleTab) {
         .first()
         .click(),
     /** Waits for the text, and checks the page. */
-    async see(text: string, screenshot: string) {
+    async see(text: string, name: string) {
       await page.getByText(text).first().waitFor();
-      await tab.screenshot(screenshot);
-      await tab.check();
+      await tab.check(name);
     },
     async confirm(name: string) {
       await dialog.getByRole("button", { name, exact: true }).click();
@@ -57,6 +56,11 @@ it("manages users, ACLs and quotas", options, async () => {
   await see("User:shop allow read group:billing", "access-grant");
   await confirm("Add ACLs");
   await see("2 ACLs", "access-users");
+  for (const action of ["Password", "Delete"]) {
+    await press(action, /^shop/);
+    await tab.checkLayout(`access-user-${action.toLowerCase()}`);
+    await confirm("Cancel");
+  }
 
   await tab.go("access?tab=quotas");
   await see("No quotas", "access-quotas-empty");
@@ -67,6 +71,7 @@ it("manages users, ACLs and quotas", options, async () => {
   await confirm("Save");
   await see("Produce: 2 MB/s", "access-quotas");
   await press("Remove");
+  await tab.checkLayout("access-quota-remove");
   await confirm("Remove quotas");
   expect(await admin.describeQuotas()).toEqual([]);
 
@@ -110,6 +115,7 @@ it("aborts open and hanging transactions, on a cluster without an authorizer", o
   await confirm("Abort and fence");
   await expect(open.commit()).rejects.toThrow(/has taken over/);
   await press("Abort", /Hanging/);
+  await tab.checkLayout("transactions-abort-hanging");
   await confirm("Abort");
   await see("No transaction holds back a partition", "transactions-empty");
   await cluster.broker(1).kill();

@@ -327,7 +327,7 @@ describe("the pages on Apache Kafka", { ...suite, timeout: 240_000 }, () => {
       await tab.go(view);
       await main.getByText(text).first().waitFor();
       await main.locator(".loading").first().waitFor({ state: "detached" });
-      await tab.screenshot(`kafka-${view.replace(/\W+/g, "-") || "overview"}`);
+      await tab.checkLayout(`kafka-${view.replace(/\W+/g, "-") || "overview"}`);
       expect.soft(await main.locator(".notice.bad, .notice.warning").allInnerTexts(), view).toEqual([]);
       expect.soft(await main.innerText(), view).not.toMatch(/\b(undefined|NaN|bug)\b|\[object|Error:/);
       await transaction?.abort();

@@ -14,10 +14,9 @@ it("runs, cancels, saves and opens a benchmark", options, async () => {
   await using tab = await openConsole(dev.link);
   const { page } = tab;
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
-  const see = async (text: string, screenshot: string): Promise<void> => {
+  const see = async (text: string, name: string): Promise<void> => {
     await page.getByText(text).first().waitFor();
-    await tab.screenshot(`benchmark-${screenshot}`);
-    await tab.check();
+    await tab.check(`benchmark-${name}`);
   };
   const rows = page.getByRole("row").filter({ hasText: "Ottla, flush" });
   const topics = async () =>
@@ -34,7 +33,7 @@ it("runs, cancels, saves and opens a benchmark", options, async () => {
   await see("--list 1,4,12", "dialog");
   await press("Run");
   await page.getByText(/[12] of 3 measured/).waitFor();
-  await tab.screenshot("benchmark-running");
+  await tab.checkLayout("benchmark-running");
   await page.reload();
   await see("How it was measured", "done");
   const figures = await rows.allInnerTexts();
@@ -67,15 +66,14 @@ it("offers, stops and removes sample traffic", options, async () => {
   await using tab = await openConsole(dev.link);
   const button = (name: string) => tab.page.getByRole("button", { name, exact: true });
   await button("Start sample traffic").waitFor();
-  await tab.screenshot("samples-offer");
+  await tab.checkLayout("samples-offer");
   await button("Start sample traffic").click();
   await tab.page.getByText("lags on purpose").waitFor();
-  await tab.screenshot("samples-running");
+  await tab.checkLayout("samples-running");
   await button("Stop").click();
   await button("Remove sample data").click();
   await tab.page.getByRole("dialog").getByText("sample-airports").waitFor();
-  await tab.screenshot("samples-remove");
-  await tab.check();
+  await tab.check("samples-remove");
   await button("Remove").click();
   await button("Start sample traffic").waitFor();
 });

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { AxeBuilder } from "@axe-core/playwright";
 import { chromium, type Page } from "playwright-core";
+import { layoutFaults, windowWidths } from "./layout-faults.ts";
 
 const executablePath =
   process.env.OTTLA_CHROMIUM ??
@@ -19,14 +20,18 @@ export interface ConsoleTab extends AsyncDisposable {
   readonly page: Page;
   /** Opens a view, such as `topic?name=orders`. */
   go(view: string): Promise<void>;
-  /** Throws unless the page passes axe in both themes, fits half a laptop screen and works by keyboard. */
-  check(): Promise<void>;
-  /** Saves NAME.png in the folder that OTTLA_SCREENSHOTS names, if it is set. */
-  screenshot(name: string, look?: { isDark?: boolean; isNarrow?: boolean }): Promise<void>;
+  /**
+   * Throws if content is clipped, squeezed or overlapping in a window of any width. Saves NAME-WIDTH.png in
+   * the folder that OTTLA_SCREENSHOTS names, if it is set.
+   */
+  checkLayout(name: string): Promise<void>;
+  /** Like `checkLayout`, but slower: the page must also pass axe in both themes and work by keyboard. */
+  check(name: string): Promise<void>;
 }
 
 const wide = { width: 1366, height: 820 };
 const narrow = { width: 700, height: 820 };
+const nextPaint = "new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))";
 
 /**
  * `link` is what the console printed. Disposing of the tab throws if a script failed, the content security
@@ -50,14 +55,9 @@ export async function openConsole(link: string): Promise<ConsoleTab> {
   return {
     page,
     go: async (view) => void (await page.goto(`${link.split("#", 1)[0]}#/${view}`)),
-    check: () => check(page),
-    async screenshot(name, { isDark = false, isNarrow = false } = {}) {
-      const folder = process.env.OTTLA_SCREENSHOTS;
-      if (folder === undefined) return;
-      await look(page, isDark, isNarrow);
-      await page.screenshot({ path: join(folder, `${name}.png`) });
-      await look(page, false, false);
-    },
+    checkLayout: async (name) => report(name, await layoutFaultsOf(page, name)),
+    check: async (name) =>
+      report(name, [...(await layoutFaultsOf(page, name)), ...(await accessFaultsOf(page, name))]),
     async [Symbol.asyncDispose]() {
       await browser.close();
       if (faults.length > 0) throw new Error(`the browser reported:\n${faults.join("\n")}`);
@@ -65,27 +65,46 @@ export async function openConsole(link: string): Promise<ConsoleTab> {
   };
 }
 
-async function look(page: Page, isDark: boolean, isNarrow: boolean): Promise<void> {
-  const colorScheme = isDark ? "dark" : "light";
-  await page.emulateMedia({ colorScheme });
-  await page.setViewportSize(isNarrow ? narrow : wide);
-  await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
-  await page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))");
+function report(name: string, faults: readonly string[]): void {
+  if (faults.length > 0) throw new Error(`${name}:\n${faults.join("\n")}`);
 }
 
-async function check(page: Page): Promise<void> {
+async function savePicture(page: Page, name: string): Promise<void> {
+  const folder = process.env.OTTLA_SCREENSHOTS;
+  if (folder === undefined) return;
+  const fullPage = (await page.locator("dialog[open], :popover-open").count()) === 0;
+  await page.screenshot({ path: join(folder, `${name}.png`), fullPage });
+}
+
+async function layoutFaultsOf(page: Page, name: string): Promise<string[]> {
   const found: string[] = [];
-  for (const isDark of [true, false]) {
-    // Dark is checked in the narrow window, and light in the wide one.
-    await look(page, isDark, isDark);
+  for (const width of windowWidths) {
+    await page.setViewportSize({ ...wide, width });
+    const faults = await page.evaluate<string[]>(`${nextPaint}.then(${layoutFaults})`);
+    found.push(...faults.map((fault) => `at ${width} px, ${fault}`));
+    await savePicture(page, `${name}-${width}`);
+  }
+  await page.setViewportSize(wide);
+  await page.evaluate(nextPaint);
+  return found;
+}
+
+async function accessFaultsOf(page: Page, name: string): Promise<string[]> {
+  const found: string[] = [];
+  for (const [colorScheme, size] of [
+    ["dark", narrow],
+    ["light", wide],
+  ] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize(size);
+    await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
+    await page.evaluate(nextPaint);
+    if (colorScheme === "dark") await savePicture(page, `${name}-dark`);
     const { violations } = await new AxeBuilder({ page }).setLegacyMode().analyze();
     for (const { id, nodes } of violations)
       found.push(`${id}: ${nodes[0]!.html.slice(0, 200)}: ${nodes[0]!.failureSummary}`);
-    if (await page.evaluate("document.documentElement.scrollWidth > innerWidth"))
-      found.push(`the page is wider than a window of ${page.viewportSize()!.width} pixels`);
   }
-  found.push(...(await page.evaluate<string[]>(mouseOnly)));
-  if (found.length > 0) throw new Error(`${page.url()}:\n${found.join("\n")}`);
+  return [...found, ...(await page.evaluate<string[]>(mouseOnly))];
 }
 
 /** Lists what looks clickable, but neither can get the focus nor has a control inside or around it. */

@@ -37,7 +37,7 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     const text = (pattern: string | RegExp): Promise<void> => page.getByText(pattern).first().waitFor();
     await text("No problems found");
     await text("No topics yet");
-    await tab.screenshot("cluster-empty");
+    await tab.checkLayout("cluster-empty");
 
     const sizes = { orders: 12, payments: 6, "page-views": 18, shipments: 3, customers: 6 };
     await admin.createTopics(
@@ -47,15 +47,13 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
       await using _writes = steadyWrites(cluster.bootstrap, "orders");
       await page.getByRole("img", { name: /^18 partitions, broker 1 leads 6/ }).waitFor();
       await text(/\d kB\/s/);
-      await tab.check();
-      await tab.screenshot("cluster-busy");
-      await tab.screenshot("cluster-narrow", { isDark: true, isNarrow: true });
+      await tab.check("cluster-busy");
     }
 
     await tab.go("broker?name=3");
     await page.getByRole("button", { name: "Drain" }).click();
     await text(/\d+ replicas cannot be moved/);
-    await tab.screenshot("cluster-drain-impossible");
+    await tab.checkLayout("cluster-drain-impossible");
     await admin.createTopics([{ name: "uneven", replicaAssignments: [[1], [1], [1], [1], [1], [1]] }]);
     await admin.waitForTopic("uneven");
     {
@@ -65,17 +63,16 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     }
     await page.getByLabel("Broker 3").uncheck();
     await page.getByRole("table", { name: "Moves" }).waitFor();
-    await tab.screenshot("cluster-plan");
-    await tab.check();
+    await tab.check("cluster-plan");
     await page.getByRole("button", { name: "Start moving" }).click();
     await page.getByLabel("Throttle").fill("0.001");
     await text("ottla cluster rebalance --execute --throttle 0.001M");
-    await tab.screenshot("cluster-plan-start");
+    await tab.checkLayout("cluster-plan-start");
     await page.getByRole("button", { name: "Start", exact: true }).click();
     await text(/left to copy, throttled to 1 kB\/s/);
-    await tab.screenshot("cluster-moving");
-    await tab.check();
+    await tab.check("cluster-moving");
     await page.getByRole("button", { name: "Cancel moves" }).click();
+    await tab.checkLayout("cluster-cancel-moves");
     await page.getByRole("button", { name: "Stop moving" }).click();
     await text(/^Cancelled \d moves/);
     await admin.deleteTopics(["uneven"]);
@@ -87,21 +84,17 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     await text(/^Broker 1 \(.*\) does not answer: /);
     await text(/\d+ out of sync/);
     await text(/^1 partition is without a leader/);
-    await tab.screenshot("cluster-failing");
-    await tab.screenshot("cluster-failing-dark", { isDark: true });
-    await tab.check();
+    await tab.check("cluster-failing");
 
     await page.getByRole("region", { name: "Broker 2" }).getByRole("link").click();
     await page.getByRole("table", { name: "Log directories" }).waitFor();
-    await tab.screenshot("cluster-broker");
-    await tab.check();
+    await tab.check("cluster-broker");
     await tab.go("brokers");
     await text("Active controller");
-    await tab.screenshot("cluster-brokers");
-    await tab.check();
+    await tab.check("cluster-brokers");
     await page.getByRole("button", { name: "Elect preferred leaders" }).click();
     await text("ottla cluster elect-leaders");
-    await tab.check();
+    await tab.check("cluster-elect");
     await page.getByRole("button", { name: "Elect", exact: true }).click();
     await text(/The preferred leader of \d+ partitions is not available/);
 
@@ -110,11 +103,11 @@ describe("the cluster pages", { ...skipWhen(missingChromium), timeout: 240_000 }
     const many = Array.from({ length: 200 }, (_, at) => ({ name: `tenant-${at}`, partitions: 1 }));
     await admin.createTopics(many.map((topic) => ({ ...topic, replicationFactor: 1 })));
     await text(/and \d+ more topics/);
-    await tab.screenshot("cluster-counts");
+    await tab.checkLayout("cluster-counts");
 
     for (const id of [2, 3]) dev.signal(id, "SIGKILL");
     await text("The cluster does not answer.");
     await page.getByRole("region", { name: "Broker 3" }).getByText("Down", { exact: true }).waitFor();
-    await tab.screenshot("cluster-down");
+    await tab.checkLayout("cluster-down");
   });
 });

@@ -29,13 +29,12 @@ it("creates, edits, pauses and deletes a connector", {
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const field = (name: string) => page.getByLabel(new RegExp(`^${name}`));
   const look = async (name: string): Promise<void> => {
-    await tab.screenshot(`connect-${name}`);
-    await tab.check();
+    await tab.check(`connect-${name}`);
     expect(await page.locator("body").innerText()).not.toContain(pin);
   };
   await tab.go("connect");
   await page.getByText("No connectors").waitFor();
-  await tab.screenshot("connect-empty");
+  await tab.checkLayout("connect-empty");
 
   await press("Create connector");
   await field("Name").fill("archive");
@@ -76,16 +75,14 @@ it("creates, edits, pauses and deletes a connector", {
   await look("list");
   await tab.go("connect?tab=workers");
   await page.getByRole("table", { name: "Workers" }).waitFor();
-  await tab.check();
-
-  await tab.screenshot("connect-workers");
+  await tab.check("connect-workers");
   await tab.go("topics?internal=1");
   await page.getByRole("row", { name: /connect-offsets Connect/ }).waitFor();
-  await tab.screenshot("connect-topics");
+  await tab.checkLayout("connect-topics");
   await page.getByRole("link", { name: "connect-offsets" }).click();
   await press("Delete topic");
   await page.getByText("This topic holds the source offsets of Connect.").waitFor();
-  await tab.screenshot("connect-delete-topic");
+  await tab.checkLayout("connect-delete-topic");
 
   await tab.go("");
   await page.getByText("Connector archive: 1 of 1 task failed.").waitFor();
@@ -93,7 +90,7 @@ it("creates, edits, pauses and deletes a connector", {
   await look("overview");
   await page.getByRole("link", { name: "Show the connector" }).click();
   await press("Delete");
-  await tab.check();
+  await tab.check("connect-delete");
   await press("Delete connector");
   await page.getByText("Deleted archive.").waitFor();
   expect(await worker.ask("GET", "/connectors")).toEqual(["billing"]);

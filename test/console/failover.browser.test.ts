@@ -30,7 +30,7 @@ it("shows the failover of a killed controller, and of a paused broker", options,
 
   await tab.go("failover");
   await page.locator(".waits > text.name", { hasText: /\d/ }).first().waitFor();
-  await tab.screenshot("failover-empty");
+  await tab.checkLayout("failover-empty");
   const controller = page.locator(".broker-tiles > li", { hasText: "Controller" });
   const id = Number((await controller.getAttribute("aria-label"))!.split(" ")[1]);
   await tab.go(`broker?name=${id}`);
@@ -46,16 +46,16 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await expect.poll(phases, patiently).toEqual([...measured, expect.any(String)]);
   // The chart has opened, and zoomed to the failover.
   await page.locator(".band").first().waitFor();
-  await tab.screenshot("failover-failing");
+  await tab.checkLayout("failover-failing");
 
   await button(`Start broker ${id}`).click();
   await killed.getByText("Recovered").waitFor();
   await killed.getByRole("link").click();
   await page.locator(".band").first().waitFor();
-  await tab.screenshot("failover-zoomed");
+  await tab.checkLayout("failover-zoomed");
   await page.locator(".notes > summary").click();
   await page.locator(".notes").getByText(`broker ${id} fenced`).waitFor();
-  await tab.check();
+  await tab.check("failover-events");
   await button("Back to live").click();
 
   await button(`Pause broker ${id}`).click();
@@ -71,22 +71,20 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   signalBroker(cluster.folder.path, other, "SIGSTOP");
   await tile(other).getByText("Paused").waitFor();
   await incident(`Broker ${other} was paused`).getByText(/moved/).waitFor();
-  await tab.screenshot("failover-narrow", { isDark: true, isNarrow: true });
+  await tab.checkLayout("failover-narrow");
   await button(`Resume broker ${other}`).click();
   await incident(`Broker ${other} was paused`).getByText("Recovered").waitFor();
-  await tab.screenshot("failover-busy", { isDark: true });
-  await tab.check();
+  await tab.check("failover-busy");
 
   for (const one of [1, 2]) signalBroker(cluster.folder.path, one, "SIGKILL");
   await tab.go("topic?name=orders");
   await page.getByText(/are down, and there is no controller/).waitFor();
   await button("Search").click();
   await page.getByText("Nothing could be read").waitFor();
-  await tab.screenshot("banner-no-controller");
-  await tab.check();
+  await tab.check("banner-no-controller");
   signalBroker(cluster.folder.path, 3, "SIGKILL");
   await page.getByText("The cluster is unreachable.").waitFor();
-  await tab.screenshot("banner-unreachable", { isNarrow: true });
+  await tab.checkLayout("banner-unreachable");
   for (const one of [1, 2, 3]) await button(`Start broker ${one}`).click();
   await page.locator(".health-banner").waitFor({ state: "detached" });
 });
@@ -100,6 +98,5 @@ it("says why there are no lanes without HTTP listeners, and still runs the canar
   expect(await tab.page.getByRole("button", { name: /Kill/ }).count()).toBe(0);
   await tab.page.getByRole("switch", { name: "Canary", checked: false }).click();
   await tab.page.locator(".waits > text.name", { hasText: /\d/ }).first().waitFor();
-  await tab.screenshot("failover-no-timelines");
-  await tab.check();
+  await tab.check("failover-no-timelines");
 });

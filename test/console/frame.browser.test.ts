@@ -7,7 +7,7 @@ import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
-import { missingChromium, openConsole } from "./browser.ts";
+import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";
 
 /** Serves `target` below /tools/ottla/ and nothing else. */
 async function reverseProxy(target: string): Promise<{ url: string } & Disposable> {
@@ -26,6 +26,32 @@ async function reverseProxy(target: string): Promise<{ url: string } & Disposabl
   };
 }
 
+const text = "orders-of-the-european-warehouses";
+const oneLine = "overflow: hidden; white-space: nowrap";
+/** The style of a paragraph, its content, and the fault that the layout check must report. */
+const plantedFaults = [
+  [`${oneLine}; width: 100px`, text, /clipped: "orders/],
+  ["overflow: hidden; height: 6px", text, /clipped: "orders/],
+  [`${oneLine}; width: 100px; text-overflow: ellipsis`, `<button>${text}</button>`, /clipped: "orders/],
+  ["white-space: nowrap; width: 100px; border: 1px solid", text, /sticking out: "orders/],
+  ["line-height: 2px", `${text}<br>payments`, /overlapping: "orders.*" and "payments"/],
+  [`${oneLine}; width: calc(100vw - 990px); text-overflow: ellipsis`, text, /at 1024 px, squeezed: "orders/],
+  ["width: 30px; overflow-wrap: anywhere", text, /squeezed: "orders/],
+  ["width: 500px", text, /^planted:\nat 390 px, the page is wider than the window$/],
+] as const;
+
+async function findPlantedFaults(tab: ConsoleTab): Promise<void> {
+  for (const [style, content, fault] of plantedFaults) {
+    await tab.page.evaluate(`{
+      const planted = document.querySelector("main").appendChild(document.createElement("p"));
+      planted.style.cssText = ${JSON.stringify(style)};
+      planted.innerHTML = ${JSON.stringify(content)};
+    }`);
+    await expect(tab.checkLayout("planted"), style).rejects.toThrow(fault);
+    await tab.page.evaluate(`document.querySelector("main").lastChild.remove()`);
+  }
+}
+
 describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000 }, () => {
   it("asks for the token, and works by keyboard under a path prefix", async () => {
     await using cluster = await Cluster.start({ brokers: 1 });
@@ -35,8 +61,7 @@ describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000
     await using tab = await openConsole(`${proxy.url}#/topics`);
     const { page } = tab;
     await page.getByLabel("Token").focus();
-    await tab.check();
-    await tab.screenshot("frame-token");
+    await tab.check("frame-token");
     await page.keyboard.type(testToken);
     await page.keyboard.press("Enter");
     await page.getByRole("heading", { name: "Topics", level: 1 }).waitFor();
@@ -52,7 +77,8 @@ describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000
       await page.locator("main:focus").waitFor();
       await links.nth(at).focus();
     }
-    await tab.screenshot("frame-menu");
+    await tab.checkLayout("frame-menu");
+    await findPlantedFaults(tab);
   });
 
   it("shows the reason on every page when no broker answers", async () => {
@@ -68,8 +94,8 @@ describe("the console's frame", { ...skipWhen(missingChromium), timeout: 240_000
       await tab.page.reload();
       await tab.page.locator("main .notice:is(.bad, .warning)").first().waitFor();
       await expect.poll(() => tab.page.locator("main .loading").count(), { timeout: 45_000 }).toBe(0);
-      await tab.screenshot(`down-${view.split("?")[0] || "overview"}`);
+      await tab.checkLayout(`down-${view.split("?")[0] || "overview"}`);
     }
-    await tab.check();
+    await tab.check("down-application");
   });
 });

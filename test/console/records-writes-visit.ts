@@ -27,12 +27,11 @@ export async function writeWithSchema(tab: ConsoleTab, cluster: Cluster): Promis
   await sees(/does not fit schema .*order/);
   await value.fill('{"order": 9007199254740993, "reason": "late"}');
   await sees("--message shop.Refund");
-  await tab.check();
-  await tab.screenshot("records-write-schema");
+  await tab.check("records-write-schema");
   await page.getByLabel("Form of the value").selectOption("text");
   await sees("This record can stop the topic's consumers.");
   expect(await button("Write").isDisabled()).toBe(true);
-  await tab.screenshot("records-write-plain", { isDark: true, isNarrow: true });
+  await tab.checkLayout("records-write-plain");
   await page.getByLabel("Form of the value").selectOption("schema");
   await button("Write").click();
   await sees("Wrote the record to refunds, partition 0, offset 0.");
@@ -52,8 +51,7 @@ export async function writeWithSchema(tab: ConsoleTab, cluster: Cluster): Promis
   await page.getByRole("dialog").getByRole("textbox", { name: /^Key/ }).press("Control+End");
   await page.keyboard.type("c");
   await sees("--records");
-  await tab.check();
-  await tab.screenshot("records-edit");
+  await tab.check("records-edit");
   await button("Write").click();
   await sees(/Wrote the record to refunds, partition 0, offset [23]/);
   const last = (await all()).at(-1)!;

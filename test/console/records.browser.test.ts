@@ -37,21 +37,21 @@ async function findOneInAMillion(tab: ConsoleTab, cluster: Cluster): Promise<voi
   }
   await tab.go("topic?name=orders");
   await sees("100 of about 1M records");
-  await tab.screenshot("records-busy");
+  await tab.checkLayout("records-busy");
   await field("Field").selectOption("json");
   await field("Path").fill("id");
   await field("Operator").selectOption("equals");
   await field("Text to find").fill("9007199254740993");
   await tab.page.keyboard.press("Enter");
   await sees("Nothing found in the part that was read");
-  await tab.screenshot("records-partial");
+  await tab.checkLayout("records-partial");
   await button("Continue to the end").click();
   await sees("1 match in 1,000,000 records");
   await button("Details").click();
   const shown = await tab.page.getByRole("group", { name: "Value" }).locator("pre").textContent();
   expect(await tab.page.locator("mark").allTextContents()).toEqual(Array(2).fill("9007199254740993"));
   expect(shown!.replaceAll('": ', '":')).toBe(needle);
-  await tab.check();
+  await tab.check("records-found");
   expect(JSON.parse(`${await saved(() => button("Download").click())}`)).toMatchObject({
     key: "order-123",
     value: needle,
@@ -68,7 +68,7 @@ async function findOneInAMillion(tab: ConsoleTab, cluster: Cluster): Promise<voi
   await sees("as a number");
   await field("Text to find").fill("1,000");
   await sees("as text");
-  await tab.screenshot("records-comparing");
+  await tab.checkLayout("records-comparing");
 }
 
 async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
@@ -77,7 +77,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await cluster.createTopic("letters", { configs: { "max.message.bytes": 20_000_000 } });
   await tab.go("topic?name=letters");
   await sees("No records");
-  await tab.screenshot("records-empty");
+  await tab.checkLayout("records-empty");
   await button("Write a record").click();
   await field("Form of the key").selectOption("hex");
   await tab.page.getByRole("textbox", { name: "Key" }).fill("ff 00");
@@ -88,8 +88,7 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await button("Add a header").click();
   await field("Header 2 name").fill("ottla-error-message");
   await tab.page.getByRole("textbox", { name: "Header 2 value" }).fill("no such customer");
-  await tab.check();
-  await tab.screenshot("records-write");
+  await tab.check("records-write");
   await button("Write").click();
   await sees("Wrote the record to letters, partition 0, offset 0.");
   const line = tab.page.locator(".record-line", { hasText: "gnp.exe" });
@@ -99,12 +98,10 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
     saved(() => tab.page.getByRole("group", { name }).getByRole("button", { name: "Raw bytes" }).click());
   expect(await raw("Key")).toEqual(Buffer.from([0xff, 0]));
   await sees("Failed with: no such customer");
-  await tab.screenshot("records-opened");
-  await tab.screenshot("records-narrow", { isDark: true, isNarrow: true });
+  await tab.checkLayout("records-opened");
   await button("Write to its origin").click();
   expect(await field("Topic").inputValue()).toBe("invoices");
-  await tab.check();
-  await tab.screenshot("records-origin");
+  await tab.check("records-origin");
   await button("Write").click();
   await sees(/Wrote the record to invoices/);
   const large = JSON.stringify(Array.from({ length: 1_400_000 }, (_, at) => at));
@@ -140,8 +137,7 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await producer.send({ topic: "letters", value: null });
   await hide(false);
   await sees("3 records");
-  await tab.check();
-  await tab.screenshot("records-live");
+  await tab.check("records-live");
   await field("Start").selectOption("time");
   await sees(/B read/);
   await sees("while paused");
@@ -150,7 +146,7 @@ async function followAndFail(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await field("Text to find").fill("(");
   await button("Search").click();
   await sees("The regular expression cannot be used");
-  await tab.screenshot("records-failing");
+  await tab.checkLayout("records-failing");
 }
 
 async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<void> {
@@ -177,7 +173,7 @@ async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<
   const value = page.getByRole("group", { name: "Value" });
   await value.locator("mark").waitFor();
   expect(await page.locator("mark").allTextContents()).toEqual(["oolong", "Oolong"]);
-  await tab.screenshot("records-marked");
+  await tab.checkLayout("records-marked");
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
   await value.getByRole("button", { name: "Copy" }).click();
   await expect.poll(() => page.evaluate("navigator.clipboard.readText()")).toBe(large);
@@ -189,8 +185,7 @@ async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<
   await page.getByRole("cell", { name: "t-1", exact: true }).waitFor();
   await button("Columns (2)").click();
   await field(".id").check();
-  await tab.screenshot("records-columns");
-  await tab.check();
+  await tab.check("records-columns");
   await page.keyboard.press("Escape");
   await button("More options").click();
   await field("Key decoder").selectOption("int64");
@@ -203,7 +198,7 @@ async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<
   await page.reload();
   await page.getByRole("row", { name: /9007199254740993 "Brno" t-1 1/ }).waitFor();
   await page.getByRole("row", { name: /"Prague" missing 2/ }).waitFor();
-  await tab.screenshot("records-options", { isDark: true });
+  await tab.checkLayout("records-options");
   const decoded = await saved(() => button("Download decoded").click());
   expect(`${decoded}`).toContain("9007199254740993");
   await using shop = cluster.producer({ transactionalId: "shop" });
@@ -216,14 +211,7 @@ async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<
     .getByRole("button")
     .click();
   await sees(/Its transaction (was aborted|is open)/);
-  await tab.screenshot("records-aborted");
-  await page.setViewportSize({ width: 390, height: 1800 });
-  await page.waitForTimeout(500);
-  await page.screenshot({ path: "/tmp/w/shots/records/390.png" });
-  await page.setViewportSize({ width: 1024, height: 1100 });
-  await page.waitForTimeout(500);
-  await page.screenshot({ path: "/tmp/w/shots/records/1024.png" });
-  await page.setViewportSize({ width: 1366, height: 820 });
+  await tab.checkLayout("records-aborted");
 }
 
 async function copyATime(tab: ConsoleTab, cluster: Cluster): Promise<void> {
@@ -241,7 +229,7 @@ async function copyATime(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await field("Start").selectOption("time");
   await field("Time").fill(time.slice(0, 16));
   await sees("Without a zone, it is UTC. That is 2025-10-26 03:30:00.000+01:00");
-  await tab.screenshot("records-time");
+  await tab.checkLayout("records-time");
   await field("Time").fill(time);
   await button("Search").click();
   await sees("--from-time 2025-10-26T01:30:00.007Z");
@@ -251,7 +239,7 @@ async function copyATime(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   await tab.page.getByLabel("Move to").selectOption("time");
   await tab.page.getByRole("textbox", { name: "Time" }).pressSequentially(time);
   await sees("skip up to 2");
-  await tab.screenshot("records-reset");
+  await tab.checkLayout("records-reset");
 }
 
 const visits = [

@@ -25,10 +25,9 @@ it("shows versions, their differences and decoded records", {
   await using served = await testConsole({ connection: cluster.connection, pages: await builtPages() });
   await using tab = await openConsole(`${served.url}/#token=${testToken}`);
   const { page } = tab;
-  const see = async (text: string, screenshot: string): Promise<void> => {
+  const see = async (text: string, name: string): Promise<void> => {
     await page.getByText(text).first().waitFor();
-    await tab.screenshot(screenshot);
-    await tab.check();
+    await tab.check(name);
   };
   await tab.go("schemas");
   await see("No schemas", "schemas-empty");
@@ -77,7 +76,7 @@ it("shows versions, their differences and decoded records", {
   expect(await editor.inputValue()).toBe(mine);
   await press("Check compatibility");
   await page.getByText("You started from version 2").waitFor();
-  await tab.screenshot("schemas-overtaken");
+  await tab.checkLayout("schemas-overtaken");
   await press("Register");
   await page.getByText("Registered version 4 of orders-value").waitFor();
 

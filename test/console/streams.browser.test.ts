@@ -22,12 +22,11 @@ it("draws an application, and says when it has stopped", {
   await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
   const { page } = tab;
   const look = async (name: string): Promise<void> => {
-    await tab.screenshot(`streams-${name}`);
-    await tab.check();
+    await tab.check(`streams-${name}`);
   };
   await tab.go("streams");
   await page.getByText("No Streams applications").waitFor();
-  await tab.screenshot("streams-empty");
+  await tab.checkLayout("streams-empty");
 
   await using running = await wordCount({ ...client, ...streams }).start({
     bootstrap,
@@ -40,7 +39,6 @@ it("draws an application, and says when it has stopped", {
   await page.getByRole("link", { name: "words", exact: true }).click();
   await page.getByText("2 dropped").waitFor();
   await look("topology");
-  await tab.screenshot("streams-topology-dark", { isDark: true, isNarrow: true });
   await page.getByRole("region", { name: "Topology graph" }).focus();
   await page.keyboard.press("Tab");
   expect(await page.locator(":focus").getAttribute("href")).toBe("#/topic?name=lines");
@@ -56,8 +54,8 @@ it("draws an application, and says when it has stopped", {
   await look("stopped");
   await tab.go("application?name=nobody");
   await page.getByText("Not found.").waitFor();
-  await tab.screenshot("streams-missing");
+  await tab.checkLayout("streams-missing");
   await tab.go("connect");
   await page.getByText("No Connect worker was found").waitFor();
-  await tab.check();
+  await tab.check("connect-none");
 });

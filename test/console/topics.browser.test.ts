@@ -5,7 +5,9 @@ import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";
+import { windowWidths } from "./layout-faults.ts";
 
+const options = { ...skipWhen(missingChromium), timeout: 240_000 };
 const patiently = { timeout: 30_000 };
 
 function driver(tab: ConsoleTab) {
@@ -18,13 +20,45 @@ function driver(tab: ConsoleTab) {
       await page.getByRole("dialog").waitFor({ state: "detached" });
     },
     async inspect(name: string): Promise<void> {
-      await tab.screenshot(name);
-      await tab.check();
+      await tab.check(name);
     },
   };
 }
 
-test("a topic is created, configured, cut and deleted", skipWhen(missingChromium), async () => {
+/** The API's offsets, lags and sizes are raised to those of a cluster that has been busy for years. */
+async function showLongNamesAndLargeNumbers(tab: ConsoleTab, cluster: Cluster): Promise<void> {
+  const name = "eu_central_1.warehouse_management.inventory_adjustments_with_reservations.v12";
+  await cluster.createTopic(name, { partitions: 2 });
+  await cluster.producer().send({ topic: name, partition: 0, key: name, value: name });
+  await cluster.admin().alterGroupOffsets(name, [{ topic: name, partition: 0, offset: 0 }]);
+  await tab.page.route(/\/api\/(read\/)?(topics|groups)\//, async (route) => {
+    const response = await route.fetch();
+    const figure = /("(?:start|end|committed|offsets?|lag|records|sizeBytes)":)(?=\d)/g;
+    await route.fulfill({
+      response,
+      body: (await response.text()).replace(figure, (key) => `${key}98765432100`),
+    });
+  });
+  await tab.page.reload();
+  for (const [title, view, text] of [
+    ["topics", "topics?filter=eu_", /987,654|988B/],
+    ["records", `topic?name=${name}`, "1 record"],
+    ["partitions", `topic?name=${name}&tab=partitions`, "987,654"],
+    ["readers", `topic?name=${name}&tab=groups`, "Lag in this topic"],
+    ["groups", "groups?filter=eu_", /987,654|988B/],
+    ["group", `group?name=${name}`, "987,654"],
+  ] as const) {
+    await tab.go(view);
+    await tab.page.getByText(text).first().waitFor();
+    await tab.checkLayout(`large-${title}`);
+  }
+  await driver(tab).press("Reset offsets");
+  await tab.page.getByRole("dialog").getByRole("table").waitFor();
+  await tab.checkLayout("large-reset");
+  await tab.page.unrouteAll({ behavior: "ignoreErrors" });
+}
+
+test("a topic is created, configured, cut and deleted", options, async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   await using shown = await testConsole({ connection: cluster.connection, pages: await builtPages() });
   await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
@@ -33,9 +67,10 @@ test("a topic is created, configured, cut and deleted", skipWhen(missingChromium
   const admin = cluster.admin();
   await tab.go("groups");
   await see("No groups yet");
+  await tab.checkLayout("groups-empty");
   await tab.go("topics");
   await see("No topics yet");
-  await tab.screenshot("topics-empty");
+  await tab.checkLayout("topics-empty");
   await press("Create topic");
   await page.getByLabel(/^Name/).fill("orders");
   await page.getByLabel("Partitions").fill("2");
@@ -96,75 +131,71 @@ test("a topic is created, configured, cut and deleted", skipWhen(missingChromium
     await press(title);
     await expect.poll(firstName, patiently).toBe("t179");
   }
-  for (const width of [390, 768, 1_024, 1_280]) {
+  for (const width of windowWidths) {
     await page.setViewportSize({ width, height: 800 });
     await expect
       .poll(async () => (await page.locator("th").first().boundingBox())!.width)
       .toBeGreaterThan(160);
   }
+  await showLongNamesAndLargeNumbers(tab, cluster);
 });
 
-test(
-  "a group is reset as previewed and deleted, and a dead leader shows",
-  skipWhen(missingChromium),
-  async () => {
-    await using cluster = await Cluster.start({ brokers: 3 });
-    const admin = cluster.admin();
-    await cluster.createTopic("orders", { partitions: 3, replicationFactor: 3 });
-    await cluster.createTopic("clicks", { replicaAssignments: [[1], [3]] });
-    const producer = cluster.producer();
-    const places = ["orders", "clicks"].flatMap((topic) => [0, 1].map((partition) => ({ topic, partition })));
-    await Promise.all(
-      places.flatMap((place) => Array.from({ length: 50 }, () => producer.send({ ...place, value: "v" }))),
+test("a group is reset as previewed and deleted, and a dead leader shows", options, async () => {
+  await using cluster = await Cluster.start({ brokers: 3 });
+  const admin = cluster.admin();
+  await cluster.createTopic("orders", { partitions: 3, replicationFactor: 3 });
+  await cluster.createTopic("clicks", { replicaAssignments: [[1], [3]] });
+  const producer = cluster.producer();
+  const places = ["orders", "clicks"].flatMap((topic) => [0, 1].map((partition) => ({ topic, partition })));
+  await Promise.all(
+    places.flatMap((place) => Array.from({ length: 50 }, () => producer.send({ ...place, value: "v" }))),
+  );
+  const odd = "<b>a/b</b>";
+  for (const id of [odd, "billing"])
+    await admin.alterGroupOffsets(
+      id,
+      places.map((place) => ({ ...place, offset: 20 })),
     );
-    const odd = "<b>a/b</b>";
-    for (const id of [odd, "billing"])
-      await admin.alterGroupOffsets(
-        id,
-        places.map((place) => ({ ...place, offset: 20 })),
-      );
-    await cluster.consumer({ groupId: "shipping", clientId: "shipper" }).subscribe(["orders"]);
-    await using shown = await testConsole({ connection: cluster.connection, pages: await builtPages() });
-    await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
-    const { page } = tab;
-    const { press, see, confirm, inspect } = driver(tab);
-    await tab.go("group?name=shipping&tab=members");
-    await see("0, 1, 2");
-    await press("Details");
-    await inspect("groups-members");
-    await tab.go("topic?name=orders&tab=groups");
-    await page.getByRole("row", { name: /billing.* 60$/ }).waitFor();
-    await inspect("topics-groups");
-    await tab.go("groups");
-    await page.getByRole("row", { name: /billing.* 120/ }).waitFor();
-    await inspect("groups-busy");
+  await cluster.consumer({ groupId: "shipping", clientId: "shipper" }).subscribe(["orders"]);
+  await using shown = await testConsole({ connection: cluster.connection, pages: await builtPages() });
+  await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
+  const { page } = tab;
+  const { press, see, confirm, inspect } = driver(tab);
+  await tab.go("group?name=shipping&tab=members");
+  await see("0, 1, 2");
+  await press("Details");
+  await inspect("groups-members");
+  await tab.go("topic?name=orders&tab=groups");
+  await page.getByRole("row", { name: /billing.* 60$/ }).waitFor();
+  await inspect("topics-groups");
+  await tab.go("groups");
+  await page.getByRole("row", { name: /billing.* 120/ }).waitFor();
+  await inspect("groups-busy");
 
-    await page.getByRole("link", { name: odd }).click();
-    await press("Reset offsets");
-    await see("read up to 80 records again");
-    await page.getByLabel("Move to").selectOption("shift");
-    await page.getByLabel("Offsets to move").fill("-5");
-    await see("read up to 20 records again");
-    await inspect("groups-reset");
-    await confirm("Reset");
-    expect((await admin.listGroupOffsets(odd)).map(({ offset }) => offset)).toEqual([15, 15, 15, 15]);
-    await page.locator(".figure", { hasText: "Lag140" }).waitFor();
-    await inspect("groups-group");
-    await press("Delete group");
-    await inspect("groups-delete");
-    await confirm("Delete");
-    await expect.poll(async () => (await admin.listGroups()).length, patiently).toBe(2);
+  await page.getByRole("link", { name: odd }).click();
+  await press("Reset offsets");
+  await see("read up to 80 records again");
+  await page.getByLabel("Move to").selectOption("shift");
+  await page.getByLabel("Offsets to move").fill("-5");
+  await see("read up to 20 records again");
+  await inspect("groups-reset");
+  await confirm("Reset");
+  expect((await admin.listGroupOffsets(odd)).map(({ offset }) => offset)).toEqual([15, 15, 15, 15]);
+  await page.locator(".figure", { hasText: "Lag140" }).waitFor();
+  await inspect("groups-group");
+  await press("Delete group");
+  await inspect("groups-delete");
+  await confirm("Delete");
+  await expect.poll(async () => (await admin.listGroups()).length, patiently).toBe(2);
 
-    await cluster.broker(3).kill();
-    await tab.go("topics");
-    await page.getByRole("row", { name: /clicks 1 offline.*≥ 30/ }).waitFor();
-    await inspect("topics-failing");
-    await tab.screenshot("topics-narrow", { isDark: true, isNarrow: true });
-    await tab.go("topic?name=orders&tab=partitions");
-    await see("2 of 3");
-    await inspect("topics-partitions");
-    await tab.go("group?name=billing");
-    await see("≥ 90");
-    await tab.screenshot("groups-failing");
-  },
-);
+  await cluster.broker(3).kill();
+  await tab.go("topics");
+  await page.getByRole("row", { name: /clicks 1 offline.*≥ 30/ }).waitFor();
+  await inspect("topics-failing");
+  await tab.go("topic?name=orders&tab=partitions");
+  await see("2 of 3");
+  await inspect("topics-partitions");
+  await tab.go("group?name=billing");
+  await see("≥ 90");
+  await tab.checkLayout("groups-failing");
+});

@@ -56,6 +56,7 @@ export function Users(): ReactNode {
     },
     {
       title: "Mechanisms",
+      wraps: true,
       isMinor: true,
       cell: (user) => user.credentials.map((one) => one.mechanism).join(", "),
     },

@@ -80,7 +80,7 @@ export function PlanPage(): ReactNode {
               {state !== "up" && `(${state})`}
             </Check>
           ))}
-          <span className="muted">With none chosen, the plan evens out replicas and leaders.</span>
+          <span className="muted">Choose brokers to empty, or none to even out replicas and leaders.</span>
         </fieldset>
       </Card>
       {outcome === null && <Loading>Planning…</Loading>}
@@ -156,7 +156,7 @@ function Plan({ plan, isUseful }: { plan: ShownPlan; isUseful: boolean }): React
         <Figures>
           <Figure label="Partitions to copy">{count(copied)}</Figure>
           <Figure label="Data to copy">{bytes(bytesOf(moves))}</Figure>
-          <Figure label="Only another leader">{count(moves.length - copied)}</Figure>
+          <Figure label="Leader changes only">{count(moves.length - copied)}</Figure>
         </Figures>
       ) : (
         stuck.length === 0 && (

@@ -28,11 +28,16 @@ const code = (text: string): ReactNode => (
 const taskColumns: readonly Column<TaskRow>[] = [
   { title: "Task", width: 70, cell: ({ id }) => id },
   { title: "State", width: 130, cell: ({ state }) => <WorkBadge state={state} /> },
-  { title: "Worker", cell: ({ worker }) => <Text>{worker ?? "–"}</Text> },
+  { title: "Worker", isMinorOnPhones: true, cell: ({ worker }) => <Text>{worker ?? "–"}</Text> },
   { title: "Records written", width: 130, isNumber: true, cell: ({ records }) => count(records) },
   { title: "Skipped", width: 100, isNumber: true, isMinor: true, cell: ({ skipped }) => count(skipped) },
   { title: "Lag", width: 100, isNumber: true, cell: ({ lag }) => count(lag) },
-  { title: "Last progress", width: momentWidth, cell: ({ lastProgressMs }) => moment(lastProgressMs) },
+  {
+    title: "Last progress",
+    width: momentWidth,
+    isMinor: true,
+    cell: ({ lastProgressMs }) => moment(lastProgressMs),
+  },
 ];
 
 const settingColumns: readonly Column<Setting>[] = [
@@ -46,7 +51,7 @@ const offsetColumns: readonly Column<{ partition: string; offset: string }>[] = 
 ];
 
 const logColumns: readonly Column<LogLine>[] = [
-  { title: "Time", width: momentWidth, cell: ({ time }) => moment(Date.parse(time)) },
+  { title: "Time", width: momentWidth, isMinorOnPhones: true, cell: ({ time }) => moment(Date.parse(time)) },
   {
     title: "Level",
     width: 90,

@@ -225,11 +225,11 @@ function WaitLane({ data, x }: Scale): ReactNode {
     const to = Math.max(x(endMs), x(fromMs) + 1);
     return `M${x(fromMs)} ${waitsHeight}V${y(fromMs - sentMs)}L${to} ${y(endMs - sentMs)}V${waitsHeight}z`;
   });
+  const labelX = ({ sentMs, waitMs }: Wait): number => Math.max(left + 40, x(sentMs + waitMs));
   const peaks: Wait[] = [];
   for (const wait of waits.toSorted((a, b) => b.waitMs - a.waitMs)) {
     if (peaks.length > 0 && wait.waitMs < Math.max(150, longest / 4)) break;
-    const endX = x(wait.sentMs + wait.waitMs);
-    if (peaks.every(({ sentMs, waitMs }) => Math.abs(x(sentMs + waitMs) - endX) > 60)) peaks.push(wait);
+    if (peaks.every((peak) => Math.abs(labelX(peak) - labelX(wait)) > 60)) peaks.push(wait);
   }
   return (
     <g className="waits">
@@ -240,21 +240,13 @@ function WaitLane({ data, x }: Scale): ReactNode {
       <line className="grid" x1={left} x2={x(toMs)} y1={waitsHeight} y2={waitsHeight} />
       <path d={ramps.join("")} />
       {peaks.map(({ sentMs, waitMs }) => (
-        <text
-          key={sentMs}
-          className="name"
-          x={Math.max(left + 40, x(sentMs + waitMs))}
-          y={y(waitMs) - 5}
-          textAnchor="end"
-        >
+        <text key={sentMs} className="name" x={labelX({ sentMs, waitMs })} y={y(waitMs) - 5} textAnchor="end">
           {duration(waitMs)}
         </text>
       ))}
       {waits.length === 0 && (
         <text x={left + 10} y={waitsHeight - 16}>
-          {canary.isOn
-            ? "The canary wrote nothing in this time."
-            : "Switch on the canary to see how long writes wait."}
+          {canary.isOn ? "No canary writes in this period." : "Switch on the canary to measure it."}
         </text>
       )}
     </g>

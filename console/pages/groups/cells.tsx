@@ -51,6 +51,7 @@ export const summaryColumns = {
   state: {
     title: "State",
     width: 120,
+    isMinorOnPhones: true,
     cell: ({ state }) => <State state={state} />,
     sortBy: ({ state }) => state,
   },

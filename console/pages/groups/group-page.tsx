@@ -114,7 +114,7 @@ function Offsets({ partitions, memberList, isPartial }: GroupDetail): ReactNode 
   const columns: Column<LagRow>[] = [
     { title: "Topic", cell: ({ topic }) => <TopicLink name={topic} />, sortBy: ({ topic }) => topic },
     { ...numberColumn("Partition", ({ partition }) => partition), width: 84 },
-    numberColumn("Committed", ({ committed }) => committed),
+    { ...numberColumn("Committed", ({ committed }) => committed), isMinorOnPhones: true },
     { ...numberColumn("End offset", ({ end }) => end), isMinor: true },
     {
       ...numberColumn("Lag", ({ lag }) => lag),

@@ -100,6 +100,7 @@ function useColumns(shown: string[] | undefined): Column<GroupListing>[] {
     {
       title: "State",
       width: 120,
+      isMinorOnPhones: true,
       cell: ({ state }) => <State state={state} />,
       sortBy: ({ state }) => state,
     },
@@ -113,6 +114,7 @@ function useColumns(shown: string[] | undefined): Column<GroupListing>[] {
     {
       title: "Members",
       width: 90,
+      isMinorOnPhones: true,
       isNumber: true,
       cell: (group) => count(of(group)?.members),
       sortBy: (group) => of(group)?.members ?? null,

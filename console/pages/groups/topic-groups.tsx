@@ -11,7 +11,7 @@ import { href } from "../ui/view.ts";
 import { summaryColumns } from "./cells.tsx";
 
 const { group, state, lag } = summaryColumns;
-const members = numberColumn<GroupSummary>("Members", (one) => one.members);
+const members = { ...numberColumn<GroupSummary>("Members", (one) => one.members), isMinorOnPhones: true };
 const lagOrRole = (one: GroupSummary): ReactNode =>
   one.isGlobal && one.lag === null ? (
     <a href={href("application", { name: one.groupId })}>Global table</a>

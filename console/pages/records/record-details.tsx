@@ -125,7 +125,10 @@ export function RecordDetails({ place, selection }: { place: Place; selection: S
         <div className="row">
           <strong>Time</strong>
           {timestamp >= 0 && <span className="mono">{moment(timestamp)}</span>}
-          <span className="mono muted">{timestamp}</span>
+          <span className="mono muted">{timestamp >= 0 ? `${timestamp} ms` : timestamp}</span>
+        </div>
+        <div className="row record-place">
+          <strong>Partition</strong> {place.partition} <strong>Offset</strong> {place.offset}
         </div>
         <div className="row">
           <strong>Headers</strong>

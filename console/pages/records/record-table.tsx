@@ -35,8 +35,8 @@ function columnsOf({ selection: { conditions }, rows }: Listed, fields: Column<R
     cell: (row) => row.transaction && transactions[row.transaction],
   };
   return [
-    { title: "Partition", width: 76, isNumber: true, cell: (row) => row.partition },
-    { title: "Offset", width: 104, isNumber: true, cell: (row) => row.offset },
+    { title: "Partition", width: 76, isNumber: true, isMinorOnPhones: true, cell: (row) => row.partition },
+    { title: "Offset", width: 76, isNumber: true, isMinorOnPhones: true, cell: (row) => row.offset },
     ...(rows.some((row) => row.transaction) ? [transaction] : []),
     {
       title: "Time",
@@ -44,11 +44,11 @@ function columnsOf({ selection: { conditions }, rows }: Listed, fields: Column<R
       isMinor: true,
       cell: (row) => <span className="mono muted">{moment(row.timestamp < 0 ? null : row.timestamp)}</span>,
     },
-    { title: "Key", width: 150, cell: (row) => <PartLine part={row.key} sought={sought.key} room={17} /> },
+    { title: "Key", width: 140, cell: (row) => <PartLine part={row.key} sought={sought.key} room={16} /> },
     ...fields,
     {
       title: "Value",
-      minWidth: 240,
+      minWidth: 200,
       isMinor: fields.length > 0,
       cell: (row) => <PartLine part={row.value} sought={sought.value} room={fields.length > 0 ? 28 : 40} />,
     },

@@ -194,12 +194,12 @@ export function RecordFields({ topic, known, record, onChange, children }: Recor
           </div>
         );
       })}
-      <div className="record-input">
-        {children}
-        <Button icon="plus" onClick={add}>
+      <div className="row">
+        <Button isSmall icon="plus" onClick={add}>
           Add a header
         </Button>
       </div>
+      <div className="record-input">{children}</div>
     </>
   );
 }

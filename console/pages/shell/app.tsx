@@ -1,7 +1,7 @@
 // adapter: the frame around every page: the token prompt, the menu, and a message if a page crashes.
 import { HealthBanner } from "./health-banner.tsx";
 import "./shell.css";
-import { Component, Fragment, type ReactNode, useEffect, useRef, useState } from "react";
+import { Component, Fragment, type ReactNode, useCallback, useEffect, useRef, useState } from "react";
 import { api, asProblem } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { SessionContext, useSession } from "../api/session.ts";
@@ -87,6 +87,10 @@ function Frame(): ReactNode {
     main.current!.focus({ preventScroll: true });
     scrollTo(0, 0);
   }, [identity]);
+  // On a phone, the menu scrolls sideways.
+  const reveal = useCallback((link: HTMLElement | null) => {
+    link?.parentElement?.scrollTo({ left: link.offsetLeft - innerWidth / 3 });
+  }, []);
   return (
     <div className="frame">
       <header className="side">
@@ -102,6 +106,7 @@ function Frame(): ReactNode {
                 <a
                   key={one.title}
                   href={href(Object.keys(one.pages)[0]!)}
+                  ref={one === item ? reveal : undefined}
                   title={one.title}
                   aria-current={one === item ? "page" : undefined}
                 >

@@ -89,7 +89,7 @@ function Box({ node, graph, view }: Props & { node: GraphNode }): ReactNode {
         {short(input && store ? `${role} into a store` : role, 26)}
       </text>
       <text x={12} y={top + 17} className="name">
-        {short(isUnnamed ? kind : name, 22)}
+        {short(isUnnamed ? kind : name, 20)}
       </text>
       <text x={12} y={top + 34}>
         {short(foot, 26)}

@@ -73,6 +73,7 @@ export function Settings(owner: Owner): ReactNode {
   const columns: Column<ConfigEntry>[] = [
     {
       title: "Setting",
+      minWidth: 200,
       wraps: true,
       cell: (entry) => <Text>{entry.name}</Text>,
       sortBy: (entry) => entry.name,
@@ -81,6 +82,7 @@ export function Settings(owner: Owner): ReactNode {
     {
       title: "Source",
       width: 124,
+      isMinorOnPhones: true,
       cell: (entry) =>
         isOwn(entry) ? (
           <Badge tone="info">This {type}</Badge>

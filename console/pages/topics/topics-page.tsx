@@ -110,6 +110,7 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
 const ownerColumn: Column<TopicRow> = {
   title: "Owner",
   width: 140,
+  isMinorOnPhones: true,
   cell: ({ owner, isInternal }) => (owner ? <Owner owner={owner} /> : isInternal && "Cluster"),
   sortBy: ({ owner, isInternal }) => owner?.name ?? owner?.kind ?? (isInternal ? "cluster" : null),
 };
@@ -139,6 +140,7 @@ function useColumns(shown: string[], sortedBy: string, isCurrent: boolean): Colu
     width: 90,
     isNumber: true,
     isMinor: field === "replicas",
+    isMinorOnPhones: true,
     cell: (topic) => count(topic[field]),
     sortBy: (topic) => topic[field],
   });

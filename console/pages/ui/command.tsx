@@ -6,6 +6,13 @@ import { CopyButton } from "./controls.tsx";
 
 export type Commands = OttlaCommand | readonly OttlaCommand[];
 
+/** Browsers break lines after hyphens, which would make `--topic` look like `-- topic`. */
+function withWholeFlags(text: string): ReactNode[] {
+  const parts = text.split(/(?<= )(--[a-z-]{1,24})(?= |$)/m);
+  // biome-ignore lint/suspicious/noArrayIndexKey: the parts have no other identity.
+  return parts.map((part, at) => (at % 2 === 0 ? part : <span key={at}>{part}</span>));
+}
+
 export function Command({ command }: { command: Commands }): ReactNode {
   const { commandLine } = useSession();
   const text = [command]
@@ -14,7 +21,7 @@ export function Command({ command }: { command: Commands }): ReactNode {
     .join("\n");
   return (
     <div className="command">
-      <code>{text}</code>
+      <code>{withWholeFlags(text)}</code>
       <CopyButton text={text} label="Copy the command" />
     </div>
   );

@@ -8,9 +8,12 @@ export interface ColumnSize {
   readonly minWidth?: number;
   /** It drops out if there is no room. The last such column drops first. */
   readonly isMinor?: boolean;
+  /** It drops out on a phone only. */
+  readonly isMinorOnPhones?: boolean;
 }
 
 const usualMinWidth = 160;
+const phoneRoom = 480;
 
 /** `width` is the least that the remaining columns need. `kept` never drops out. */
 export function fitColumns<Column extends ColumnSize>(
@@ -21,7 +24,9 @@ export function fitColumns<Column extends ColumnSize>(
   const widthOf = (column: Column): number => column.width ?? column.minWidth ?? usualMinWidth;
   const columns = [...all];
   let width = all.reduce((sum, column) => sum + widthOf(column), 0);
+  const mayDrop = (column: Column): boolean =>
+    column !== kept && Boolean(column.isMinor || (column.isMinorOnPhones && room < phoneRoom));
   for (let at = all.length - 1; at >= 0 && width > room; at--)
-    if (all[at]!.isMinor && all[at] !== kept) width -= widthOf(columns.splice(at, 1)[0]!);
+    if (mayDrop(all[at]!)) width -= widthOf(columns.splice(at, 1)[0]!);
   return { columns, width };
 }

@@ -50,6 +50,7 @@ interface Order {
 
 const rowHeight = 35;
 const openerWidth = 32;
+const widenedMax = 320;
 /** Up to here, all rows are in the document, so that the browser's own search finds them. */
 const wholeMax = 60;
 const collator = new Intl.Collator("en", { numeric: true });
@@ -86,15 +87,36 @@ function useWidth(): [number, RefCallback<HTMLElement>] {
   return [width, ref];
 }
 
+/**
+ * The widths, by title, of the columns that are too narrow for their heading, a number, a badge or a button.
+ * These must not be cut, and how much room they need depends on the data and on the user's fonts.
+ */
+function neededWidths<Row>(table: HTMLTableElement, columns: readonly Column<Row>[]): Map<string, number> {
+  const needed = new Map<string, number>();
+  const whole = ":scope > * > tr:not(.details) > :is(th, .number, .buttons, :has(> .badge))";
+  for (const cell of table.querySelectorAll<HTMLTableCellElement>(whole)) {
+    const column = columns.at(cell.cellIndex - cell.parentElement!.childElementCount);
+    if (column?.width === undefined || cell.scrollWidth <= cell.clientWidth) continue;
+    const width = Math.min(cell.scrollWidth + 1, widenedMax);
+    if (width > (needed.get(column.title) ?? column.width)) needed.set(column.title, width);
+  }
+  return needed;
+}
+
 export function Table<Row>(props: TableProps<Row>): ReactNode {
   const { label, keyOf, empty, details, onShown } = props;
   const [order, setOrder] = useState<Order | null>(null);
   const [opened, setOpened] = useState<ReadonlySet<string | number>>(new Set());
-  const ordering = props.columns.find(({ title }) => title === order?.title);
+  const [widened, setWidened] = useState<ReadonlyMap<string, number>>(new Map());
+  const all = props.columns.map((column) => ({
+    ...column,
+    width: widened.get(column.title) ?? column.width,
+  }));
+  const ordering = all.find(({ title }) => title === order?.title);
   const sortBy = ordering?.sortBy;
   const [room, frame] = useWidth();
   const extra = details ? openerWidth : 0;
-  const { columns, width } = fitColumns(props.columns, room - extra, ordering);
+  const { columns, width } = fitColumns(all, room - extra, ordering);
   const rows = useMemo(
     () => sorted(props.rows, sortBy, order?.isDescending ?? false),
     [props.rows, sortBy, order],
@@ -102,6 +124,10 @@ export function Table<Row>(props: TableProps<Row>): ReactNode {
   const table = useRef<HTMLTableElement>(null);
   const [top, setTop] = useState(0);
   useLayoutEffect(() => setTop(Math.round((table.current?.getBoundingClientRect().top ?? 0) + scrollY)));
+  useLayoutEffect(() => {
+    const needed = table.current && neededWidths(table.current, columns);
+    if (needed?.size) setWidened(new Map([...widened, ...needed]));
+  });
   const virtualizer = useWindowVirtualizer({
     count: rows.length,
     estimateSize: () => rowHeight,
