@@ -28,24 +28,29 @@ async function reverseProxy(target: string): Promise<{ url: string } & Disposabl
 
 const text = "orders-of-the-european-warehouses";
 const oneLine = "overflow: hidden; white-space: nowrap";
-/** The style of a paragraph, its content, and the fault that the layout check must report. */
+/** The style of a paragraph, the elements in it that each hold the text, and the fault that the layout check must report. */
 const plantedFaults = [
-  [`${oneLine}; width: 100px`, text, /clipped: "orders/],
-  ["overflow: hidden; height: 6px", text, /clipped: "orders/],
-  [`${oneLine}; width: 100px; text-overflow: ellipsis`, `<button>${text}</button>`, /clipped: "orders/],
-  ["white-space: nowrap; width: 100px; border: 1px solid", text, /sticking out: "orders/],
-  ["line-height: 2px", `${text}<br>payments`, /overlapping: "orders.*" and "payments"/],
-  [`${oneLine}; width: calc(100vw - 990px); text-overflow: ellipsis`, text, /at 1024 px, squeezed: "orders/],
-  ["width: 30px; overflow-wrap: anywhere", text, /squeezed: "orders/],
-  ["width: 500px", text, /^planted:\nat 390 px, the page is wider than the window$/],
+  [`${oneLine}; width: 100px`, ["span"], /clipped: "orders/],
+  ["overflow: hidden; height: 6px", ["span"], /clipped: "orders/],
+  [`${oneLine}; width: 100px; text-overflow: ellipsis`, ["button"], /clipped: "orders/],
+  ["white-space: nowrap; width: 100px; border: 1px solid", ["span"], /sticking out: "orders/],
+  ["line-height: 2px", ["div", "div"], /overlapping: "orders.*" and "orders/],
+  [
+    `${oneLine}; width: calc(100vw - 990px); text-overflow: ellipsis`,
+    ["span"],
+    /at 1024 px, squeezed: "orders/,
+  ],
+  ["width: 30px; overflow-wrap: anywhere", ["span"], /squeezed: "orders/],
+  ["width: 500px", ["span"], /^planted:\nat 390 px, the page is wider than the window$/],
 ] as const;
 
 async function findPlantedFaults(tab: ConsoleTab): Promise<void> {
-  for (const [style, content, fault] of plantedFaults) {
+  for (const [style, tags, fault] of plantedFaults) {
     await tab.page.evaluate(`{
       const planted = document.querySelector("main").appendChild(document.createElement("p"));
       planted.style.cssText = ${JSON.stringify(style)};
-      planted.innerHTML = ${JSON.stringify(content)};
+      for (const tag of ${JSON.stringify(tags)})
+        planted.appendChild(document.createElement(tag)).textContent = "${text}";
     }`);
     await expect(tab.checkLayout("planted"), style).rejects.toThrow(fault);
     await tab.page.evaluate(`document.querySelector("main").lastChild.remove()`);

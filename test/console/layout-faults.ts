@@ -22,7 +22,8 @@ export const layoutFaults = `() => {
 
   /** What is in view of a box inside an element, and the layer that it is drawn in. */
   const visiblePart = (node, from, box) => {
-    let reachable = box, shown = box, layer = null, scrollsX = false, scrollsY = false, isCut = false;
+    let reachable = box, shown = cut(box, everywhere), layer = null;
+    let scrollsX = false, scrollsY = false, isCut = false;
     const mustBeWhole = node.nodeType === Node.ELEMENT_NODE || from.closest(".badge, .chip, .number") !== null;
     const confine = (frame, mayCut) => {
       const rest = cut(reachable, frame);

@@ -108,10 +108,10 @@ export function Table<Row>(props: TableProps<Row>): ReactNode {
   const [order, setOrder] = useState<Order | null>(null);
   const [opened, setOpened] = useState<ReadonlySet<string | number>>(new Set());
   const [widened, setWidened] = useState<ReadonlyMap<string, number>>(new Map());
-  const all = props.columns.map((column) => ({
-    ...column,
-    width: widened.get(column.title) ?? column.width,
-  }));
+  const all = props.columns.map((column) => {
+    const width = widened.get(column.title);
+    return width === undefined ? column : { ...column, width };
+  });
   const ordering = all.find(({ title }) => title === order?.title);
   const sortBy = ordering?.sortBy;
   const [room, frame] = useWidth();
