@@ -28,7 +28,7 @@ async function reverseProxy(target: string): Promise<{ url: string } & Disposabl
 
 const text = "orders-of-the-european-warehouses";
 const oneLine = "overflow: hidden; white-space: nowrap";
-/** The style of a paragraph, the elements in it that each hold the text, and the fault that the layout check must report. */
+/** The style of a paragraph, the elements in it that hold the text, and the fault that must be reported. */
 const plantedFaults = [
   [`${oneLine}; width: 100px`, ["span"], /clipped: "orders/],
   ["overflow: hidden; height: 6px", ["span"], /clipped: "orders/],

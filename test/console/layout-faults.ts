@@ -4,7 +4,7 @@
 export const windowWidths = [390, 768, 1024, 1280, 1920];
 
 /**
- * A function that lists the faults. Content may be out of view if the user can scroll to it, and a text may be
+ * A function that lists the faults. Content may be out of view if the user can scroll to it. A text may be
  * cut if an ellipsis says so and enough of it is left to read. Controls, badges and numbers are never cut.
  */
 export const layoutFaults = `() => {
@@ -17,6 +17,7 @@ export const layoutFaults = `() => {
   });
   const widthOf = (box) => box.right - box.left;
   const heightOf = (box) => box.bottom - box.top;
+  const isVisible = (one) => one.checkVisibility({ visibilityProperty: true, opacityProperty: true });
   const leastWidth = 64;
   const everywhere = { left: -1e9, right: 1e9, top: -1e9, bottom: 1e9 };
 
@@ -24,17 +25,18 @@ export const layoutFaults = `() => {
   const visiblePart = (node, from, box) => {
     let reachable = box, shown = cut(box, everywhere), layer = null;
     let scrollsX = false, scrollsY = false, isCut = false;
-    const mustBeWhole = node.nodeType === Node.ELEMENT_NODE || from.closest(".badge, .chip, .number") !== null;
+    const mustBeWhole = node instanceof Element || from.closest(".badge, .chip, .number") !== null;
     const confine = (frame, mayCut) => {
       const rest = cut(reachable, frame);
-      const isSmaller = widthOf(rest) < widthOf(reachable) - 1.5 || heightOf(rest) < heightOf(reachable) * 0.7;
+      const isSmaller =
+        widthOf(rest) < widthOf(reachable) - 1.5 || heightOf(rest) < heightOf(reachable) * 0.7;
       isCut ||= isSmaller && !mayCut && widthOf(reachable) > 0 && heightOf(reachable) > 0;
       reachable = rest;
     };
     for (let at = from; at !== null; at = at.parentElement) {
       const style = getComputedStyle(at);
       if (style.clipPath === "inset(50%)" || at.matches(".skip")) return null;
-      if (/fixed|sticky/.test(style.position) || at.matches("[popover], [role=tooltip], [role=menu]")) layer ??= at;
+      if (/fixed|sticky/.test(style.position) || at.matches("[popover], [role=tooltip]")) layer ??= at;
       if (style.overflowX === "visible" && style.overflowY === "visible") {
         const hasEdges = style.borderRightWidth !== "0px" || style.boxShadow !== "none";
         if (hasEdges && widthOf(shown) > 0 && layer === null && shown.right > at.getBoundingClientRect().right + 1)
@@ -61,7 +63,7 @@ export const layoutFaults = `() => {
   const walker = document.createTreeWalker(top, NodeFilter.SHOW_TEXT);
   for (let node = walker.nextNode(); node !== null; node = walker.nextNode()) {
     const from = node.parentElement;
-    if (node.data.trim() === "" || !from.checkVisibility({ visibilityProperty: true, opacityProperty: true })) continue;
+    if (node.data.trim() === "" || !isVisible(from)) continue;
     const range = document.createRange();
     range.selectNode(node);
     const lines = [...range.getClientRects()];
@@ -71,7 +73,7 @@ export const layoutFaults = `() => {
       faults.add("squeezed: " + nameOf(node));
   }
   for (const control of top.querySelectorAll("button, input, select, textarea")) {
-    if (control.checkVisibility({ visibilityProperty: true, opacityProperty: true }))
+    if (isVisible(control))
       parts.push(visiblePart(control, control.parentElement, control.getBoundingClientRect()));
   }
   for (const one of top.querySelectorAll("*")) {
@@ -85,13 +87,14 @@ export const layoutFaults = `() => {
   seen.forEach((a, at) => {
     for (let next = at + 1; next < seen.length && seen[next].top < a.bottom; next++) {
       const b = seen[next];
-      if (a.node === b.node || a.layer !== b.layer || a.node.contains(b.node) || b.node.contains(a.node)) continue;
+      if (a.layer !== b.layer || a.node.contains(b.node) || b.node.contains(a.node)) continue;
       const both = cut(a, b);
       if (widthOf(both) > 1.5 && heightOf(both) > Math.min(heightOf(a), heightOf(b)) * 0.35)
         faults.add("overlapping: " + nameOf(a.node) + " and " + nameOf(b.node));
     }
   });
-  if (top !== document.body && top.scrollWidth > top.clientWidth + 1) faults.add("the dialog scrolls sideways");
+  if (top !== document.body && top.scrollWidth > top.clientWidth + 1)
+    faults.add("the dialog scrolls sideways");
   if (document.documentElement.scrollWidth > innerWidth) faults.add("the page is wider than the window");
   return [...faults].slice(0, 20);
 }`;
