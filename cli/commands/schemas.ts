@@ -58,9 +58,10 @@ export function addSchemasCommands(program: Command): void {
     .addOption(
       new Option(
         "--prefer <side>",
-        "which wins where the registry has another setting, or has deleted a version (default: refuse)",
+        "which wins where a setting differs, or a version was deleted or replaced (default: refuse)",
       ).choices(["file", "registry"]),
     )
+    .option("--next-id <n>", "give new schemas at least this id (default: above the source's ids)", positive)
     .option("--skip-validation", "also import schemas that Ottla cannot parse")
     .action(async (file, options) => (await transfer()).importSchemas(file, options));
   withInclude(command("types <source...>"))

@@ -152,7 +152,7 @@ async function send(
   const { line } = record;
   let parts: Parts;
   try {
-    parts = encoded(partsOf(record, writing), line, writing.encoders);
+    parts = encoded(partsOf(record, writing), line, writing);
   } catch (error) {
     if (error instanceof ClientError) return tally.fail({ recordNumber, line, bytes: 0, error });
     throw new UsageError(`${input.name}, ${(error as Error).message}`);
@@ -203,7 +203,7 @@ function partsOf(record: InputRecord, { key, keySeparator, isRecordLines }: Writ
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Throws an error that starts with the line. */
-function encoded(parts: Parts, line: number, encoders: Encoders = {}): Parts {
+function encoded(parts: Parts, line: number, { encoders = {}, input }: Writing): Parts {
   if (!encoders.key && !encoders.value) return parts;
   const encode = (part: "key" | "value"): Parts["key"] => {
     const given = parts[part];
@@ -212,7 +212,9 @@ function encoded(parts: Parts, line: number, encoders: Encoders = {}): Parts {
       return encoders[part](typeof given === "string" ? given : utf8.decode(given));
     } catch (error) {
       if (error instanceof ClientError) throw error;
-      throw new Error(`line ${line}: the ${part} does not fit its schema: ${(error as Error).message}`);
+      const problem = `line ${line}: the ${part} does not fit its schema: ${(error as Error).message}`;
+      const remedy = "CSV cells are strings, so use JSON lines for fields of other types";
+      throw new Error(input.format.kind === "csv" ? `${problem}; ${remedy}` : problem);
     }
   };
   return { key: encode("key"), value: encode("value") };

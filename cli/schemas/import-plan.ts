@@ -12,16 +12,19 @@ import { idKey, placeOf } from "../../registry/core/state.ts";
 import { contextOf, defaultContext, qualified, splitSubject } from "../../registry/core/subject-names.ts";
 import { schemaFormats } from "../../registry/formats/formats.ts";
 import { SchemaError } from "../../registry/formats/schema-error.ts";
+import { placeholders } from "./reserved-ids.ts";
 import type { ScopeSettings, Snapshot, SnapshotVersion } from "./snapshot.ts";
 
 export interface ImportChoices {
-  /** Who wins where the registry has another setting, or has deleted a version. */
+  /** Who wins where the registry has another setting, or has deleted or replaced a version. */
   readonly prefer?: "file" | "registry" | undefined;
   readonly skipValidation?: boolean | undefined;
+  /** The lowest id that a new schema may get. */
+  readonly nextId?: number | undefined;
 }
 
 export interface VersionStep {
-  readonly action: "add" | "restore" | "delete";
+  readonly action: "add" | "restore" | "delete" | "permanently delete";
   readonly version: SnapshotVersion;
 }
 
@@ -34,7 +37,11 @@ export interface ImportPlan {
   readonly modes: readonly { readonly subject: string | null; readonly mode: string | null }[];
   /** Versions that the registry has with the same meaning, but another text. */
   readonly reprinted: readonly SnapshotVersion[];
+  /** Versions that the registry has replaced. Their ids go to `restoredSubject`. */
+  readonly displaced: readonly SnapshotVersion[];
 }
+
+export const restoredSubject = "ottla-restored-ids";
 
 export const scopeText = (scope: string | null): string =>
   scope === null ? "the registry" : JSON.stringify(scope);
@@ -83,6 +90,9 @@ export function planImport(file: Snapshot, registry: Snapshot, choices: ImportCh
 
 class Planner {
   readonly #versions: readonly SnapshotVersion[];
+  readonly #displaced: readonly SnapshotVersion[];
+  /** Placeholders that can go, because the registry remembers its highest ids. */
+  readonly #temporary: readonly SnapshotVersion[];
   readonly #file: Index;
   readonly #registry: Index;
   readonly #choices: ImportChoices;
@@ -90,20 +100,67 @@ class Planner {
   readonly #reprinted: SnapshotVersion[] = [];
 
   constructor(file: Snapshot, registry: Snapshot, choices: ImportChoices) {
-    this.#versions = file.versions;
     this.#file = new Index(file);
     this.#registry = new Index(registry);
     this.#choices = choices;
+    const displaced = this.#displacedOf(file.versions);
+    const added = new Map<string, SnapshotVersion>();
+    const reserved = placeholders(file, registry, choices.nextId);
+    for (const each of displaced) {
+      const place = { subject: qualified(restoredSubject, contextOf(each.subject)), version: each.id };
+      if (!this.#file.places.has(placeOf(place)))
+        added.set(placeOf(place), { ...each, ...place, isDeleted: true });
+    }
+    this.#displaced = [...displaced];
+    this.#temporary = registry.highestIds === null ? [] : reserved;
+    this.#versions = [
+      ...file.versions.filter((each) => !displaced.has(each)),
+      ...added.values(),
+      ...reserved,
+    ];
+    this.#file = new Index({ ...file, versions: this.#versions });
+  }
+
+  /**
+   * After a permanent deletion, producers register their schemas again, with the old version numbers and new
+   * ids. The subject stays as it is from the first such version on, so that its latest version is unchanged.
+   */
+  #displacedOf(versions: readonly SnapshotVersion[]): Set<SnapshotVersion> {
+    const referred = new Set(versions.flatMap(referredBy).map(placeOf));
+    const bySubject = Map.groupBy(versions, ({ subject }) => subject);
+    const replaced = new Set<string>();
+    const displaced = new Set<SnapshotVersion>();
+    for (const version of versions.toSorted((one, other) => one.version - other.version)) {
+      const present = this.#registry.places.get(placeOf(version));
+      const isReferred = referred.has(placeOf(version));
+      if (present === undefined && replaced.has(version.subject) && !isReferred) displaced.add(version);
+      if (present === undefined || present.id === version.id) continue;
+      const ids = `the id ${version.id} in the file, but the id ${present.id} in the registry`;
+      const problem = `${versionText(version)} has ${ids}`;
+      const isKnown = (): boolean =>
+        bySubject.get(version.subject)!.some((each) => this.#isSame(each, present));
+      if (isReferred && !this.#isSame(version, present)) {
+        const remedy = "delete the registry's version permanently, or rename the subject throughout the file";
+        this.#problems.add(`${problem}, and the file refers to it; ${remedy}`);
+      } else if (this.#choices.prefer === "registry" || isKnown()) {
+        replaced.add(version.subject);
+        displaced.add(version);
+      } else
+        this.#problems.add(`${problem}; to keep that version and restore only the id, add --prefer registry`);
+    }
+    return displaced;
   }
 
   plan(): ImportPlan {
     const steps = this.#steps(this.#ordered());
+    for (const version of this.#temporary) steps.push({ action: "permanently delete", version });
     const { configs, modes } = this.#settings();
     for (const { subject } of [...steps.map(({ version }) => version), ...configs]) {
       const scope = this.#registry.readOnlyScope(subject);
       if (scope !== undefined) this.#problems.add(modeNote(scope.subject, scope.mode!));
     }
-    return { problems: [...this.#problems], steps, configs, modes, reprinted: this.#reprinted };
+    const problems = [...this.#problems];
+    return { problems, steps, configs, modes, reprinted: this.#reprinted, displaced: this.#displaced };
   }
 
   /**
@@ -155,7 +212,7 @@ class Planner {
     for (const version of ordered) {
       const place = placeOf(version);
       const present = this.#registry.places.get(place);
-      const holder = this.#checkedHolder(version, present);
+      const holder = this.#checkedHolder(version);
       // The registry accepts a second use of an id only with the text that it has.
       const sent = { ...version, text: holder?.text ?? version.text };
       if (present === undefined) {
@@ -178,13 +235,11 @@ class Planner {
   }
 
   /** The version in the registry that has this one's id. */
-  #checkedHolder(version: SnapshotVersion, present?: SnapshotVersion): SnapshotVersion | undefined {
+  #checkedHolder(version: SnapshotVersion): SnapshotVersion | undefined {
     const what = `${versionText(version)} has the id ${version.id}`;
     const twin = this.#file.ids.get(idOf(version))!;
     if (!this.#isSame(version, twin))
       this.#problems.add(`${what}, but so has ${versionText(twin)} in the file, with another schema`);
-    if (present !== undefined && present.id !== version.id)
-      this.#problems.add(`${what} in the file, but the id ${present.id} in the registry`);
     const holder = this.#registry.ids.get(idOf(version));
     if (holder === undefined) return undefined;
     if (!this.#isSame(version, holder))

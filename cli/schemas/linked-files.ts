@@ -136,6 +136,10 @@ class Linker {
   }
 
   async #link(name: string, path: string, chain: string[], userName: string): Promise<LinkedFile> {
+    if (chain.at(-1) === path) {
+      const remedy = this.#type === "JSON" ? 'start the $ref with "#" instead' : "remove that reference";
+      throw new UsageError(`${shown(path)} refers to itself as ${quoted(name)}; ${remedy}`);
+    }
     if (chain.includes(path)) {
       const cycle = [...chain.slice(chain.indexOf(path)), path].map(shown).join(" -> ");
       throw new UsageError(`references cannot form a cycle: ${cycle}; put these schemas into one file`);

@@ -63,12 +63,13 @@ export async function readRegistry(
   await forEachAtOnce(scopes, requestsAtOnce, async (subject) => {
     const versions = subject !== null && subjects.has(subject) ? await versionsOf(transfer, subject) : [];
     const config = await retry(() => client.wholeConfig(subject));
-    const mode = await retry(() => client.mode(subject));
+    const mode = await retry(() => client.mode(subject, { stored: true }));
     found.set(subject, { settings: { subject, config, mode }, versions });
     onProgress(`${activity} subjects`, found.size, scopes.length);
   });
   const all = scopes.map((scope) => found.get(scope)!);
   return {
+    highestIds: await retry(() => client.highestIds()),
     settings: all.map(({ settings }) => settings).filter(({ config, mode }) => (config ?? mode) !== null),
     versions: all.flatMap(({ versions }) => versions),
   };

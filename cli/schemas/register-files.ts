@@ -122,10 +122,17 @@ async function rehearse(client: RegistryClient, request: Registering): Promise<V
     await copy.setConfig(name, { ...defaults, ...(await client.config(name, { defaultToGlobal: true })) });
   }
   await copy.setMode(null, "READWRITE");
+  let accepted = 0;
   try {
-    return await copy.checkCompatibility(subject, await registerOthers(copy, request), { normalize });
+    const schema = await registerOthers(copy, request, () => accepted++);
+    return await copy.checkCompatibility(subject, schema, { normalize });
   } catch (error) {
     if (!(error instanceof RegistryError) || error.errorCode !== incompatible) throw error;
-    return { isCompatible: false, messages: [error.reason] };
+    const file = linked.files[accepted]!;
+    const sharing =
+      `${file.path} was checked against the subject ${subjectOf(request, file)}, which all references of ` +
+      "that name share. If it is an unrelated schema, rename it, or register it under another subject and " +
+      `use --reference ${file.name}=SUBJECT:VERSION`;
+    return { isCompatible: false, messages: [error.reason, sharing] };
   }
 }

@@ -11,7 +11,7 @@ import {
   type VersionStep,
   versionText,
 } from "./import-plan.ts";
-import { noSubject, readRegistry, type Transfer, unless } from "./read-registry.ts";
+import { noSubject, noVersion, readRegistry, type Transfer, unless } from "./read-registry.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 export interface PreparedImport {
@@ -126,8 +126,10 @@ class Import {
   async #take({ action, version: wanted }: VersionStep): Promise<void> {
     const { retry } = this.#transfer;
     const { subject, version, id } = wanted;
-    if (action === "delete") {
-      await retry(() => unless(this.#client.deleteVersion(subject, version), deletedAlready));
+    if (action === "delete" || action === "permanently delete") {
+      const permanent = action !== "delete";
+      const done = permanent ? [noSubject, noVersion] : [deletedAlready];
+      await retry(() => unless(this.#client.deleteVersion(subject, version, { permanent }), ...done));
       // Some registries drop a subject's mode with its last version.
       this.#ready.delete(subject);
       return;

@@ -1,6 +1,7 @@
 // core: the whole content of a registry, and the file in which `ottla schemas export` keeps it.
 import {
   fieldsOf,
+  readHighestIds,
   readVersion,
   readWholeConfig,
   type SubjectVersion,
@@ -21,6 +22,8 @@ export interface ScopeSettings {
 }
 
 export interface Snapshot {
+  /** By context, including permanently deleted ids. Null if the registry cannot say. */
+  readonly highestIds: Readonly<Record<string, number>> | null;
   readonly settings: readonly ScopeSettings[];
   readonly versions: readonly SnapshotVersion[];
 }
@@ -29,7 +32,7 @@ const format = "ottla-schemas/1";
 export const modes: readonly string[] = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"];
 
 /** One JSON value, so that a part of the file is invalid. Each version has a line, as the API returns it. */
-export function snapshotText({ settings, versions }: Snapshot): string {
+export function snapshotText({ highestIds, settings, versions }: Snapshot): string {
   const list = (items: readonly object[]): string => {
     const lines = items.map((item) => {
       const given = Object.entries(item).filter(([name, value]) => value !== null || name === "subject");
@@ -48,7 +51,8 @@ export function snapshotText({ settings, versions }: Snapshot): string {
     ruleSet: rest.ruleSet,
     schema: rest.text,
   }));
-  return `{"format":"${format}",\n"settings":${list(settings)},\n"versions":${list(entries)}}\n`;
+  const head = `"format":"${format}",\n"highestIds":${JSON.stringify(highestIds)}`;
+  return `{${head},\n"settings":${list(settings)},\n"versions":${list(entries)}}\n`;
 }
 
 /** Throws UsageError. */
@@ -67,6 +71,8 @@ export function parseSnapshot(text: string, path: string): Snapshot {
     if (unknown !== undefined) throw wrong(`${place} has the unknown field ${JSON.stringify(unknown)}`);
     return fieldsOf(item);
   };
+  const highestIds = (file.highestIds ?? null) === null ? null : readHighestIds(file.highestIds);
+  if (highestIds === undefined) throw wrong('highestIds should have an id for each context, like {".":7}');
   const scopes = new Set<unknown>();
   const settings = file.settings.map((item, at): ScopeSettings => {
     const { subject, config: given = null, mode = null } = fieldsAt(item, `settings[${at}]`, scopeFields);
@@ -89,7 +95,7 @@ export function parseSnapshot(text: string, path: string): Snapshot {
     const { guid: _, ...version } = read;
     return { ...version, isDeleted: deleted };
   });
-  return { settings, versions };
+  return { highestIds, settings, versions };
 }
 
 const scopeFields = "subject config mode";

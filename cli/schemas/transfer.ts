@@ -6,13 +6,17 @@ import { hasClientCode } from "../../client/errors.ts";
 import type { ConnectionFlags } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { type ImportChoices, modeNote, versionText } from "./import-plan.ts";
+import { type ImportChoices, modeNote, restoredSubject, versionText } from "./import-plan.ts";
 import { readSettled, type Transfer } from "./read-registry.ts";
 import { usingRegistry } from "./registry-access.ts";
 import { changesOf, listed, type PreparedImport, prepareImport, runImport } from "./run-import.ts";
 import { parseSnapshot, type Snapshot, snapshotText } from "./snapshot.ts";
 
 const progressMs = 2_000;
+const unknownHighestId =
+  "warning: the exported registry does not report its highest id. If it has deleted its newest schemas " +
+  "permanently, new ones can get their ids, and old records are then decoded wrongly. To prevent that, " +
+  "import with --next-id and a number above every id that it has given out";
 const retryDelaysMs = [200, 500, 1_000, 2_000];
 
 export async function exportSchemas(file: string, options: ConnectionFlags): Promise<void> {
@@ -33,6 +37,7 @@ export async function exportSchemas(file: string, options: ConnectionFlags): Pro
     await rm(partial, { force: true });
     unwritable(error as Error);
   }
+  if (snapshot.highestIds === null) progress(unknownHighestId);
   if (options.json) printJson({ file, ...countsOf(snapshot) });
   else print(`exported ${contentText(snapshot)} to ${file}`);
 }
@@ -63,6 +68,7 @@ export async function importSchemas(
     printNotes(await runImport(transfer, prepared, stop.signal).finally(stopListening));
     return planned;
   });
+  if (file.highestIds === null && options.nextId === undefined) progress(unknownHighestId);
   if (options.json) printJson({ file: path, ...countsOf(file), changes, executed: !dryRun });
   else if (changes.length === 0) print(`the registry has ${contentText(file)} already; nothing was changed`);
   else if (dryRun) print(["nothing was changed; the import would", ...changes].join("\n  "));
@@ -72,6 +78,8 @@ export async function importSchemas(
 function printNotes({ plan, registry }: PreparedImport): void {
   const reprinted = "warning: the registry has printed these in its own way, so their guids differ:";
   if (plan.reprinted.length > 0) progress(listed(reprinted, plan.reprinted.map(versionText)));
+  const displaced = `note: the registry has replaced these, so their ids belong in ${restoredSubject}:`;
+  if (plan.displaced.length > 0) progress(listed(displaced, plan.displaced.map(versionText)));
   printModes(registry.settings);
 }
 

@@ -68,7 +68,12 @@ export class TopicTable<T extends AnyTopic> {
     }
     const known = this.#given.get(name);
     if (known !== undefined) return known;
-    const names = [...this.#given.keys()].join(", ");
+    if ([...this.#given.values()].some((item) => typeof item === "string")) {
+      const remedy = "define them with topic(), or leave the option out to read bytes";
+      const problem = `${call}: the consumer's option \`topics\` takes typed topics, not names`;
+      throw new ClientError("INVALID_OPTION", `${problem}; ${remedy}`);
+    }
+    const names = [...this.#given.keys()].join(", ") || "[]";
     const text = `${call}: this consumer was created for the topics ${names}; ${name} is not among them`;
     throw new ClientError("INVALID_OPTION", text);
   }

@@ -1,5 +1,6 @@
 // test: the consumer against fake brokers on a virtual network: start and end offsets, order, back-pressure,
 // changes of leader, truncation, transactions, errors.
+
 import { describe, expect, it } from "vitest";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
@@ -11,6 +12,7 @@ import { int32, json, string } from "../topics/codecs.ts";
 import { type AnyTopic, type RawTopic, topic } from "../topics/topic.ts";
 import { ConsumerClient } from "./consumer.ts";
 import type { ConsumerOptions } from "./consumer-options.ts";
+import { TopicTable } from "./consumer-record.ts";
 
 function setUp<T extends AnyTopic = RawTopic>(
   options: FakeOptions & { partitions?: number; consumer?: Partial<ConsumerOptions<T>> } = {},
@@ -363,6 +365,7 @@ describe("a consumer", () => {
     expect(invalid.map((item) => item.offset)).toEqual([1]);
     const foreign = topic("u", { value: int32() });
     await expect(lenient.assign([{ topic: foreign as never }])).rejects.toThrow("u is not among them");
+    expect(() => new TopicTable(["t"] as never).find("t", "range")).toThrow("takes typed topics, not names");
   });
 
   it("ends an iteration when it is aborted or closed, and allows one at a time", async () => {

@@ -122,3 +122,9 @@ export const readCompatibility: Read<{ isCompatible: boolean; messages: string[]
 export function hasRules({ ruleSet }: { readonly ruleSet: object | null }): boolean {
   return Object.values(ruleSet ?? {}).some((rules) => Array.isArray(rules) && rules.length > 0);
 }
+
+export function readHighestIds(answer: unknown): Record<string, number> | undefined {
+  if (typeof answer !== "object" || answer === null || Array.isArray(answer)) return undefined;
+  const isId = (id: number): boolean => Number.isInteger(id) && id > 0 && id < 2 ** 31;
+  return Object.values(answer).every(isId) ? (answer as Record<string, number>) : undefined;
+}

@@ -15,6 +15,7 @@ import {
   type RegistryConfig,
   readCompatibility,
   readConfig,
+  readHighestIds,
   readNumber,
   readPlace,
   readRegistration,
@@ -76,6 +77,13 @@ export class RegistryClient implements Disposable {
     const request = { action: "list the contexts", path: "/contexts", read: listOf(readText) };
     const found = this.#requests.send({ ...request, method: "GET", isNewPath: true });
     return (await orNull(found, notFound.path)) ?? [];
+  }
+
+  /** The highest id that each context has ever had. Null if the registry cannot say; only Ottla's can. */
+  async highestIds(): Promise<Record<string, number> | null> {
+    const read = (answer: unknown) => (Array.isArray(answer) ? null : readHighestIds(answer));
+    const request = { action: "get the highest ids", path: "/contexts?highestIds=true", read };
+    return await orNull(this.#requests.send({ ...request, method: "GET", isNewPath: true }), notFound.path);
   }
 
   /** The versions of all subjects, with their schemas. */
@@ -225,7 +233,7 @@ export class RegistryClient implements Disposable {
 
   /** Like `config`, with all the fields that the registry has stored. */
   async wholeConfig(subject: string | null): Promise<WholeConfig | null> {
-    const found = this.#get("get the config", scoped("/config", subject), readWholeConfig);
+    const found = this.#get("get the config", `${scoped("/config", subject)}?stored=true`, readWholeConfig);
     return await orNull(found, notFound.subject, notFound.config);
   }
 
@@ -248,7 +256,7 @@ export class RegistryClient implements Disposable {
   /** READWRITE, READONLY or IMPORT. Null if the subject has no mode. */
   async mode(
     subject: string | null = null,
-    options: { readonly defaultToGlobal?: boolean } = {},
+    options: { readonly defaultToGlobal?: boolean; readonly stored?: boolean } = {},
   ): Promise<string | null> {
     const found = this.#get("get the mode", scoped("/mode", subject) + query(options), readMode);
     return await orNull(found, notFound.subject, notFound.mode);

@@ -113,6 +113,10 @@ export function listSchemas(scene: Scene): Outcome {
 }
 
 export function listContexts({ state, call }: Scene): Outcome {
+  if (flag(call, "highestIds")) {
+    const ids = [...state.highestIds].sort(([one], [other]) => (one < other ? -1 : 1));
+    return { answer: Object.fromEntries(ids) };
+  }
   const contexts = new Set([defaultContext, ...state.contexts]);
   for (const [subject] of state.subjects.entries()) contexts.add(contextOf(subject));
   return { answer: page(call, [...contexts].sort()) };

@@ -30,6 +30,7 @@ export function getConfig({ state, call }: Scene): Outcome {
   const effective = effectiveConfig(state, subject);
   if (subject === "" || flag(call, "defaultToGlobal")) return { answer: effective };
   const own = state.configs.get(subject);
+  if (own !== undefined && flag(call, "stored")) return { answer: own.fields };
   if (own !== undefined)
     return { answer: { compatibilityLevel: effective.compatibilityLevel, ...own.fields } };
   throw new Refusal("noConfig", `${scopeName(subject)} has no config of its own.`);
@@ -84,7 +85,9 @@ export function deleteConfig({ state, call }: Scene): Outcome {
 
 export function getMode({ state, call }: Scene): Outcome {
   const { subject } = call;
-  if (subject === "" || flag(call, "defaultToGlobal") || state.modes.get(subject) !== undefined) {
+  const own = state.modes.get(subject);
+  if (own !== undefined && flag(call, "stored")) return { answer: { mode: own.fields.mode } };
+  if (subject === "" || flag(call, "defaultToGlobal") || own !== undefined) {
     return { answer: { mode: effectiveMode(state, subject) } };
   }
   throw new Refusal("noMode", `${scopeName(subject)} has no mode of its own.`);

@@ -91,6 +91,8 @@ it("writes and prints exact values, and copies their bytes", slow, async () => {
   const input = file("orders.jsonl", `${good}\n{"id":"x","sum":1}\n`);
   const written = await run("produce", "orders", "--schema", file("o.avsc", order(2)), "--input", input);
   expect([written.code, written.err]).toEqual([2, expect.stringMatching(/line 2: .*id.*--skip 1/)]);
+  const table = file("orders.csv", "id,sum\nx,1\n");
+  expect((await run("produce", "orders", "--schema", "latest", "--input", table)).err).toContain("CSV cells");
   await using producer = cluster.producer();
   await producer.send({ topic: "orders", value: Uint8Array.of(0, 0, 0, 9, 9, 65) });
 

@@ -8,6 +8,7 @@ import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts"
 import { checkFiles, type Registering, registerReferences } from "../../cli/schemas/register-files.ts";
 import { readSchemaFile } from "../../cli/schemas/schema-file.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import { logicalWarnings } from "../../registry/tools/schema-check.ts";
 
 const top = mkdtempSync(join(tmpdir(), "ottla-schema-files-"));
 afterAll(() => rmSync(top, { recursive: true }));
@@ -108,7 +109,33 @@ it("registers no other file if the schema itself is refused", async () => {
   expect(await client.subjects()).toEqual(["s"]);
 });
 
+it("says that files of the same name share a subject", async () => {
+  using client = memoryClient(emptyRegistry());
+  const files = (state: string): Files => ({
+    "x.json": object({ state: { $ref: "state.json" } }),
+    "state.json": { enum: [state] },
+  });
+  await register(client, await requestOf(files("ACTIVE"), [], "users"));
+  const orders = await requestOf(files("OPEN"), [], "orders");
+  await expect(register(client, orders)).rejects.toThrow("--reference state.json=SUBJECT:VERSION");
+});
+
+it("warns of a decimal's default that looks like a number", async () => {
+  using client = memoryClient(emptyRegistry());
+  const decimal = { type: "bytes", logicalType: "decimal", precision: 12, scale: 2 };
+  const fields = [
+    { name: "price", type: [decimal, "null"], default: "0.00" },
+    { name: "zero", type: decimal, default: "\u0000" },
+    { name: "text", type: ["string", decimal], default: "0.00" },
+  ];
+  const text = JSON.stringify({ type: "array", items: { type: "record", name: "R", fields } });
+  const warnings = await logicalWarnings(client, "new", { type: "AVRO", text });
+  expect(warnings).toEqual([expect.stringContaining('"0.00" of R.price is not the number')]);
+});
+
 it("refuses what is ambiguous, cyclic or missing", async () => {
+  const tree = { "tree.json": object({ child: { $ref: "tree.json" } }) };
+  await expect(requestOf(tree)).rejects.toThrow('refers to itself as "tree.json"; start the $ref with "#"');
   const twice = { "a.avsc": record("A", "B"), "b1.avsc": record("B"), "b2.avsc": record("B", "int") };
   await expect(requestOf(twice)).rejects.toThrow(/b1.avsc, .*b2.avsc; choose with --include/);
   expect((await requestOf(twice, ["b2.avsc"])).linked.files[0]!.path).toContain("b2.avsc");

@@ -120,10 +120,7 @@ it("copies any registry exactly, however often it is cut off", { timeout: 60_000
     for (const subject of ["new", ":.eu:new"]) {
       target.call("PUT", `/mode/${path(subject)}`, { mode: "READWRITE" });
       const { id } = add(target, subject, fixed(99)).answer;
-      const old = parseSnapshot(text, "").versions.filter(
-        (each) => contextOf(each.subject) === contextOf(subject),
-      );
-      expect(id).toBeGreaterThan(Math.max(0, ...old.map((each) => each.id)));
+      expect(id).toBeGreaterThan(source.state.highestIds.get(contextOf(subject)) ?? 0);
     }
   });
   await fc.assert(property, { numRuns: Number(process.env.RUNS ?? 40) });
@@ -167,6 +164,78 @@ it("restores a deleted version or replaces a setting only on request", async () 
   expect(await exported(registry)).toBe(text);
 });
 
+function forget(registry: MemoryRegistry, subject: string): void {
+  for (const query of ["", "?permanent=true"]) registry.call("DELETE", `/subjects/${subject}${query}`);
+}
+
+/** Without Ottla's own parameters. */
+const foreign = (registry: Handler): Handler => ({
+  handle: (request) =>
+    registry.handle({ ...request, query: request.query.replace(/highestIds|stored/, "x") }),
+});
+
+it("does not give a permanently deleted id to a new schema", async () => {
+  const source = twoSubjects();
+  forget(source, "b");
+  for (const from of [source, foreign(source)]) {
+    for (const isForeign of [false, true]) {
+      const target = emptyRegistry();
+      const to = isForeign ? foreign(target) : target;
+      const text = await exported(from);
+      const choices = from === source ? {} : { nextId: 3 };
+      expect(parseSnapshot(text, "").highestIds).toEqual(from === source ? { ".": 2 } : null);
+      await imported(to, text, choices);
+      expect(await imported(to, text, choices)).toEqual([]);
+      expect(target.call("GET", "/schemas/ids/2").status).toBe(isForeign ? 200 : 404);
+      expect(add(target, "new", fixed(9)).answer.id).toBe(3);
+    }
+  }
+});
+
+it.each([1, 2, 9])("restores deleted ids after a producer has registered schema %i", async (size) => {
+  const registry = emptyRegistry();
+  registry.call("PUT", "/config", { compatibility: "NONE" });
+  for (const each of [1, 2]) add(registry, "a", fixed(each));
+  const text = await exported(registry);
+  forget(registry, "a");
+  add(registry, "a", fixed(size));
+  if (size === 9) await expect(imported(registry, text)).rejects.toThrow("add --prefer registry");
+  const choices: ImportChoices = size === 9 ? { prefer: "registry" } : {};
+  await imported(registry, text, choices);
+  expect(await imported(registry, text, choices)).toEqual([]);
+  for (const id of [1, 2]) {
+    const { schema } = registry.call<{ schema: string }>("GET", `/schemas/ids/${id}`).answer;
+    expect(JSON.parse(schema).size).toBe(id);
+  }
+  expect(registry.call("GET", "/subjects").answer).toEqual(["a"]);
+  expect(registry.call("GET", "/subjects/a/versions/latest").answer).toMatchObject({ id: 3 });
+});
+
+it("restores a schema only if its references keep their meaning", async () => {
+  const registry = emptyRegistry();
+  const schema = JSON.stringify({ type: "array", items: "F" });
+  add(registry, "a", fixed(1));
+  add(registry, "user", { schema, references: [{ name: "F", subject: "a", version: 1 }] });
+  const text = await exported(registry);
+  for (const subject of ["user", "a"]) forget(registry, subject);
+  add(registry, "a", fixed(9));
+  await expect(imported(registry, text, { prefer: "registry" })).rejects.toThrow("the file refers to it");
+  forget(registry, "a");
+  add(registry, "a", fixed(1));
+  await imported(registry, text);
+  expect(registry.call("GET", "/schemas/ids/2").status).toBe(200);
+});
+
+it("does not turn inherited settings into a subject's own", async () => {
+  const source = twoSubjects();
+  source.call("PUT", "/config/a", { normalize: true });
+  source.call("PUT", "/mode/a", { mode: "READWRITE" });
+  source.call("PUT", "/mode", { mode: "READONLY_OVERRIDE" });
+  const target = emptyRegistry();
+  await imported(target, await exported(source));
+  expect(contentOf(target)).toEqual(contentOf(source));
+});
+
 it("refuses a damaged file", async () => {
   const text = await exported(twoSubjects());
   for (let end = 0; end < text.trimEnd().length; end++)
@@ -175,6 +244,7 @@ it("refuses a damaged file", async () => {
     `"id":1,"references":[{"name":"F","subject":"${subject}","version":1}]`;
   for (const [from, to, problem] of [
     ['"id":2', '"id":1', "in the file, with another schema"],
+    ['{".":2}', '{".":"2"}', "highestIds should"],
     ['"id":2', '"id":0', "versions[1] needs"],
     ['"id":2', '"id":2,"delted":true', "unknown field"],
     ['"subject":"b"', '"subject":"a"', "twice"],
