@@ -39,7 +39,8 @@ export const layoutFaults = `() => {
       if (/fixed|sticky/.test(style.position) || at.matches("[popover], [role=tooltip]")) layer ??= at;
       if (style.overflowX === "visible" && style.overflowY === "visible") {
         const hasEdges = style.borderRightWidth !== "0px" || style.boxShadow !== "none";
-        if (hasEdges && widthOf(shown) > 0 && layer === null && shown.right > at.getBoundingClientRect().right + 1)
+        const isBeyond = widthOf(shown) > 0 && shown.right > at.getBoundingClientRect().right + 1;
+        if (hasEdges && isBeyond && layer === null)
           faults.add("sticking out: " + nameOf(node));
         continue;
       }
