@@ -43,7 +43,7 @@ function written(name: "key" | "value", bytes: Uint8Array | null): Record<string
 const headerFields = ["key", "keyEncoding", "value", "valueEncoding"];
 const decodingFields = ["decodedKey", "decodedValue", "keyProblem", "valueProblem"];
 const ignoredFields = ["topic", "partition", "offset", "timestamp", ...decodingFields];
-const recordFields = [...headerFields, "headers", "transaction", ...ignoredFields];
+const recordFields = [...headerFields, "headers", "transaction", "masked", ...ignoredFields];
 
 /** Takes a parsed line. Throws if it is no record. */
 export function contentOfLine(line: unknown): RecordContent {
@@ -55,6 +55,8 @@ export function contentOfLine(line: unknown): RecordContent {
         "consume with --isolation-level read_committed; to write it anyway, " +
         'remove the field "transaction"',
     );
+  if (record.masked !== undefined)
+    throw new Error('the console has masked its value; read the stored one with "ottla consume --json"');
   if (!Array.isArray(headers)) throw new Error("headers should be a list");
   return {
     key: record.key === undefined ? null : read(record, "key"),

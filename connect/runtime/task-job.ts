@@ -47,7 +47,9 @@ export class TaskJob {
   }
 
   get metrics(): TaskMetrics | null {
-    return this.#hosted?.metrics ?? null;
+    const metrics = this.#hosted?.metrics ?? null;
+    // Only a task that reads keeps its lag up to date.
+    return metrics === null || (this.#isAlive && !this.#isPaused) ? metrics : { ...metrics, lag: null };
   }
 
   get failure(): ConnectorTaskFailure | null {

@@ -53,6 +53,27 @@ it("the retry timeout starts again whenever a failing write has stored more", as
   await expect.poll(task.committed).toEqual([9]);
 });
 
+it("a task that is paused or has failed reports no lag", async () => {
+  const picky = opened({
+    write(records) {
+      if (valuesIn(records).includes(2)) throw new Error("no twos");
+    },
+  });
+  await using task = await run(picky, ["1"], { "errors.restart": "never" });
+  const reports = () => task.ask("GET", "/ottla/tasks");
+  const hasLag = (lag: number | null) =>
+    expect.poll(reports).toContainEqual(expect.objectContaining({ connector: task.name, lag }));
+  await hasLag(0);
+  await task.ask("PUT", `/connectors/${task.name}/pause`);
+  await hasLag(null);
+  await task.ask("PUT", `/connectors/${task.name}/resume`);
+  await hasLag(0);
+  await using producer = cluster.producer();
+  await producer.send({ topic: task.name, value: "2" });
+  await expect.poll(task.shown).toMatch(/^FAILED/);
+  await hasLag(null);
+});
+
 describe("the offsets of a sink", () => {
   it("never pass what it has consumed", async () => {
     await using task = await run(opened({ safe: () => 1_000 }), ["1", "2"]);

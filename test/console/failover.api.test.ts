@@ -35,6 +35,25 @@ it("runs one canary, only when it is on and a page is open", { timeout: 60_000 }
   expect(await renew(served)).toMatchObject({ isOn: true, isWriting: true });
 });
 
+it("has the canary writing before the first kill", { timeout: 60_000 }, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const { clusterId } = await cluster.admin().describeCluster();
+  const steps: string[] = [];
+  const slowToStart: StartCanary = (_admin, _connection, listener) => {
+    setTimeout(() => {
+      steps.push("written");
+      listener.sent(Date.now());
+      listener.acknowledged(Date.now());
+    }, 100);
+    return { stop: async () => {} };
+  };
+  const signal = (): void => void steps.push("killed");
+  const dev = { clusterId: () => clusterId, brokers: () => [], signal, start: async () => {} };
+  await using served = await testConsole({ connection: cluster.connection, dev, startCanary: slowToStart });
+  await served.api.failover.processes.change.$post({ json: { id: 1, action: "kill" } });
+  expect(steps).toEqual(["written", "killed"]);
+});
+
 it("never writes from a read-only console", async () => {
   await using cluster = await Cluster.start();
   const dev = { clusterId: () => "dev", brokers: () => [], signal: () => {}, start: async () => {} };

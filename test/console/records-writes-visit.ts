@@ -58,4 +58,11 @@ export async function writeWithSchema(tab: ConsoleTab, cluster: Cluster): Promis
   const latin = (bytes: Uint8Array | null): string => Buffer.from(bytes!).toString("latin1");
   expect(latin(last.value)).toBe(latin(first!.value).replace("late", "lost"));
   expect([latin(last.key), last.headers]).toEqual(["a\r\nbc", [{ key: "none", value: null }]]);
+  await button("Edit and resend").click();
+  await button("Choose the value's schema or version").click();
+  await page.getByLabel("Value version").waitFor();
+  expect(await page.getByLabel("Value message").inputValue()).toBe("shop.Refund");
+  expect(await value.inputValue()).toContain("late");
+  await tab.screenshot("records-edit-version");
+  await button("Cancel").click();
 }

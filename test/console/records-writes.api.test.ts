@@ -3,7 +3,13 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { RegistryClient } from "../../client/shells.ts";
-import { inForm, openRecord, requestOf, type TypedRecord } from "../../console/pages/records/typed-parts.ts";
+import {
+  inForm,
+  openRecord,
+  requestOf,
+  type TypedRecord,
+  withSchema,
+} from "../../console/pages/records/typed-parts.ts";
 import { downloadLine } from "../../console/server/records/download.ts";
 import type { WriteRequest } from "../../console/server/records/write-routes.ts";
 import { RecordCursor } from "../../proto/batch/record-cursor.ts";
@@ -154,6 +160,36 @@ test(
   },
 );
 
+test("doubts a schema that is not the topic's, and resends with a newer version", slow, async () => {
+  const first = await register("bills-value", "AVRO", invoice);
+  const vip = invoice.replace("}]", '},{"name":"vip","type":"boolean","default":false}]');
+  const second = await register("bills-value", "AVRO", vip);
+  const refund = await register("bills-shop.Refund", "AVRO", invoice.replace("Invoice", "Refund"));
+  const pay = await register("bills-eu-value", "AVRO", invoice.replace("Invoice", "Pay"));
+  const proto = await register("boxes-value", "PROTOBUF", parcels);
+  await Promise.all([filled("bills"), filled("boxes", { value: framed(proto, "00 0801") })]);
+  const doubtsOf = async (given: Omit<WriteRequest, "to">) =>
+    (await (await web.api.read.records.write.$post({ json: { to: { topic: "bills" }, ...given } })).json())
+      .doubts;
+  for (const [id, count] of [
+    [first, 0],
+    [refund, 0],
+    [pay, 1],
+  ] as const)
+    for (const key of [id, (await registry.schema(id))!.guid!])
+      expect(await doubtsOf({ record: binary(Buffer.concat([idBytes(key), hex("02")])) })).toHaveLength(
+        count,
+      );
+  const record = { value: '{"number":1}' };
+  expect(await doubtsOf({ record, valueSchema: { subject: "bills-eu-value" } })).toHaveLength(1);
+  const json = { ...(await newest("boxes")).place, to: { topic: "bills" } };
+  expect(await outcomeOf(web.api.records.copy.$post({ json }))).toMatch(/another one \(PROTOBUF schema/);
+  expect(await write("bills", { record, valueSchema: { id: first } })).toBe("written");
+  const newer = ({ value }: TypedRecord) => ({ value: withSchema(value, { subject: "bills-value" }) });
+  expect(await resend("bills", newer)).toBe("written");
+  expect((await newest("bills")).content.value).toEqual(framed(second, "02 00"));
+});
+
 test("does not guess while the registry is away", slow, async () => {
   const id = await register("away-value", "AVRO", invoice);
   await Promise.all([filled("away"), filled("texts", { value: Buffer.from("plain") })]);
@@ -213,6 +249,13 @@ test("a download says what it has not decoded, and what cannot be written back",
   const line = await file.text();
   expect(line).toContain('"decodedKey":9007199254740993,"valueProblem":"the registry has no schema 999"');
   expect(contentOfLine(JSON.parse(line)).value).toEqual(framed(999, "02"));
+  const config = (more: object) => ({
+    key: Buffer.from("connector-a"),
+    value: Buffer.from(JSON.stringify({ properties: { "connector.class": "x.Sink", ...more } })),
+  });
+  await Promise.all([filled("secret", config({ pin: "swordfish" })), filled("open", config({}))]);
+  await expect(newest("secret")).rejects.toThrow(/has masked its value/);
+  expect((await newest("open")).content).toMatchObject(config({}));
   // No key, no value, and a header whose name is the byte ff.
   const stored = hex("12 00 00 00 01 01 02 02 ff 01");
   const cursor = new RecordCursor(stored, 0, stored.length);

@@ -22,7 +22,7 @@ it("runs through a failover, resumes on its own topics, and is removed", { timeo
     await expect.poll(written, patiently).toBeGreaterThan((await written()) + 20);
   };
   const empty = { isRunning: false, failure: null, topics: { hasSamples: false, hasUserTopics: false } };
-  expect(await status()).toEqual(empty);
+  expect(await status()).toEqual({ ...empty, isElsewhere: false });
 
   await Promise.all([samples.start.$post(), samples.start.$post()]);
   await grows(sampleTopics.delays);
@@ -33,6 +33,14 @@ it("runs through a failover, resumes on its own topics, and is removed", { timeo
 
   await samples.start.$post();
   await grows(sampleTopics.flights);
+  {
+    // To a second console, this traffic is like that of a terminal.
+    const connection = { bootstrap: `127.0.0.1:${dev.port}` };
+    await using other = await testConsole({ connection, runCommand: vi.fn() });
+    await expect
+      .poll(async () => await (await other.api.samples.status.$get()).json(), patiently)
+      .toMatchObject({ isRunning: false, isElsewhere: true });
+  }
   signalBroker(folder.path, 3, "SIGKILL");
   await grows(sampleTopics.flights);
   await grows(sampleTopics.delays);

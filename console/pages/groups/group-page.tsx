@@ -82,7 +82,7 @@ function History({ history }: GroupDetail): ReactNode {
   // The axis spans at least a minute, which leaves room for the first samples.
   const isShort = x.at(-1)! - x[0]! < 60_000;
   return (
-    <Card title="Lag over time" note="Recorded while the group is on screen">
+    <Card title="Lag over time" note="Up to the last 15 minutes">
       <Chart
         label="The group's total lag over time"
         height={130}

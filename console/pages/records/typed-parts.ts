@@ -96,6 +96,13 @@ export function inForm(typed: Typed, form: Form, schema: SchemaChoice | undefine
   return { form, text, schema: isOwn ? "own" : schema, opened: { part, text: shown } };
 }
 
+/** The part is then encoded anew, even if its text stays as it is. A Protobuf record keeps its message. */
+export function withSchema(typed: Typed, choice: SchemaChoice): Typed {
+  const part = typed.opened?.part ?? null;
+  const message = part?.decoded !== undefined && "json" in part.decoded ? part.decoded.message : undefined;
+  return { ...typed, schema: { ...choice, message }, opened: { part, text: null } };
+}
+
 function unescaped(text: string): string {
   const quoted = text.replace(/\\[\s\S]|["\n\t]/g, (one) =>
     one.length > 1 ? one : JSON.stringify(one).slice(1, -1),

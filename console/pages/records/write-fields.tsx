@@ -16,6 +16,7 @@ import {
   type Typed,
   type TypedHeader,
   type TypedRecord,
+  withSchema,
 } from "./typed-parts.ts";
 
 export interface KnownSchemas {
@@ -75,6 +76,13 @@ function TypedField({ label, value, onChange, rows = 1, schemas }: TypedProps): 
           onChange={(form) => onChange(inForm(value, form, schemas?.proposed))}
         />
       </div>
+      {form === "schema" && schema === "own" && schemas?.proposed && (
+        <div>
+          <Button isSmall onClick={() => onChange(withSchema(value, schemas.proposed!))}>
+            Choose the {label.toLowerCase()}'s schema or version
+          </Button>
+        </div>
+      )}
       {form === "schema" && typeof schema === "object" && schemas && (
         <SchemaFields {...{ label, value, onChange, schemas }} choice={schema} />
       )}

@@ -30,6 +30,7 @@ export function SampleTraffic(): ReactNode {
   const isStalled = useHealth()?.isStalled;
   if (data === undefined) return null;
   const { isRunning, failure, topics } = data;
+  if (data.isElsewhere) return <Notice tone="info" title="Sample traffic is running outside the console." />;
   if (isRunning) {
     const button = (
       <Button isSmall icon="pause" onClick={stop}>

@@ -1,5 +1,6 @@
 // adapter: the canary's switch, which all viewers share. It writes only while a page renews its lease.
 
+import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import { isOtherCluster, otherCluster } from "../cluster/dev-identity.ts";
@@ -19,6 +20,7 @@ export interface CanaryStatus {
 }
 
 const leaseMs = 4_000;
+const warmUpMs = 3_000;
 
 export class Canary {
   readonly waits = new Waits();
@@ -57,6 +59,18 @@ export class Canary {
     if (bootstrap !== null) this.#writer ??= this.#start(bootstrap);
     clearTimeout(this.#lease);
     this.#lease = setTimeout(() => void this.#stop(), leaseMs);
+  }
+
+  /** If it is on but idle, starts it and waits briefly for its first write, so that it sees what follows. */
+  async warmUp(): Promise<void> {
+    const isIdle = this.#isOn && this.#writer === null;
+    const startMs = Date.now();
+    const hasWritten = (): boolean => this.waits.within(startMs, Date.now()).length > 0;
+    const renew = (): void => void this.renew().catch(this.#context.options.onBug);
+    renew();
+    if (!isIdle) return;
+    while (this.#isOn && !hasWritten() && Date.now() - startMs < warmUpMs) await pause(20);
+    renew();
   }
 
   /** Of all brokers, because any of them may have to name the new leader. */

@@ -131,6 +131,7 @@ function processRoutes(context: ConsoleContext, brokers: Source<unknown>) {
       body({ id: whole(), action: oneOf(["kill", "pause", "resume", "start"]) }),
       async (c) => {
         const { id, action } = c.req.valid("json");
+        if (action === "kill") await context.shared(Canary).warmUp();
         const atMs = Date.now();
         if (action === "start") await dev().start(id);
         else {

@@ -31,6 +31,7 @@ export function withoutSecrets<Read extends ReadRecord>(record: Read): Read {
     typeof value === "string" ? value : JSON.stringify(value),
   ]);
   const value = Buffer.from(JSON.stringify({ properties: masked(new Map(), Object.fromEntries(texts)) }));
+  if (value.equals(record.value!)) return record;
   const shown = { ...record, value };
   maskedRecords.add(shown);
   return shown;

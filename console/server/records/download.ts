@@ -1,9 +1,10 @@
 // adapter: a line of a download, in the form of `ottla consume --json`. It also says if the record's
-// transaction was not committed, and why a part that was to be decoded is not.
+// transaction was not committed, if it is masked, and why a part that was to be decoded is not.
 import { decodedJson } from "../../../base/formats/decoders.ts";
 import { recordLine } from "../../../base/formats/record-line.ts";
 import type { LogRecord } from "../../../client/operations/records/topic-log.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
+import { isMasked } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
 
 const decodedFields = [
@@ -18,7 +19,8 @@ export async function downloadLine(
   record: LogRecord,
   decoding: Decoding | null,
 ): Promise<string> {
-  const line = JSON.stringify({ ...recordLine(topic, partition, record), transaction: record.transaction });
+  const marks = { transaction: record.transaction, masked: isMasked(record) || undefined };
+  const line = JSON.stringify({ ...recordLine(topic, partition, record), ...marks });
   if (decoding === null) return line;
   let added = "";
   for (const [part, field] of decodedFields) {

@@ -68,11 +68,13 @@ export function changed(original: RecordContent, changes: Record<string, unknown
   return { key: partOf("key"), value: partOf("value"), headers };
 }
 
+/** `isInPlace`: the original is in the topic that is written to. */
 export async function draftOf(
   given: RecordContent,
   chosen: Schemas,
   schemas: TopicSchemas,
   original: RecordContent | null,
+  isInPlace = false,
 ): Promise<Draft> {
   let record = given;
   const doubts: string[] = [];
@@ -80,8 +82,7 @@ export async function draftOf(
     const choice = chosen[`${part}Schema`];
     if (choice === "own") record = await edited(record, part, original, schemas);
     else if (choice !== undefined) record = await encoded(record, part, choice, schemas);
-    // The user has chosen that schema, but an edit may have removed the header that names its own.
-    const doubt = typeof choice === "object" ? null : await schemas.doubtAbout(record, part);
+    const doubt = await schemas.doubtAbout(record, part, isInPlace ? original : null);
     if (doubt !== null) doubts.push(doubt);
   }
   return { record, doubts };

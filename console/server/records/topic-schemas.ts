@@ -111,8 +111,12 @@ export class TopicSchemas {
     }
   }
 
-  /** Why this part of the record could stop the topic's consumers, or null. */
-  async doubtAbout(record: RecordContent, part: PartName): Promise<string | null> {
+  /** Why this part of the record could stop the topic's consumers, or null. `held` is in the topic already. */
+  async doubtAbout(
+    record: RecordContent,
+    part: PartName,
+    held: RecordContent | null,
+  ): Promise<string | null> {
     if (record[part] === null) return null;
     const expected = await this.expectation(part);
     if (expected.kind === "plain") return null;
@@ -123,7 +127,24 @@ export class TopicSchemas {
     const start = `The ${part}s of ${this.#topic} have a schema (${name}), but this ${part}`;
     if (!key) return `${start} is not encoded with one.`;
     const fit = await this.#fit(record, part);
-    return "problem" in fit ? `${start} ${fit.problem}.` : null;
+    if ("problem" in fit) return `${start} ${fit.problem}.`;
+    const namesIt = (one: RecordContent | null): boolean =>
+      one !== null && one[part] !== null && schemaKeyOf(one[part], part, one.headers) === key;
+    if ([held, ...(await this.#latest!)].some(namesIt)) return null;
+    const schema = (await this.named(key))!;
+    if (await this.#isRegistered(schema, subject)) return null;
+    return `${start} has another one (${schema.text.type} schema ${key}).`;
+  }
+
+  /** Under `expected`, or under a subject that is named after the topic and the schema's record. */
+  async #isRegistered({ key, stored, text }: OpenedSchema, expected: string | undefined): Promise<boolean> {
+    const byName = namesOf(text).map((name) => `${this.#topic}-${name}`);
+    const subjects = [expected ?? [], (await this.#subjects!).filter((one) => byName.includes(one))].flat();
+    if (typeof key === "number")
+      return (await this.client.usesOf(key, { deleted: true })).some((use) => subjects.includes(use.subject));
+    for (const subject of subjects)
+      if ((await this.client.lookUp(subject, stored, { deleted: true })) !== null) return true;
+    return false;
   }
 
   async #hasNoRegistry(): Promise<boolean> {

@@ -57,7 +57,8 @@ export function writeRoutes(context: ConsoleContext) {
   const draft = async (given: WriteRequest | CopyRequest, schemas: TopicSchemas, signal: AbortSignal) => {
     if ("record" in given) return await draftOf(contentOf(given.record), given, schemas, null);
     const original = await recordAt(await readings.open(given, signal), given);
-    return await draftOf(changed(original, given.changes ?? {}), given, schemas, original);
+    const isInPlace = given.topic === given.to.topic;
+    return await draftOf(changed(original, given.changes ?? {}), given, schemas, original, isInPlace);
   };
   const preview = (given: WriteRequest | CopyRequest, request: Request) =>
     withSchemas(given.to.topic, request, async (...access) => {
@@ -116,7 +117,8 @@ export function writeRoutes(context: ConsoleContext) {
 
 function confirmed({ record, doubts }: Draft, isConfirmed = false): Draft["record"] {
   if (doubts.length === 0 || isConfirmed) return record;
-  const remedy = "Nothing was written. Give a keySchema or valueSchema, or confirm it with isConfirmed.";
+  const remedy =
+    "Nothing was written. Give the topic's keySchema or valueSchema, or confirm it with isConfirmed.";
   throw new ProblemError("conflict", `${doubts.join("\n")}\n${remedy}`);
 }
 

@@ -6,9 +6,11 @@ import {
   findSampleTopics,
   removeSampleData,
 } from "../../../client/operations/sample-data.ts";
+import { sampleGroups } from "../../../client/operations/sample-names.ts";
 import { trafficCommand } from "../../commands/samples.ts";
 import type { ChildCommand } from "../benchmark/runner.ts";
 import { checkDevCluster } from "../cluster/dev-identity.ts";
+import { current, glance } from "../cluster/glance.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, list, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
@@ -61,6 +63,10 @@ export function samplesRoutes(context: ConsoleContext) {
     const hasUserTopics = names.some((name) => !own.includes(name) && !toolTopic.test(name));
     return { hasSamples: own.length > 0, hasUserTopics };
   });
+  // All of them, because a single member that could not leave in time stays until its session ends.
+  const haveMembers = new Source(async () =>
+    (await admin.describeGroups(Object.values(sampleGroups))).every(({ members }) => members.length > 0),
+  );
   let isRemoving = false;
   return new Hono()
     .use("/samples/*", async (_, next) => {
@@ -71,7 +77,10 @@ export function samplesRoutes(context: ConsoleContext) {
     .get("/samples/status", async (c) => {
       // The traffic can be stopped while the cluster is down.
       const found = await topics.read().catch(() => null);
-      return c.json({ isRunning: traffic.isRunning, failure: traffic.failure, topics: found?.data ?? null });
+      const { isRunning, failure } = traffic;
+      const mayRunElsewhere = !isRunning && failure === null && found?.data.hasSamples === true;
+      const isElsewhere = mayRunElsewhere && current(await glance(haveMembers)) === true;
+      return c.json({ isRunning, isElsewhere, failure, topics: found?.data ?? null });
     })
     .get("/samples/data", async (c) => c.json(await findSampleData(admin)))
     .post("/samples/start", async (c) => {

@@ -127,7 +127,8 @@ export class JsonEncoder {
 
   private expected(type: AvroType): string {
     if (type.kind === "enum") return `one of ${listText(type.symbols, nameText)}`;
-    if (this.isPlain && isDate(type)) return "an ISO 8601 date, with a zone if it has a time";
+    if (this.isPlain && isDate(type))
+      return "an ISO 8601 date such as 2024-02-29 or 2024-02-29T10:00:00.000+01:00, in whole milliseconds";
     if (this.isPlain && decimalOf(type) !== null) return "a decimal number";
     return this.isPlain && (type.kind === "bytes" || type.kind === "fixed") ? "base64" : typeText(type);
   }
