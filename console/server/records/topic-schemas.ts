@@ -111,7 +111,7 @@ export class TopicSchemas {
     }
   }
 
-  /** Why this part of the record could stop the topic's consumers, or null. `held` is in the topic already. */
+  /** Why this part of the record could stop the topic's consumers, or null. The topic has `held`. */
   async doubtAbout(
     record: RecordContent,
     part: PartName,
