@@ -21,12 +21,12 @@ function loadedWith(entry: string): string[] {
   return [...loaded];
 }
 
-it("builds pages of at most 850 KB, and 250 KB with gzip", async () => {
+it("builds pages of at most 700 KB, and 250 KB with gzip", async () => {
   const folder = await builtPages();
   const names = readdirSync(folder);
   expect(names).toEqual(expect.arrayContaining(["index.html", "licenses.txt"]));
   const files = names.map((name) => readFileSync(join(folder, name)));
-  expect(files.reduce((sum, file) => sum + file.length, 0)).toBeLessThan(850_000);
+  expect(files.reduce((sum, file) => sum + file.length, 0)).toBeLessThan(700_000);
   expect(files.reduce((sum, file) => sum + gzipSync(file).length, 0)).toBeLessThan(250_000);
 });
 
