@@ -146,12 +146,13 @@ function Lane({ id, ...scale }: Scale & { id: number }): ReactNode {
   const notes = data.notes.filter(({ node }) => node === id);
   const sinceMs = data.nodes.find((node) => node.id === id)?.sinceMs ?? data.nowMs;
   // Later events come first: they are the results, and a label that has no room is left out.
-  let takenFrom = x(data.toMs) + 1;
+  let takenFrom = x(data.toMs);
   const labelAt = (atMs: number, label: string): number | null => {
-    const width = label.length * letter;
+    // One letter more, for wide fonts and letters such as m.
+    const width = (label.length + 1) * letter;
     const from = Math.max(left, Math.min(x(atMs) - width / 2, takenFrom - width));
     if (from + width < x(atMs) - 2 || from + width > takenFrom) return null;
-    takenFrom = from - 6;
+    takenFrom = from - 2;
     return from + width / 2;
   };
   return (
