@@ -63,6 +63,6 @@ export async function writeWithSchema(tab: ConsoleTab, cluster: Cluster): Promis
   await page.getByLabel("Value version").waitFor();
   expect(await page.getByLabel("Value message").inputValue()).toBe("shop.Refund");
   expect(await value.inputValue()).toContain("late");
-  await tab.screenshot("records-edit-version");
+  await tab.checkLayout("records-edit-version");
   await button("Cancel").click();
 }
