@@ -1,31 +1,42 @@
 // core: JSON whose integers may lie beyond 2^53, where `JSON.parse` rounds them.
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
-import { FormatProblem, formatProblem, parseJson, stringifyJson } from "../../client/core.ts";
+import { formatProblem, parseJson, stringifyJson } from "../../client/core.ts";
+import type { ValuePath } from "../formats/json/closed-objects.ts";
+import { anything, inPlace, type SchemaNode } from "../formats/json/nodes.ts";
+import { isSame, problemAt } from "./json-outputs.ts";
 
 /** It also finds digits inside a string, which costs only time. */
 const longInteger = /(?<![\d."])\d{16}/;
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+const rounding =
+  "a number would round this integer, which is beyond 2^53; to read it as a bigint, " +
+  "use z.unknown().pipe(z.coerce.bigint())";
 
 /** Writes a bigint as its digits. */
 export function stringifyExactly(value: unknown): Uint8Array {
-  const withDigits = (_: string, part: unknown): unknown =>
-    typeof part === "bigint" ? rawJSON(String(part)) : part;
   try {
     return stringifyJson(value);
   } catch (error) {
-    if (![...leavesOf(value)].some((part) => typeof part === "bigint")) throw error;
-    return Buffer.from(JSON.stringify(value, withDigits));
+    const withDigits = (_: string, part: unknown): unknown =>
+      typeof part === "bigint" ? rawJSON(String(part)) : part;
+    try {
+      return Buffer.from(JSON.stringify(value, withDigits));
+    } catch {
+      throw error;
+    }
   }
 }
 
-/** An integer beyond 2^53 is a bigint, unless `staysNumber` says otherwise. */
-export function parseExactly(bytes: Uint8Array, staysNumber = (_digits: string): boolean => false): unknown {
+/** An integer beyond 2^53 is a bigint. */
+export function parseExactly(bytes: Uint8Array, onBigint?: () => void): unknown {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
   const revive = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown => {
     if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
     // With an exponent or a fraction, it is a floating-point number.
     const digits = /^(-?\d+)(\.0+)?$/.exec(source)?.[1];
-    return digits === undefined || staysNumber(digits) ? value : BigInt(digits);
+    if (digits === undefined) return value;
+    onBigint?.();
+    return BigInt(digits);
   };
   try {
     return longInteger.test(text) ? JSON.parse(text, revive) : JSON.parse(text);
@@ -36,71 +47,70 @@ export function parseExactly(bytes: Uint8Array, staysNumber = (_digits: string):
   }
 }
 
-const rounding =
-  "a number would round this integer, which is beyond 2^53; to read it as a bigint, " +
-  "use z.unknown().pipe(z.coerce.bigint())";
-
 /**
- * Returns the output of `validate`. It gets a bigint wherever a number would be written with other digits.
- * If the schema has no use for an integer in the form that it got, it is offered the other form.
+ * Returns the output of `validate`, whose JSON Schema is `root`. Where that declares a number, a long integer
+ * is a number, or an error if that would round it. Elsewhere it is a bigint, unless JavaScript wrote it.
  */
-export function readExactly(bytes: Uint8Array, validate: (value: unknown) => unknown): unknown {
-  const long = new Set<string>();
-  const value = parseExactly(bytes, (digits) => long.add(digits) && survivesAsNumber(digits));
-  if (long.size === 0) return validate(value);
-  const asNumbers = new Set([...long].filter(survivesAsNumber));
-  const read = (numbers: ReadonlySet<string>): unknown =>
-    validate(parseExactly(bytes, (digits) => numbers.has(digits)));
-  const attempt = (numbers: ReadonlySet<string>): { output: unknown } | null => {
-    try {
-      return { output: read(numbers) };
-    } catch {
-      return null;
-    }
-  };
-  const exact = new Set([...long].filter(isExact)).difference(asNumbers);
-  let output: unknown;
+export function readExactly(
+  bytes: Uint8Array,
+  root: SchemaNode,
+  validate: (value: unknown) => unknown,
+): unknown {
+  let hasBigints = false;
+  const exact = parseExactly(bytes, () => {
+    hasBigints = true;
+  });
+  if (!hasBigints) return validate(exact);
+  let doubtful = 0;
+  const inputOf = (prefersNumbers: boolean): unknown =>
+    withIntegers(exact, [root], [], (integer, isNumber, path) => {
+      const number = Number(integer);
+      const isExact = Number.isFinite(number) && BigInt(number) === integer;
+      const printsSame = compareDecimal(String(number), parseDecimal(String(integer))!) === 0;
+      if (isNumber && !isExact && !printsSame) throw problemAt(path, rounding);
+      if (isNumber || (isExact && printsSame)) return number;
+      if (!printsSame || !prefersNumbers) return integer;
+      doubtful++;
+      return number;
+    });
+  const output = validate(inputOf(true));
+  if (doubtful === 0) return output;
+  // Such a number is written with the same digits again, but a transform of it would see other ones.
   try {
-    output = validate(value);
-  } catch {
-    for (const digits of exact) asNumbers.add(digits);
-    try {
-      output = read(asNumbers);
-    } catch (error) {
-      if (!(error instanceof FormatProblem) || attempt(long) === null) throw error;
-      throw new FormatProblem(error.issues.map(({ path }) => ({ path, message: rounding })));
-    }
+    const other = validate(inputOf(false));
+    const isUntouched = (a: unknown, b: unknown): boolean => typeof b === "bigint" && a === Number(b);
+    return isSame(output, other, isUntouched) ? output : other;
+  } catch (error) {
+    if (doubtful === 1) return output;
+    throw error;
   }
-  // A `catch` or a union may have passed over a bigint that the schema would take as a number.
-  let kept = leavesOf(output);
-  const missed = [...exact.difference(asNumbers)].filter((digits) => !kept.has(BigInt(digits)));
-  if (missed.length > 0) {
-    kept = leavesOf(attempt(asNumbers.union(new Set(missed)))?.output);
-    for (const digits of missed) if (kept.has(Number(digits))) asNumbers.add(digits);
-    output = read(asNumbers);
-    kept = leavesOf(output);
-  }
-  // A transform of a number would see the double's digits, and not the stored ones.
-  const transformed = [...asNumbers].filter((digits) => !isExact(digits) && !kept.has(Number(digits)));
-  return ((transformed.length > 0 && attempt(asNumbers.difference(new Set(transformed)))) || { output })
-    .output;
 }
 
-/** True if the number is written with the same value again, as any that JavaScript wrote is. */
-function survivesAsNumber(digits: string): boolean {
-  return compareDecimal(String(Number(digits)), parseDecimal(digits)!) === 0;
-}
-
-function isExact(digits: string): boolean {
-  return Number.isFinite(Number(digits)) && BigInt(Number(digits)) === BigInt(digits);
-}
-
-/** Also has the objects on the way, so that a cycle ends. */
-function leavesOf(value: unknown, found = new Set<unknown>()): Set<unknown> {
-  if (found.has(value)) return found;
-  found.add(value);
-  if (typeof value !== "object" || value === null) return found;
-  for (const part of value instanceof Map || value instanceof Set ? value : Object.values(value))
-    leavesOf(part, found);
-  return found;
+/** Copies `value`, which one of `nodes` describes, and replaces its bigints. */
+function withIntegers(
+  value: unknown,
+  nodes: readonly SchemaNode[],
+  path: ValuePath,
+  replace: (integer: bigint, isNumber: boolean, path: ValuePath) => unknown,
+): unknown {
+  if (typeof value !== "bigint" && (typeof value !== "object" || value === null)) return value;
+  const reached = new Set(nodes);
+  // The loop also visits what it adds.
+  for (const node of reached) for (const inner of inPlace(node)) reached.add(inner);
+  const plain = [...reached].filter((node) => node.kind === "plain");
+  const isOpen = [...reached].some(({ kind }) => kind === "anything");
+  if (typeof value === "bigint")
+    return replace(value, !isOpen && plain.some(({ type }) => type === "number" || type === "integer"), path);
+  const member = (key: string | number, part: unknown): unknown => {
+    const inner = plain
+      .filter(({ type }) => type === (typeof key === "number" ? "array" : "object"))
+      .map((node) =>
+        typeof key === "number"
+          ? (node.prefixItems[key] ?? node.items)
+          : (node.properties.get(key) ?? node.additionalProperties),
+      );
+    return withIntegers(part, isOpen ? [anything] : inner, [...path, key], replace);
+  };
+  if (Array.isArray(value)) return value.map((part, index) => member(index, part));
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, member(key, part)]));
 }

@@ -1,12 +1,13 @@
 // shell: jsonSchema(), the codec for JSON whose schema is a Standard Schema and is kept in a registry.
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from "@standard-schema/spec";
-import { ClientError, type Codec, FormatProblem, validate, withRecipe } from "../../client/core.ts";
+import { ClientError, type Codec, validate, withRecipe } from "../../client/core.ts";
 import { idPrefixBytes } from "../../proto/schemas/framing.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { closeObjects, type ValuePath, withoutUndeclared } from "../formats/json/closed-objects.ts";
 import { jsonFormat, type ParsedJsonSchema } from "../formats/json/json-format.ts";
 import { readJsonSchema } from "../formats/json/read-schema.ts";
 import { parseExactly, readExactly, stringifyExactly } from "./json-integers.ts";
+import { isSame, problemAt } from "./json-outputs.ts";
 import { type SchemaCodecOptions, schemaCodec } from "./schema-codec.ts";
 
 /**
@@ -33,7 +34,8 @@ export function jsonSchema<Schema extends StandardSchemaV1 & StandardJSONSchemaV
     return bytes;
   };
   const check = (value: unknown): unknown => validate(schema, value);
-  const read = (bytes: Uint8Array, start: number): unknown => readExactly(bytes.subarray(start), check);
+  const read = (bytes: Uint8Array, start: number): unknown =>
+    readExactly(bytes.subarray(start), own.root, check);
   const codec = schemaCodec<unknown, unknown>(
     {
       caller: "jsonSchema",
@@ -90,7 +92,7 @@ function payloadOf(schema: StandardSchemaV1, { root }: ParsedJsonSchema, value: 
     );
   }
   const written = stringifyExactly(trimmed.value);
-  if (isReadDifferently(schema, payload, written)) {
+  if (isReadDifferently(schema, root, payload, written)) {
     const problem = "the schema's output depends on a key that its JSON Schema has no place for; declare it";
     throw problemAt(trimmed.dropped[0]!, problem);
   }
@@ -113,8 +115,14 @@ function checkNothingLost(value: unknown, json: unknown, path: (string | number)
 }
 
 /** A schema may use a key under another name, as with `z.preprocess`. Throws if `trimmed` is invalid. */
-function isReadDifferently(schema: StandardSchemaV1, whole: Uint8Array, trimmed: Uint8Array): boolean {
-  const read = (payload: Uint8Array): unknown => readExactly(payload, (value) => validate(schema, value));
+function isReadDifferently(
+  schema: StandardSchemaV1,
+  root: ParsedJsonSchema["root"],
+  whole: Uint8Array,
+  trimmed: Uint8Array,
+): boolean {
+  const read = (payload: Uint8Array): unknown =>
+    readExactly(payload, root, (value) => validate(schema, value));
   const before = read(whole);
   if (isSame(before, read(trimmed))) return false;
   // A default such as the time or a random id differs from call to call, which proves nothing.
@@ -129,23 +137,4 @@ function hasPath(value: unknown, path: ValuePath): boolean {
     found = (found as Record<string, unknown>)[key];
   }
   return true;
-}
-
-function problemAt(path: ValuePath, message: string): FormatProblem {
-  const parts = path.map((key, at) => (typeof key === "number" ? `[${key}]` : at === 0 ? key : `.${key}`));
-  return new FormatProblem([{ path: parts.join(""), message }]);
-}
-
-/** Compares two outputs of a schema, which transforms may have turned into more than JSON. */
-function isSame(a: unknown, b: unknown, seen = new Set<unknown>()): boolean {
-  if (Object.is(a, b) || seen.has(a)) return true;
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
-  seen.add(a);
-  const partsOf = (value: object): unknown[] => {
-    if (value instanceof Date) return [value.getTime()];
-    return value instanceof Map || value instanceof Set ? [...value] : Object.entries(value).flat();
-  };
-  const own = partsOf(a);
-  const other = partsOf(b);
-  return own.length === other.length && own.every((part, at) => isSame(part, other[at], seen));
 }

@@ -57,9 +57,14 @@ it("never rounds an integer", async () => {
   const text = await withId(z.unknown().pipe(z.coerce.bigint()).transform(String));
   for (const digits of long) expect(text.decode(bytesOf(digits))).toEqual({ id: digits });
   expect((await withId(z.number().catch(0))).decode(bytesOf(long[2]!))).toEqual({ id: 2 ** 60 });
-  const both = await withId(z.tuple([z.unknown().pipe(z.coerce.bigint()), z.number()]));
-  for (const digits of [...long.slice(0, 2), "1767000000123457000"])
-    expect(both.decode(bytesOf(`[${digits},${long[2]}]`))).toEqual({ id: [BigInt(digits), 2 ** 60] });
+  const both = await withId(
+    z.tuple([z.unknown().pipe(z.coerce.bigint()), z.number().transform((n) => n / 2)]),
+  );
+  for (const digits of long)
+    for (const other of long.slice(2))
+      expect(both.decode(bytesOf(`[${digits},${other}]`))).toEqual({ id: [BigInt(digits), 2 ** 59] });
+  const fallback = await withId(z.number().catch(0).nullable());
+  expect(() => fallback.decode(bytesOf(long[0]!))).toThrow(/would round/);
   expect(number.decode(bytesOf('1,"unused":9007199254740993'))).toEqual({ id: 1 });
   expect(() => number.decode(bytesOf('"a","unused":9007199254740993'))).toThrow(/expected number/);
 });
