@@ -15,10 +15,11 @@ export interface Marks {
 
 /** Null until the first mark, so that most programs never look one up. */
 let marksByValue: WeakMap<object, Marks> | null = null;
-let areHidden = false;
+/** Null unless an encoder from `encoderFor` is running. */
+let encodedPart: "key" | "value" | null = null;
 
 export function marksOf(value: object): Readonly<Marks> | undefined {
-  return areHidden ? undefined : marksByValue?.get(value);
+  return encodedPart === "key" ? undefined : marksByValue?.get(value);
 }
 
 export function ensureMarks(value: object): Marks {
@@ -35,15 +36,18 @@ export function withMarksOf<T extends object>(original: object, copy: T): T {
   return copy;
 }
 
-/** Makes an encoder for keys: equal keys must have equal bytes, whichever branch each was read from. */
-export function ignoringMarks<In, Out>(encode: (value: In) => Out): (value: In) => Out {
+/**
+ * Equal keys must have equal bytes, so their marks are ignored. The outermost encoder decides, because
+ * Streams may store values with the codec of a topic's keys.
+ */
+export function encoderFor<In, Out>(part: "key" | "value", encode: (value: In) => Out): (value: In) => Out {
   return (value) => {
-    const wereHidden = areHidden;
-    areHidden = true;
+    const outer = encodedPart;
+    encodedPart ??= part;
     try {
       return encode(value);
     } finally {
-      areHidden = wereHidden;
+      encodedPart = outer;
     }
   };
 }

@@ -1,6 +1,6 @@
 // shell: what avro(), jsonSchema() and protobuf() share: their options, subjects, the id in front of each
 // key or value, and one reader for each schema that records were written with.
-import { ignoringMarks } from "../../base/union-marks.ts";
+import { encoderFor } from "../../base/union-marks.ts";
 import {
   type BoundCodec,
   ClientError,
@@ -253,7 +253,7 @@ class Writing<In> {
     binding: CodecBinding,
     writerFor: (schema: RegisteredSchema) => PayloadWriter<In>,
   ) {
-    const forPart = (write: PayloadWriter<In>) => (binding.part === "key" ? ignoringMarks(write) : write);
+    const forPart = (write: PayloadWriter<In>) => (binding.part === "key" ? encoderFor("key", write) : write);
     this.#writeOwn = forPart(format.write);
     this.#request = request;
     this.#binding = binding;

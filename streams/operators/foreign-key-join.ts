@@ -70,7 +70,7 @@ function versionerOf(
   if (![left, ...left.stores].some(({ value }) => schemaCodecOf(value) !== null))
     return (value) => versionOf(left.value.encode(value)!);
   const foreignKeyOf = tableFunction(label, join.foreignKey);
-  const rightKey = task.codecs.internal(right.key);
+  const rightKey = task.codecs.internal(right.key, "key");
   return (value, key) => {
     const foreignKey = foreignKeyOf(copyValue(value), copyValue(key));
     return foreignKey === null ? null : versionOf(rightKey.encode(foreignKey)!);
@@ -118,7 +118,7 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
       const foreignKeyOf = tableFunction(label, join.foreignKey);
       const write = task.writer(outputOf(subscriptions));
       const encode = internalEncoderOf(task, label, right.key, subscriptionCodec);
-      const leftKey = task.codecs.internal(left.key);
+      const leftKey = task.codecs.internal(left.key, "key");
       const versionFor = versionerOf(task, join);
       return (key, value, timestamp, old = null) => {
         if (old === outOfOrder) return;
@@ -245,7 +245,7 @@ export function subscribedOperator(input: Operator, join: ForeignKeyJoin): Opera
       const subscribers = subscribersOf(task, join);
       const answer = answerWriter(task, join, "earlier");
       const read = right.view(task, "emitted");
-      const rightKey = task.codecs.internal(right.key);
+      const rightKey = task.codecs.internal(right.key, "key");
       return (key, given, timestamp) => {
         const subscription = given as ForeignKeySubscription;
         const foreignKey = rightKey.encode(key)!;
@@ -270,7 +270,7 @@ export function answerOperator(join: ForeignKeyJoin): OperatorDefinition {
     start: (task) => {
       const subscribers = subscribersOf(task, join);
       const answer = answerWriter(task, join, "new");
-      const rightKey = task.codecs.internal(right.key);
+      const rightKey = task.codecs.internal(right.key, "key");
       return (key, value, timestamp, old) => {
         if (old === outOfOrder) return;
         for (const subscription of subscribers.of(rightKey.encode(key)!))

@@ -25,7 +25,7 @@ export class RejectedValues {
 
   constructor(task: TaskContext, spec: StoreSpec, values: AnyCodec) {
     this.#store = task.tableStore(spec);
-    this.#values = task.codecs.internal(values);
+    this.#values = task.codecs.internal(values, "value");
   }
 
   add(group: Entry, value: unknown, timestamp: number): void {

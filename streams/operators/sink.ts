@@ -54,7 +54,7 @@ export function writeTo(task: TaskContext, label: string, topic: AnyTopic): Rece
 }
 
 export function internalEncoderOf(task: TaskContext, label: string, key: AnyCodec, value: AnyCodec): Encode {
-  return encoderOf(label, task.codecs.internal(key), task.codecs.internal(value));
+  return encoderOf(label, task.codecs.internal(key, "key"), task.codecs.internal(value, "value"));
 }
 
 type Encode = (key: unknown, value: unknown, timestamp: number, record: RecordView) => OutputRecord;

@@ -93,7 +93,7 @@ export function suppressOperator(
     start: (task, next) => {
       const settings = { ...spec, knowsOld: input.stores.length > 0 };
       const buffer = new SuppressBuffer(task, next, store, settings, timesOf(task));
-      const values = task.codecs.internal(store.value.values);
+      const values = task.codecs.internal(store.value.values, "value");
       // A value that the codec rejects counts as absent once `onError` gives up on it, also as an old value.
       const storable = (age: "new" | "earlier", value: unknown): unknown =>
         value === null ? null : task.tolerate(age, () => values.encode(value) && value);

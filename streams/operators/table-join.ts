@@ -84,7 +84,7 @@ export function tableJoinOperators(spec: TableJoinSpec): {
     delays: final === null ? null : "reorders",
     start: (task, next): Receive => {
       if (final !== null) {
-        const keys = { name: label, key: task.codecs.internal(spec.key) };
+        const keys = { name: label, key: task.codecs.internal(spec.key, "key") };
         task.shared(spec, () => new FinalJoin(task, final, keys, open(task, "emitted", "new"), next));
         return () => {};
       }
@@ -142,7 +142,7 @@ class TableJoin implements DeferredJoin {
     const { left, right } = spec;
     this.rank = Math.max(left.operator.number, right.operator.number);
     this.#task = task;
-    this.#keys = { name: spec.label, key: task.codecs.internal(spec.key) };
+    this.#keys = { name: spec.label, key: task.codecs.internal(spec.key, "key") };
     this.#next = next;
     this.#join = joinerOf(spec);
     this.#views = { left: left.view(task, "emitted"), right: right.view(task, "emitted") };

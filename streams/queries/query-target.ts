@@ -143,9 +143,9 @@ export function bindTarget(target: QueryTarget, schemas: AppSchemas | null): Que
   const { key, plainKey, value, stores } = target;
   return {
     ...target,
-    key: schemas.internal(key),
-    plainKey: schemas.internal(plainKey),
-    value: typeof value === "string" ? value : schemas.internal(value),
+    key: schemas.internal(key, "key"),
+    plainKey: schemas.internal(plainKey, "key"),
+    value: typeof value === "string" ? value : schemas.internal(value, "value"),
     stores: stores.map((store) => ({ ...store, boundSpec: schemas.store(store.spec) })),
   };
 }

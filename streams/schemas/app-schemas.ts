@@ -4,7 +4,7 @@
 // stores and queries exchange them here for bound ones. Schemas to write with are fetched before any task
 // starts, and those of stored entries while they are restored. Anything else that is missing, such as the
 // schema of an input record or of a topic chosen per record, makes that work wait: see schema-gate.ts.
-import { ignoringMarks } from "../../base/union-marks.ts";
+import { encoderFor } from "../../base/union-marks.ts";
 import {
   type AnyTopic,
   asError,
@@ -40,6 +40,8 @@ interface Binding {
 
 interface InternalBinding extends Binding {
   readonly schemas: KeptSchemas;
+  /** One codec may serve for keys here and for values there. */
+  readonly byPart: Readonly<Record<Part, AnyCodec>>;
 }
 
 export interface RegistryAccess {
@@ -95,8 +97,8 @@ export class AppSchemas implements TaskCodecs {
 
   // ---- Binding ----
 
-  internal(codec: AnyCodec): AnyCodec {
-    return replaceSchemaCodec(codec, (inner) => this.#bindInternal(inner).codec);
+  internal(codec: AnyCodec, part: Part): AnyCodec {
+    return replaceSchemaCodec(codec, (inner) => this.#bindInternal(inner).byPart[part]);
   }
 
   external(codec: AnyCodec, topic: string, part: Part): AnyCodec {
@@ -106,7 +108,11 @@ export class AppSchemas implements TaskCodecs {
   store(spec: StoreSpec): StoreSpec {
     if (!hasSchemas(spec)) return spec;
     if (!this.#stores.has(spec))
-      this.#stores.set(spec, { ...spec, key: this.internal(spec.key), value: this.internal(spec.value) });
+      this.#stores.set(spec, {
+        ...spec,
+        key: this.internal(spec.key, "key"),
+        value: this.internal(spec.value, "value"),
+      });
     return this.#stores.get(spec)!;
   }
 
@@ -115,7 +121,7 @@ export class AppSchemas implements TaskCodecs {
     if (!hasSchemas(source)) return null;
     const { isInternal } = source;
     const bind = (part: Part): AnyCodec =>
-      isInternal ? this.internal(source[part]) : this.external(source[part], topic, part);
+      isInternal ? this.internal(source[part], part) : this.external(source[part], topic, part);
     const isKeyed = [...this.#uses.keyedSources.values()].some((sources) => sources.has(source));
     return new SchemaInput({
       gate: this.gate,
@@ -176,9 +182,13 @@ export class AppSchemas implements TaskCodecs {
       registers: this.#access.mode !== "plan",
     });
     const { bound, codec: gated } = this.#bind(codec, home ?? own, schemas);
-    // The codec of a topic's values may serve for the keys of a store.
-    const encode = own.part === "key" ? ignoringMarks(gated.encode) : gated.encode;
-    const binding = { bound, codec: { ...gated, encode }, schemas };
+    const codecFor = (part: Part): AnyCodec => ({ ...gated, encode: encoderFor(part, gated.encode) });
+    const binding = {
+      bound,
+      codec: gated,
+      schemas,
+      byPart: { key: codecFor("key"), value: codecFor("value") },
+    };
     this.#internal.set(codec, binding);
     return binding;
   }

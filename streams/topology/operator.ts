@@ -51,7 +51,7 @@ export type DropReason =
 /** Binds codecs to the schema registry. Those that need none are returned as they are. */
 export interface TaskCodecs {
   /** For stores, internal topics and queries. The `spec` of an open store already has such codecs. */
-  internal(codec: AnyCodec): AnyCodec;
+  internal(codec: AnyCodec, part: "key" | "value"): AnyCodec;
   /** For one of the program's topics. */
   external(codec: AnyCodec, topic: string, part: "key" | "value"): AnyCodec;
 }

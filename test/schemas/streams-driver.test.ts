@@ -208,6 +208,27 @@ describe("union branches", () => {
     expect(driver.get(counts, { id: 5 })).toBe(2);
   });
 
+  it.each(["a store", "a topic"])("are kept in stored values whose codec serves the keys of %s", (user) => {
+    const value = holding(["int", "long"]);
+    const app = new Streams("app");
+    const events = app.stream(topic("in", { key: string(), value }));
+    const grouped = events.groupBy("by-id", (found) => found, value);
+    const counts = grouped.count("counts");
+    if (user === "a topic") app.stream(topic("keyed", { key: value, value: string() })).forEach(() => {});
+    const questions = topic("questions", { key: string(), value: string() });
+    app
+      .stream(questions)
+      .join(events.toTable("latest"), (_, found) => found)
+      .to(topic("out", { key: string(), value: holding(["int", "long"]) }));
+    const driver = new StreamsDriver(app);
+    for (const type of ["int", "long"]) {
+      driver.pipe(topic("in", { key: string(), value: holding(type) }), { key: "k", value: { id: 5 } });
+      driver.pipe(questions, { key: "k", value: "" });
+    }
+    expect(payloads(driver, "out", "value")).toEqual(["000a", "020a"]);
+    expect(driver.get(counts, { id: 5 })).toBe(2);
+  });
+
   it("are kept in the values that several operators receive", () => {
     const date = { type: "int", logicalType: "date" };
     const map = { type: "map", values: "int" };

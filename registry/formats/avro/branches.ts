@@ -127,6 +127,12 @@ export function ambiguityTest(union: AvroUnion, type: AvroType): ((value: unknow
     rivals.some((rival) => mayTakeObject(rival, value as Fields));
 }
 
+/** A value may be written with another schema, in which a branch of the same kind means something else. */
+export function markOfBranch(type: AvroType): string {
+  const logical = "logical" in type ? type.logical : null;
+  return logical === null ? branchKey(type) : `${branchKey(type)} ${logical.name}`;
+}
+
 /** The mark includes `$type`, so a program that sets `$type` overrides it. */
 function markFor(key: string, value: object): string {
   const tag = (value as Fields).$type;
@@ -134,10 +140,10 @@ function markFor(key: string, value: object): string {
 }
 
 export function markObject(value: object, type: AvroType): void {
-  ensureMarks(value).own = markFor(branchKey(type), value);
+  ensureMarks(value).own = markFor(markOfBranch(type), value);
 }
 
-/** The `branchKey` of the branch that an object was read from, if it is marked. */
+/** The mark of the branch that an object was read from, if it is marked. */
 export function markOfObject(value: object): string | undefined {
   const mark = marksOf(value)?.own;
   if (mark === undefined) return undefined;

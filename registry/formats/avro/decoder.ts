@@ -4,7 +4,7 @@
 // mismatch fails only the values that reach it.
 import { countDecoded } from "../../../base/decoding-budget.ts";
 import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
-import { ambiguityTest, type Fields, markItem, markObject } from "./branches.ts";
+import { ambiguityTest, type Fields, markItem, markObject, markOfBranch } from "./branches.ts";
 import { defaultBytes } from "./json-values.ts";
 import {
   binaryMeaning,
@@ -16,7 +16,7 @@ import {
   readDecimal,
   writtenScale,
 } from "./logical.ts";
-import { branchKey, kindsMatch, matchBranch, matchFields } from "./matching.ts";
+import { kindsMatch, matchBranch, matchFields } from "./matching.ts";
 import { AvroValueError, inField, inItem, nameText, typeText } from "./messages.ts";
 import {
   type AvroEnum,
@@ -287,7 +287,7 @@ class Compiler {
     if (this.form === "raw") return (input, depth) => ({ branch, value: read(input, depth) });
     const isAmbiguous = ambiguityTest(reader, type);
     if (isAmbiguous === null) return read;
-    const key = branchKey(type);
+    const key = markOfBranch(type);
     return (input, depth) => {
       const value = read(input, depth);
       if (!isAmbiguous(value)) return value;

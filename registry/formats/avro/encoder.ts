@@ -9,6 +9,7 @@ import {
   isBigLong,
   isInt,
   isObject,
+  markOfBranch,
   markOfItem,
   markOfObject,
   marksOfItems,
@@ -16,7 +17,6 @@ import {
 } from "./branches.ts";
 import { defaultWriter } from "./json-values.ts";
 import { unitsOfDate, writeDecimal } from "./logical.ts";
-import { branchKey } from "./matching.ts";
 import { AvroValueError, inField, inItem, listText, mismatch, nameText, typeText } from "./messages.ts";
 import {
   type AvroEnum,
@@ -302,7 +302,7 @@ class Compiler {
       const names = listText([...byName.keys()] as string[], nameText);
       throw mismatch(`$type to be one of ${names}`, value.$type);
     };
-    const byKey = new Map(branches.map((type, i) => [branchKey(type), i]));
+    const byKey = new Map(branches.map((type, i) => [markOfBranch(type), i]));
     const markedIndex = (value: unknown, given: string | undefined): number => {
       const mark = typeof value === "object" && value !== null ? markOfObject(value) : given;
       const index = mark === undefined ? -1 : (byKey.get(mark) ?? -1);

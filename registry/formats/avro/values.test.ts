@@ -118,6 +118,13 @@ describe("values", () => {
     }
   });
 
+  it("does not follow a mark to a branch with another logical type", () => {
+    const plain = record("A", { n: ["int", "long"] });
+    const timed = record("A", { n: ["int", { type: "long", logicalType: "timestamp-micros" }] });
+    expect(hexOf(timed, read(plain, "020a"))).toBe("000a");
+    expect(hexOf(timed, read(timed, "020a"))).toBe("020a");
+  });
+
   it("refuses nothing in a field that the reader skips", () => {
     for (const [gone, hex] of [
       ["string", "02ff"],
