@@ -9,7 +9,13 @@ import { Refusal } from "../../registry/core/responses.ts";
 import { checkName } from "../../registry/core/scene.ts";
 import { isSameContent, readContent } from "../../registry/core/schema-content.ts";
 import { idKey, placeOf } from "../../registry/core/state.ts";
-import { contextOf, defaultContext, qualified, splitSubject } from "../../registry/core/subject-names.ts";
+import {
+  contextOf,
+  defaultContext,
+  qualified,
+  restoredSubjectOf,
+  splitSubject,
+} from "../../registry/core/subject-names.ts";
 import { schemaFormats } from "../../registry/formats/formats.ts";
 import { SchemaError } from "../../registry/formats/schema-error.ts";
 import { placeholders } from "./reserved-ids.ts";
@@ -37,11 +43,9 @@ export interface ImportPlan {
   readonly modes: readonly { readonly subject: string | null; readonly mode: string | null }[];
   /** Versions that the registry has with the same meaning, but another text. */
   readonly reprinted: readonly SnapshotVersion[];
-  /** Versions that the registry has replaced. Their ids go to `restoredSubject`. */
+  /** Versions that the registry has replaced. Their ids go to `restoredSubjectOf` their subjects. */
   readonly displaced: readonly SnapshotVersion[];
 }
-
-export const restoredSubject = "ottla-restored-ids";
 
 export const scopeText = (scope: string | null): string =>
   scope === null ? "the registry" : JSON.stringify(scope);
@@ -107,7 +111,7 @@ class Planner {
     const added = new Map<string, SnapshotVersion>();
     const reserved = placeholders(file, registry, choices.nextId);
     for (const each of displaced) {
-      const place = { subject: qualified(restoredSubject, contextOf(each.subject)), version: each.id };
+      const place = { subject: restoredSubjectOf(each.subject), version: each.id };
       if (!this.#file.places.has(placeOf(place)))
         added.set(placeOf(place), { ...each, ...place, isDeleted: true });
     }

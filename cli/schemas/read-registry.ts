@@ -2,6 +2,7 @@
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { RegistryError } from "../../client/errors.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import { errorCodes } from "../../registry/core/responses.ts";
 import { defaultContext } from "../../registry/core/subject-names.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { type ScopeSettings, type Snapshot, type SnapshotVersion, snapshotText } from "./snapshot.ts";
@@ -68,7 +69,11 @@ export async function readRegistry(
     onProgress(`${activity} subjects`, found.size, scopes.length);
   });
   const all = scopes.map((scope) => found.get(scope)!);
+  const whole = await retry(() =>
+    unless(client.subjects({ complete: true, limit: 1 }), errorCodes.incomplete),
+  );
   return {
+    isPartial: whole === null,
     highestIds: await retry(() => client.highestIds()),
     settings: all.map(({ settings }) => settings).filter(({ config, mode }) => (config ?? mode) !== null),
     versions: all.flatMap(({ versions }) => versions),

@@ -22,6 +22,8 @@ export interface ScopeSettings {
 }
 
 export interface Snapshot {
+  /** The registry has said that ACLs hide some of it. */
+  readonly isPartial: boolean;
   /** By context, including permanently deleted ids. Null if the registry cannot say. */
   readonly highestIds: Readonly<Record<string, number>> | null;
   readonly settings: readonly ScopeSettings[];
@@ -32,7 +34,7 @@ const format = "ottla-schemas/1";
 export const modes: readonly string[] = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"];
 
 /** One JSON value, so that a part of the file is invalid. Each version has a line, as the API returns it. */
-export function snapshotText({ highestIds, settings, versions }: Snapshot): string {
+export function snapshotText({ isPartial, highestIds, settings, versions }: Snapshot): string {
   const list = (items: readonly object[]): string => {
     const lines = items.map((item) => {
       const given = Object.entries(item).filter(([name, value]) => value !== null || name === "subject");
@@ -51,7 +53,8 @@ export function snapshotText({ highestIds, settings, versions }: Snapshot): stri
     ruleSet: rest.ruleSet,
     schema: rest.text,
   }));
-  const head = `"format":"${format}",\n"highestIds":${JSON.stringify(highestIds)}`;
+  const partial = isPartial ? '"partial":true,\n' : "";
+  const head = `"format":"${format}",\n${partial}"highestIds":${JSON.stringify(highestIds)}`;
   return `{${head},\n"settings":${list(settings)},\n"versions":${list(entries)}}\n`;
 }
 
@@ -95,7 +98,7 @@ export function parseSnapshot(text: string, path: string): Snapshot {
     const { guid: _, ...version } = read;
     return { ...version, isDeleted: deleted };
   });
-  return { highestIds, settings, versions };
+  return { isPartial: file.partial === true, highestIds, settings, versions };
 }
 
 const scopeFields = "subject config mode";

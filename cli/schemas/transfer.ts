@@ -3,10 +3,11 @@ import { readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promise
 import { setTimeout as sleep } from "node:timers/promises";
 import { onStopSignal } from "../../base/real/stop-signals.ts";
 import { hasClientCode } from "../../client/errors.ts";
+import { restoredSubjectOf } from "../../registry/core/subject-names.ts";
 import type { ConnectionFlags } from "../commands/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { type ImportChoices, modeNote, restoredSubject, versionText } from "./import-plan.ts";
+import { type ImportChoices, modeNote, versionText } from "./import-plan.ts";
 import { readSettled, type Transfer } from "./read-registry.ts";
 import { usingRegistry } from "./registry-access.ts";
 import { changesOf, listed, type PreparedImport, prepareImport, runImport } from "./run-import.ts";
@@ -17,6 +18,9 @@ const unknownHighestId =
   "warning: the exported registry does not report its highest id. If it has deleted its newest schemas " +
   "permanently, new ones can get their ids, and old records are then decoded wrongly. To prevent that, " +
   "import with --next-id and a number above every id that it has given out";
+const partialExport =
+  "warning: the export is incomplete, because ACLs hide subjects or contexts from the user who made it. " +
+  "A full export needs a super user, or DESCRIBE on all topics and ALTER_CONFIGS on the cluster";
 const retryDelaysMs = [200, 500, 1_000, 2_000];
 
 export async function exportSchemas(file: string, options: ConnectionFlags): Promise<void> {
@@ -37,8 +41,9 @@ export async function exportSchemas(file: string, options: ConnectionFlags): Pro
     await rm(partial, { force: true });
     unwritable(error as Error);
   }
+  if (snapshot.isPartial) progress(partialExport);
   if (snapshot.highestIds === null) progress(unknownHighestId);
-  if (options.json) printJson({ file, ...countsOf(snapshot) });
+  if (options.json) printJson({ file, ...countsOf(snapshot), partial: snapshot.isPartial });
   else print(`exported ${contentText(snapshot)} to ${file}`);
 }
 
@@ -68,6 +73,7 @@ export async function importSchemas(
     printNotes(await runImport(transfer, prepared, stop.signal).finally(stopListening));
     return planned;
   });
+  if (file.isPartial) progress(partialExport);
   if (file.highestIds === null && options.nextId === undefined) progress(unknownHighestId);
   if (options.json) printJson({ file: path, ...countsOf(file), changes, executed: !dryRun });
   else if (changes.length === 0) print(`the registry has ${contentText(file)} already; nothing was changed`);
@@ -78,7 +84,8 @@ export async function importSchemas(
 function printNotes({ plan, registry }: PreparedImport): void {
   const reprinted = "warning: the registry has printed these in its own way, so their guids differ:";
   if (plan.reprinted.length > 0) progress(listed(reprinted, plan.reprinted.map(versionText)));
-  const displaced = `note: the registry has replaced these, so their ids belong in ${restoredSubject}:`;
+  const home = restoredSubjectOf("SUBJECT");
+  const displaced = `note: the registry has replaced these, so their ids belong in ${home}:`;
   if (plan.displaced.length > 0) progress(listed(displaced, plan.displaced.map(versionText)));
   printModes(registry.settings);
 }

@@ -41,6 +41,8 @@ interface Normalize {
 }
 
 interface ListOptions extends Deleted {
+  /** Ottla's registry then refuses the request if the ACLs hide anything. */
+  readonly complete?: boolean;
   readonly subjectPrefix?: string | undefined;
   readonly offset?: number | undefined;
   readonly limit?: number | undefined;

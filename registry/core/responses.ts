@@ -36,6 +36,8 @@ export const errorCodes = {
   stillReferenced: 42206,
   invalidSubject: 42208,
   tooLarge: 42209,
+  /** Ottla's own, for `complete=true`. */
+  incomplete: 42290,
   storage: 50001,
   timeout: 50002,
   forwarding: 50003,

@@ -36,3 +36,18 @@ export function isInScope(subject: string, scope: string): boolean {
   const { context, name } = splitSubject(scope);
   return name === "" && contextOf(subject) === context;
 }
+
+/** No topic has a colon in its name. */
+const restoredPrefix = "ottla-restored-ids:";
+const restoredPrefixes = new RegExp(`^(${restoredPrefix})+`);
+
+/** Where an import keeps the ids of a subject's replaced versions. */
+export function restoredSubjectOf(subject: string): string {
+  return qualified(restoredPrefix + splitSubject(subject).name, contextOf(subject));
+}
+
+/** The inverse of `restoredSubjectOf`. Any other subject is its own origin. */
+export function originOf(subject: string): string {
+  const { name } = splitSubject(subject);
+  return subject.slice(0, subject.length - name.length) + name.replace(restoredPrefixes, "");
+}

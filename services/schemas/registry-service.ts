@@ -116,6 +116,8 @@ export class RegistryService {
     const latest = view.state;
     const schemaDenial = await checked((own) => own.schemaDenial(latest));
     if (schemaDenial !== null) return denied(schemaDenial);
+    if (await checked((own) => own.isIncomplete(latest)))
+      return errorResponse(errorCodes.incomplete, "The ACLs hide some subjects or contexts.", request);
     const { records, response } = await decide(latest);
     if (records.length === 0) return response;
     // The leader has to do the same work again.

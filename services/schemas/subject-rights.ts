@@ -12,7 +12,13 @@ import {
   versionAt,
   versionsOf,
 } from "../../registry/core/state.ts";
-import { contextOf, qualified, splitSubject } from "../../registry/core/subject-names.ts";
+import {
+  contextOf,
+  defaultContext,
+  originOf,
+  qualified,
+  splitSubject,
+} from "../../registry/core/subject-names.ts";
 import { registryListenerName } from "../config/schema-settings.ts";
 import type { Decisions } from "../security/gate/decisions.ts";
 import { type Denial, RequestRights } from "../security/gate/request-rights.ts";
@@ -65,7 +71,10 @@ const needs: Readonly<Record<Route, Need>> = {
   "DELETE /mode/S": "cluster",
 };
 
-const topicOf = (subject: string): string => subject.replace(/(?<=.)-(key|value)$/s, "");
+const topicOf = (subject: string): string => originOf(subject).replace(/(?<=.)-(key|value)$/s, "");
+
+const contextsOf = (subjects: RegistryState["subjects"]): Set<string> =>
+  new Set(subjects.entries().map(([subject]) => contextOf(subject))).add(defaultContext);
 
 /** In the audit log and the metric of denials. */
 export const registryApi = "SchemaRegistry";
@@ -153,13 +162,20 @@ export class SubjectRights {
     return topics.delete(named) ? [named, ...topics] : [...topics];
   }
 
-  /** Leaves out the subjects that a listing must not show. Only for reads. */
+  /** Leaves out the subjects and contexts that a listing must not show. Only for reads. */
   visible(state: RegistryState): RegistryState {
     if (this.#need === "list") {
       const subjects = new SharedMap<readonly Version[]>().draft();
       for (const [subject, versions] of state.subjects.entries())
         if (this.#maySee(subject)) subjects.set(subject, versions);
-      return { ...state, subjects, contexts: new Set() };
+      const seen = contextsOf(subjects);
+      const used = contextsOf(state.subjects);
+      // A context without subjects belongs to the cluster.
+      const seesUnused = this.#rights.allows("ALTER_CONFIGS", "CLUSTER", clusterResourceName);
+      const highestIds = new Map(
+        [...state.highestIds].filter(([context]) => (used.has(context) ? seen.has(context) : seesUnused)),
+      );
+      return { ...state, subjects, contexts: new Set(), highestIds };
     }
     if (this.#need !== "id") return state;
     const ids = new SharedMap<IdEntry>().draft();
@@ -170,6 +186,14 @@ export class SubjectRights {
         uses: uses.filter(({ subject }) => this.#maySee(subject)),
       });
     return { ...state, ids };
+  }
+
+  /** True if the request is for a complete list, and the sender may not see everything. */
+  isIncomplete(state: RegistryState): boolean {
+    if (this.#need !== "list" || !flag(this.#call, "complete")) return false;
+    const { subjects, highestIds } = this.visible(state);
+    if (highestIds.size < state.highestIds.size) return true;
+    return state.subjects.entries().some(([subject]) => subjects.get(subject) === undefined);
   }
 
   #entries(state: RegistryState): IdEntry[] {

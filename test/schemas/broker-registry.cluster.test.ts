@@ -272,5 +272,21 @@ describe("the registry of a secure cluster", slow, () => {
     expect((await stranger("GET /config/orders-value")).json.message).toContain(
       'User:stranger is not allowed to DESCRIBE topic "orders"',
     );
+
+    await admin("POST /subjects/:.merger:plans/versions", schemaNamed("Plan"));
+    const contextsOf = async (user: typeof admin) =>
+      Object.keys((await user("GET /contexts?highestIds=true")).json);
+    expect([await contextsOf(admin), await contextsOf(writer)]).toEqual([[".", ".merger"], ["."]]);
+    expect((await admin("GET /subjects?complete=true")).status).toBe(200);
+    expect((await writer("GET /subjects?complete=true")).json).toEqual({
+      error_code: 42290,
+      message: "The ACLs hide some subjects or contexts.",
+    });
+
+    const restored = "/subjects/ottla-restored-ids:orders-value";
+    const { id } = (await admin(`POST ${restored}/versions`, schemaNamed("Old"))).json;
+    await admin(`DELETE ${restored}`);
+    expect((await writer(`GET /schemas/ids/${id}`)).status).toBe(200);
+    expect((await stranger(`GET /schemas/ids/${id}`)).status).toBe(403);
   });
 });

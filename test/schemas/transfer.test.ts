@@ -207,8 +207,21 @@ it.each([1, 2, 9])("restores deleted ids after a producer has registered schema 
     const { schema } = registry.call<{ schema: string }>("GET", `/schemas/ids/${id}`).answer;
     expect(JSON.parse(schema).size).toBe(id);
   }
+  expect(registry.call("GET", "/schemas/ids/2/subjects?deleted=true").answer).toEqual([
+    "ottla-restored-ids:a",
+  ]);
   expect(registry.call("GET", "/subjects").answer).toEqual(["a"]);
   expect(registry.call("GET", "/subjects/a/versions/latest").answer).toMatchObject({ id: 3 });
+});
+
+it("marks an export from which the ACLs hide something", async () => {
+  const source = twoSubjects();
+  const denial = { status: 422, headers: {}, body: '{"error_code":42290,"message":"hidden"}' };
+  const hiding: Handler = {
+    handle: (request) => (request.query.includes("complete=true") ? denial : source.handle(request)),
+  };
+  for (const from of [source, hiding])
+    expect(parseSnapshot(await exported(from), "").isPartial).toBe(from === hiding);
 });
 
 it("restores a schema only if its references keep their meaning", async () => {
