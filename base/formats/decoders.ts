@@ -34,8 +34,20 @@ export type Decoded =
       readonly message?: string;
     }
   | { readonly decoder: PlainDecoder; readonly text: string }
-  /** With `isSkipped`, the record may well have a schema. `reading` is its JSON if the fit is no accident. */
-  | { readonly problem: string; readonly isSkipped?: true; readonly reading?: string };
+  /**
+   * With `isSkipped`, the record may well have a schema. With `isBinary`, it is taken to have none, and there
+   * is nothing to report. `reading` is its JSON if the fit is no accident.
+   */
+  | {
+      readonly problem: string;
+      readonly isSkipped?: true;
+      readonly isBinary?: true;
+      readonly reading?: string;
+    };
+
+/** Why a part is not decoded, if that is worth reporting. */
+export const problemIn = (decoded: Decoded | null): string | null =>
+  decoded !== null && "problem" in decoded && !decoded.isBinary ? decoded.problem : null;
 
 export const decoderOf = ({ keyDecoder, valueDecoder }: Decoders, part: PartName): DecoderName =>
   (part === "key" ? keyDecoder : valueDecoder) ?? "auto";

@@ -7,8 +7,10 @@ import {
   decodeUnregistered,
   isPlainDecoder,
   type PartName,
+  problemIn,
 } from "../../base/formats/decoders.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import type { ConnectionConfig } from "../../client/core.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import type { ConsumerRecord } from "../../client/index.ts";
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
@@ -73,10 +75,11 @@ export class RecordDecoding {
 
   /** Reports why a part that is printed is not decoded. */
   note(record: ConsumerRecord, part: PartName, decoded: Decoded | null): void {
-    if (decoded === null || !("problem" in decoded) || ++this.#notes > notesMax) return;
+    const problem = problemIn(decoded);
+    if (problem === null || ++this.#notes > notesMax) return;
     const place = `the ${part} at ${record.topic}-${record.partition}:${record.offset}`;
     const last = this.#notes === notesMax ? " (further ones are not reported)" : "";
-    progress(`${place} is printed undecoded: ${visible(decoded.problem)}${last}`);
+    progress(`${place} is printed undecoded: ${visible(problem)}${last}`);
   }
 
   /** For a record that does not match. Reports the first undecoded one, and in the end how many. */
@@ -97,13 +100,14 @@ export class RecordDecoding {
     const { openSchemaCache } = await import("../../client/schemas/schema-cache.ts");
     const { RecordDecoder } = await import("../../registry/tools/record-decoder.ts");
     this.#signal.throwIfAborted();
-    this.#registry = openSchemaCache(realClientEnv(), {
+    const connection: ConnectionConfig = {
       ...this.#connection,
       onEvent(event) {
         if (event.kind === "registryUnavailable" && event.attempts === 3)
           progress("still waiting for the schema registry; --no-decode prints the records without it");
       },
-    });
+    };
+    this.#registry = openSchemaCache(realClientEnv(), connection, { waitsIfDenied: false });
     return new RecordDecoder(this.#registry);
   }
 }

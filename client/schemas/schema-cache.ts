@@ -47,15 +47,25 @@ class Results<Key, Value> {
 }
 
 /** Connects when a schema is first needed. The caller closes it. Throws ClientError INVALID_OPTION. */
-export function openSchemaCache(env: ClientEnv, connection: ConnectionConfig): SchemaCache {
-  return new SchemaCache(env, new RegistryClient(env, connection), connection.onEvent ?? null);
+export function openSchemaCache(
+  env: ClientEnv,
+  connection: ConnectionConfig,
+  options: { readonly waitsIfDenied?: boolean } = {},
+): SchemaCache {
+  const client = new RegistryClient(env, connection);
+  return new SchemaCache(env, client, connection.onEvent ?? null, options.waitsIfDenied);
 }
+
+/** The registry has answered that the login may not do this. */
+export const isDenial = (error: Error): boolean => Object(error.cause).status === 403;
 
 export class SchemaCache implements SchemaSource, Disposable {
   /** For calls that must not be cached or retried. */
   readonly client: RegistryClient;
   readonly #env: Pick<ClientEnv, "clock" | "random" | "log">;
   readonly #onEvent: OnClientEvent | null;
+  /** False for tools that show any bytes, which may name somebody else's schema by chance. */
+  readonly #waitsIfDenied: boolean;
   readonly #sleeper: Sleeper;
   /** A number is the monotonic time until which the key counts as unknown. */
   readonly #schemas = new Results<SchemaKey, RegisteredSchema | number>();
@@ -71,10 +81,12 @@ export class SchemaCache implements SchemaSource, Disposable {
     env: Pick<ClientEnv, "clock" | "random" | "log">,
     client: RegistryClient,
     onEvent: OnClientEvent | null,
+    waitsIfDenied = true,
   ) {
     this.client = client;
     this.#env = env;
     this.#onEvent = onEvent;
+    this.#waitsIfDenied = waitsIfDenied;
     this.#sleeper = new Sleeper(env.clock);
     this.#watch = new WriterWatch(env.clock, client);
   }
@@ -165,6 +177,7 @@ export class SchemaCache implements SchemaSource, Disposable {
             isAnswered = hasClientCode(error, "SCHEMA_REFUSED");
             throw error;
           }
+          if (!this.#waitsIfDenied && isDenial(error)) throw error;
           this.#failed(backoff, error);
         }
         await this.#sleeper.sleep(backoff.nextMs());

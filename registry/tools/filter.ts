@@ -152,6 +152,7 @@ function compile<R extends RecordContent>(
     return decoding.decode(record, part).then((decoded) => {
       if (decoded !== null && "json" in decoded) return onJson(Buffer.from(decoded.json));
       if (decoded === null || !("problem" in decoded)) return undecoded(record, noRegistry);
+      if (decoded.isBinary) return stored(record);
       if (decoded.reading !== undefined) return either(stored(record), onJson, Buffer.from(decoded.reading));
       if (!decoded.isSkipped) return undecoded(record, decoded.problem);
       const remedy = `To search the stored bytes, choose the ${part} decoder "text".`;

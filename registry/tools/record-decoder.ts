@@ -10,7 +10,7 @@ import type { RecordContent } from "../../base/formats/record-line.ts";
 import { limits } from "../../base/limits.ts";
 import { setImmediate } from "../../base/timers.ts";
 import { hasClientCode } from "../../client/errors.ts";
-import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
+import { isDenial, type SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { readFrame, schemaIdHeader, schemaKeyOf } from "../../proto/schemas/framing.ts";
 import type { RegisteredSchema, SchemaKey } from "../../proto/schemas/types.ts";
 import type { DynamicSchema } from "../formats/dynamic-format.ts";
@@ -18,7 +18,7 @@ import { dynamicFormats } from "../formats/dynamic-formats.ts";
 
 export type { Decoded };
 
-type Problem = Extract<Decoded, { problem: string }>;
+type Problem = Extract<Decoded, { problem: string }> & { readonly isUnknown?: true };
 type Opened = { schema: RegisteredSchema; dynamic: DynamicSchema; recordName: string | null } | Problem;
 
 const unknownIdsMax = 100;
@@ -28,6 +28,11 @@ const listPage = 1_000;
 const longBytes = 8;
 const uuidBytes = 16;
 const originHeader = /^(ottla-error-|__connect\.errors\.|__streams\.errors\.)topic$/;
+
+const unknown = (key: SchemaKey): Problem => ({
+  problem: `the registry has no schema ${key}`,
+  isUnknown: true,
+});
 
 export class RecordDecoder {
   readonly #source: SchemaCache;
@@ -43,7 +48,10 @@ export class RecordDecoder {
   readonly #subjects = new Map<number, string[]>();
   readonly #uses: Set<string>;
 
-  /** `uses` collects which schemas have been met beyond doubt in which topics. Decoders can share it. */
+  /**
+   * `source` should not wait if it is denied. `uses` collects which schemas have been met beyond doubt in
+   * which topics. Decoders can share it.
+   */
   constructor(source: SchemaCache, uses = new Set<string>()) {
     this.#uses = uses;
     this.#source = source;
@@ -58,15 +66,14 @@ export class RecordDecoder {
     const key = schemaKeyOf(bytes, part, headers);
     if (!key) return null;
     const isInHeader = schemaIdHeader(part, headers) !== null;
-    let opened = this.#opened.get(key);
-    if (opened === undefined) {
-      const ruledOut = this.#unknownIds[part] >= unknownIdsMax && (await this.#ruleOut(key, isInHeader));
-      if (ruledOut) return ruledOut;
-      opened = await this.#open(key, part);
-      if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();
-      this.#opened.set(key, opened);
+    const isLong = bytes!.length === longBytes;
+    const hasPlainSize = isLong || bytes!.length === uuidBytes;
+    const opened = this.#opened.get(key) ?? (await this.#lookUp(key, part, isInHeader));
+    if ("problem" in opened) {
+      const { isUnknown, ...problem } = opened;
+      const isBinary = isUnknown && hasPlainSize && !isInHeader && topic !== null;
+      return isBinary ? { ...problem, isBinary } : problem;
     }
-    if ("problem" in opened) return opened;
     const { schema, dynamic } = opened;
     while (this.#budget.isSpent) await (this.#turn ??= this.#yieldTurn());
     let decoded: Extract<Decoded, { json: string }>;
@@ -78,9 +85,7 @@ export class RecordDecoder {
     } catch (error) {
       return { problem: `it does not fit schema ${key}: ${(error as Error).message}` };
     }
-    const isLong = bytes!.length === longBytes;
     if (topic === null || isInHeader) return decoded;
-    const hasPlainSize = isLong || bytes!.length === uuidBytes;
     const use = `${topic} ${part} ${key}`;
     const name = decoded.message ?? opened.recordName;
     const isOwn =
@@ -100,6 +105,15 @@ export class RecordDecoder {
     if (await this.#isUnder(await this.#subjectsBySibling(record, part), schema)) return decoded;
     const problem = `it fits schema ${key} of another topic, but may be a binary number; ${remedy}`;
     return { problem, reading: decoded.json };
+  }
+
+  async #lookUp(key: SchemaKey, part: PartName, isInHeader: boolean): Promise<Opened> {
+    const ruledOut = this.#unknownIds[part] >= unknownIdsMax && (await this.#ruleOut(key, isInHeader));
+    if (ruledOut) return ruledOut;
+    const opened = await this.#open(key, part);
+    if (this.#opened.size >= limits.schemasCachedMax) this.#opened.clear();
+    this.#opened.set(key, opened);
+    return opened;
   }
 
   /** A value whose schema is under "orders-value" suggests "orders-key" for its key, and the reverse. */
@@ -144,7 +158,7 @@ export class RecordDecoder {
     const mayBeNew =
       typeof key === "number" && key > this.#highestId && key <= this.#highestId + unknownIdsMax;
     if (listed !== null && (listed.has(key) || mayBeNew)) return null;
-    if (listed !== null && !isInHeader) return { problem: `the registry has no schema ${key}` };
+    if (listed !== null && !isInHeader) return unknown(key);
     const problem = `schema ${key} was not looked up, because ${unknownIdsMax} other ids were unknown`;
     return { problem, isSkipped: true };
   }
@@ -160,6 +174,7 @@ export class RecordDecoder {
       while (this.#source.known(key) === undefined) await this.#source.load(key);
     } catch (error) {
       if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
+      if (isDenial(error)) return { problem: `the login may not read schema ${key}` };
       // This rejects if there is no registry. Otherwise only this schema cannot be had.
       await this.#source.client.urls();
       return { problem: `schema ${key} cannot be used: ${error.message}`, isSkipped: true };
@@ -167,7 +182,7 @@ export class RecordDecoder {
     const schema = this.#source.known(key);
     if (!schema) {
       this.#unknownIds[part]++;
-      return { problem: `the registry has no schema ${key}` };
+      return unknown(key);
     }
     this.#highestId = Math.max(this.#highestId, schema.id);
     try {

@@ -113,6 +113,8 @@ it("masks a config topic of any name, however its records are read", { timeout: 
   await send("connector-a", { "connector.class": "x.Sink", pin: password });
   await send("task-a-0", { "task.class": "x.Task", pin: password });
   await send("task-1", { colour: "red" });
+  const session = { key: password, algorithm: "HmacSHA256", "creation-timestamp": 1 };
+  await producer.send({ topic, key: "session-key", value: JSON.stringify(session) });
   await using shown = await testConsole({ connection: { bootstrap: cluster.bootstrap } });
   const { read, records } = shown.api;
   const search = async (text: string) => {
@@ -120,7 +122,7 @@ it("masks a config topic of any name, however its records are read", { timeout: 
     return await (await read.records.search.$post({ json: { topic, conditions } })).text();
   };
   const matches = async (text: string) => (await search(text)).match(/"key":/g)?.length ?? 0;
-  expect([await matches(password), await matches("[hidden]"), await matches("red")]).toEqual([0, 2, 1]);
+  expect([await matches(password), await matches("[hidden]"), await matches("red")]).toEqual([0, 3, 1]);
 
   const topicId = /"topicId":"([^"]+)"/.exec(await search("red"))![1]!;
   const place = { partition: 0, offset: 0 };
@@ -203,17 +205,48 @@ it("changes only the Connect cluster that the page showed", { timeout: 90_000 },
   first.use(await start("staging"));
   await expect.poll(search).toMatchObject({ cluster: "the group staging" });
   const staging = (await view()).cluster;
+  await using reader = await testConsole({ connection: { bootstrap: cluster.bootstrap }, isReadOnly: true });
+  const read = async () => {
+    await reader.api.connect.workers.$get();
+    return (await (await reader.api.connect.connector.$get({ query: { name: "vault" } })).json()).data;
+  };
+  await expect.poll(read).toMatchObject({ cluster: staging });
   await using prod = await start("prod");
   await first.disposeAsync();
   await expect.poll(search).toMatchObject({ workers: [{ group: "prod", problem: null }] });
   expect(await search()).toMatchObject({ url: null, cluster: staging });
   expect([await remove(), await remove(staging)]).toEqual([409, 409]);
+  await expect.poll(read).toMatchObject({ cluster: "the group prod" });
 
   expect((await connect.manage.$post({ json: { cluster: "the group prod" } })).status).toBe(200);
   expect(await view()).toMatchObject({ cluster: "the group prod" });
   expect(await remove(staging)).toBe(409);
   expect(await prod.ask("GET", "/connectors")).toEqual(["vault"]);
   expect(await remove("the group prod")).toBe(200);
+});
+
+it("finds a standalone worker beside empty groups, and a group in its place", {
+  timeout: 60_000,
+}, async () => {
+  const connection = { bootstrap: cluster.bootstrap };
+  await using first = new AsyncDisposableStack();
+  const url = first.use(await TestWorker.start(cluster, { vault })).worker.localUrl;
+  await using shown = await testConsole({ connection, standaloneUrl: url });
+  const search = async () => (await (await shown.api.connect.workers.$get()).json()).data;
+  const alone = "the standalone worker";
+  // The tests above have left their groups behind.
+  await expect.poll(search).toMatchObject({ url, cluster: alone });
+  await first.disposeAsync();
+
+  const topics = ["config", "offset", "status"].map((kind) => [`${kind}.storage.topic`, `heir-${kind}`]);
+  const settings = { listeners: url, "group.id": "heir", ...Object.fromEntries(topics) };
+  await using worker = await TestWorker.start(cluster, { vault }, settings);
+  await worker.put("vault", { topics: "orders", address: "db", pin: password });
+  await expect.poll(search).toMatchObject({ url, cluster: "the group heir" });
+  const remove = async (of: string) =>
+    (await shown.api.connect.control.$post({ json: { name: "vault", control: "delete", cluster: of } }))
+      .status;
+  expect([await remove(alone), await remove("the group heir")]).toEqual([409, 200]);
 });
 
 async function fakeWorker(respond: (path: string, response: ServerResponse) => unknown) {

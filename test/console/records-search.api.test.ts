@@ -261,6 +261,15 @@ test("finds copied records of a number's size, and counts those that it cannot d
   await filled("small", [Buffer.from([0, 0, 0, 42])]);
   expect(await shown("small", "00 00 00 2a")).toHaveLength(1);
 
+  const numbers = [8, 16].map((size) => Buffer.alloc(size).fill(32, 1, 2));
+  await filled("binary-keys", numbers);
+  expect(await search("binary-keys", "a")).toMatchObject({ rows: [], undecoded: 0 });
+  const { rows } = await searchPage(web, { topic: "binary-keys" });
+  expect(rows.map(({ key }) => key!.decoded)).toEqual([undefined, undefined]);
+  expect((await consume("binary-keys", "--from-beginning", "--to-end", "--json")).notes).not.toContain(
+    "decoded",
+  );
+
   const foreign = Buffer.from([0, 0, 9, 9, 9, 2, 97]);
   await filled("foreign", [foreign, foreign, Buffer.from("a")]);
   const undecodedProblem = "key: the registry has no schema 592137";

@@ -75,6 +75,11 @@ export function WholePart(props: PartProps): ReactNode {
 }
 
 const labels = { json: "JSON", decoded: "Decoded", text: "Text", hex: "Hex" };
+/** By the size of binary data. */
+const hints: Readonly<Record<number, string>> = {
+  8: "If this is a number, choose the decoder int64 or float64.",
+  16: "If this is a UUID, choose the decoder uuid.",
+};
 
 function PartViews({ title, part, file, sought, note, action }: PartProps & { part: Part }): ReactNode {
   const bytes = useMemo(() => bytesOf(part.base64), [part]);
@@ -93,6 +98,7 @@ function PartViews({ title, part, file, sought, note, action }: PartProps & { pa
   const marks = useMemo(() => (name === "hex" ? [] : marksIn(text, sought, json)), [name, text, json]);
   const { box, next } = useMatches(marks);
   const isLossy = name === "text" && !views.isUtf8;
+  const hint = !part.decoded && views.names[0] === "hex" ? hints[part.size] : undefined;
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset is for form fields.
     <div className="record-part" role="group" aria-label={title}>
@@ -123,6 +129,7 @@ function PartViews({ title, part, file, sought, note, action }: PartProps & { pa
           Not decoded: <Text>{part.decoded.problem}</Text>
         </span>
       )}
+      {hint !== undefined && <span className="muted">{hint}</span>}
       {isLossy && (
         <span className="muted">This is not UTF-8. Invalid bytes are shown as �; the hex view has them.</span>
       )}

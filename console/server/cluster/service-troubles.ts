@@ -77,7 +77,8 @@ export function workerFindings(
     isGiven && own === undefined && groups.size === 1 ? [] : [...groups].filter((one) => one !== own);
   const unchecked = others.map((group) => {
     const flag = `--connect ${workers.find((one) => one.group === group)!.url}`;
-    return `The connectors of ${group}: to check them, start the console with ${flag}`;
+    const owner = group ?? "the standalone worker";
+    return `The connectors of ${owner}: to check them, start the console with ${flag}`;
   });
   if (hasTracesOnly)
     unchecked.push(

@@ -4,7 +4,6 @@ import type { Control } from "../../commands/connect.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, flag, list, nullable, object, oneOf, optional, query, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
-import { Sources } from "../source.ts";
 import { type Connectors, controls, type Draft, type Verdict } from "./connectors.ts";
 import { Workers } from "./workers.ts";
 
@@ -23,10 +22,7 @@ export function connectRoutes(context: ConsoleContext) {
   const { connect, dev } = context.options;
   const workers = context.shared(Workers);
   const need = (): Promise<Connectors> => workers.connectors();
-  const all = workers.connectorList;
-  const views = new Sources(async (one) => (await need()).describe(one));
-  const offsets = new Sources(async (one) => (await need()).offsets(one));
-  const logs = new Sources(async (one) => (await need()).logs(one));
+  const { connectorList: all, views, offsets, logs } = workers;
   /** A change that fails may still have been made. */
   const changing = <T>(one: string, change: Promise<T>): Promise<T> =>
     change.finally(() => {
@@ -71,7 +67,6 @@ export function connectRoutes(context: ConsoleContext) {
     )
     .post("/connect/manage", body({ cluster: text() }), async (c) => {
       await workers.manage(c.req.valid("json").cluster);
-      for (const sources of [all, views, offsets, logs]) sources.clear();
       return c.json({});
     })
     .post("/connect/validate", body(draft), async (c) => c.json(await submit(c.req.valid("json"), false)))

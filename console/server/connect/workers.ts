@@ -51,18 +51,23 @@ const portOf = (url: string | null): string | undefined => URL.parse(url ?? "")?
 export class Workers {
   readonly search = new Source(() => this.#search(), 2_000);
   readonly connectorList = new Source(async () => (await this.connectors()).list());
+  readonly views = new Sources(async (name) => (await this.connectors()).describe(name));
+  readonly offsets = new Sources(async (name) => (await this.connectors()).offsets(name));
+  readonly logs = new Sources(async (name) => (await this.connectors()).logs(name));
   readonly #clusterIds = new Sources((url) => this.#clusterIdAt(url));
   readonly #context: ConsoleContext;
   #chosen: { readonly target: ConnectTarget; readonly connectors: Connectors } | null = null;
   /** By group. A group that is rebalancing does not report its members' data. */
   #published = new Map<string, readonly string[]>();
-  #cluster: string | null;
+  /** The Connect cluster that the console keeps to. */
+  #cluster: string | null = null;
+  /** The one whose data the sources hold. */
+  #loaded: string | null = null;
 
   constructor(context: ConsoleContext) {
     this.#context = context;
     const { connect } = context.options;
-    this.#cluster = connect && `the worker at ${connect.url}`;
-    this.#choose(connect);
+    if (connect !== null) this.#choose(connect, `the worker at ${connect.url}`);
   }
 
   get target(): ConnectTarget | null {
@@ -97,7 +102,6 @@ export class Workers {
     if (!workers.some((one) => one.cluster === cluster && one.isCalled && one.problem === null))
       throw new ProblemError("conflict", `The console cannot reach ${cluster}.`);
     this.#cluster = cluster;
-    this.#choose(null);
     this.#chooseAmong(workers);
     this.search.outdate();
   }
@@ -113,13 +117,15 @@ export class Workers {
     return data;
   }
 
-  #choose(target: ConnectTarget | null): void {
-    if (target?.url === this.target?.url) return;
+  #choose(target: ConnectTarget, cluster: string): void {
+    this.#cluster ??= cluster;
+    if (target.url === this.target?.url && cluster === this.#loaded) return;
     const { closing, options } = this.#context;
-    this.#chosen = target && {
-      target,
-      connectors: new Connectors(new Worker(target, closing), options.builtIns, this.#cluster!),
-    };
+    const connectors = new Connectors(new Worker(target, closing), options.builtIns, cluster);
+    this.#chosen = { target, connectors };
+    if (this.#loaded !== null && this.#loaded !== cluster)
+      for (const source of [this.connectorList, this.views, this.offsets, this.logs]) source.clear();
+    this.#loaded = cluster;
     this.connectorList.outdate();
   }
 
@@ -148,25 +154,16 @@ export class Workers {
         return { group, cluster: `the group ${group}`, url, isCalled, problem };
       }),
     );
-    const hasTraces = connect === null && groups.length === 0 && (await this.#hasTopic());
-    const url = this.#context.options.standaloneUrl;
-    // A group that is rebalancing may have a worker at that address without saying so yet.
-    const isKept = this.#cluster === standalone && !members.some((one) => portOf(one.url) === portOf(url));
-    const isUnknown = groups.some(
-      ({ groupId, state }) => state !== "Empty" && !this.#published.get(groupId)?.length,
-    );
-    if (
-      (hasTraces || (isKept && !isUnknown)) &&
-      url !== null &&
-      (await this.#probe(url, cluster.clusterId)) === null
-    )
+    const hasTraces = connect === null && (groups.length > 0 || (await this.#hasTopic()));
+    const url = hasTraces ? this.#unclaimedUrl(groups) : null;
+    if (url !== null && (await this.#probe(url, cluster.clusterId)) === null)
       workers.push({ group: null, cluster: standalone, url, isCalled: true, problem: null });
     if (connect === null) this.#chooseAmong(workers);
-    const hasTracesOnly = hasTraces && workers.length === 0;
+    const hasTracesOnly = hasTraces && groups.length === 0 && workers.length === 0;
     const deserted = groups.filter(({ state }) => state === "Empty").map(({ groupId }) => groupId);
     return {
       url: this.target?.url ?? null,
-      cluster: this.#cluster,
+      cluster: this.#chosen?.connectors.cluster ?? this.#cluster,
       workers,
       deserted,
       hasTracesOnly,
@@ -179,17 +176,38 @@ export class Workers {
     return data.values().some(({ kind }) => kind === "connect");
   }
 
-  /** It never leaves a Connect cluster by itself, since another may have connectors of the same names. */
+  /** Where a standalone worker may be. A group that has not named its workers yet may have one there. */
+  #unclaimedUrl(groups: readonly GroupListing[]): string | null {
+    const isClaimed = groups.some(({ groupId, state }) => {
+      const urls = this.#published.get(groupId) ?? [];
+      return urls.length === 0 ? state !== "Empty" : urls.some((url) => this.#hasStandalonePort(url));
+    });
+    return isClaimed ? null : this.#context.options.standaloneUrl;
+  }
+
+  #hasStandalonePort(url: string): boolean {
+    return portOf(url) === portOf(this.#context.options.standaloneUrl);
+  }
+
+  /** Another cluster may have connectors of the same names, so only a read-only console turns to it. */
   #chooseAmong(workers: readonly FoundWorker[]): void {
+    const { dev, isReadOnly } = this.#context.options;
     // A group still lists a worker that has died, whose port a worker of another group may have taken.
     const isShared = ({ url, group }: FoundWorker): boolean =>
       workers.some((other) => other.url === url && other.group !== group);
-    const own = workers.filter((one) => this.#cluster === null || one.cluster === this.#cluster);
-    const usable = own.filter((one) => one.isCalled && one.problem === null && !isShared(one));
-    const best = usable.find(({ url }) => url === this.target?.url) ?? usable[0];
-    this.#cluster ??= best?.cluster ?? null;
-    const mayEdit = this.#context.options.dev !== null;
-    this.#choose(best === undefined ? null : { url: best.url, access: openAccess, mayEdit });
+    const usable = workers.filter((one) => one.isCalled && one.problem === null && !isShared(one));
+    // A worker responds before it has joined its group, and until then it looks like a standalone one.
+    if (this.#cluster === standalone)
+      this.#cluster = usable.find(({ url }) => this.#hasStandalonePort(url))?.cluster ?? standalone;
+    const own = usable.filter(({ cluster }) => cluster === this.#cluster);
+    const choices = own.length === 0 && (this.#cluster === null || isReadOnly) ? usable : own;
+    const best = choices.find(({ url }) => url === this.target?.url) ?? choices[0];
+    if (best !== undefined)
+      this.#choose({ url: best.url, access: openAccess, mayEdit: dev !== null }, best.cluster);
+    else if (this.#chosen !== null) {
+      this.#chosen = null;
+      this.connectorList.outdate();
+    }
   }
 
   /** Null while the group rebalances. */

@@ -1,10 +1,14 @@
 // core: masks the records of a Connect config topic, before anything shows or searches them. They are
 // recognized by their format, because the topic can have any name.
 import { masked } from "../../../connect/config/masking.ts";
+import { hidden } from "../../../connect/config/secrets.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 
-/** Each of these records contains it. A search must not skip their batches by what else they contain. */
-export const configMark = Buffer.from('.class"');
+const sessionKey = Buffer.from("session-key");
+const marks = [Buffer.from('.class"'), sessionKey];
+
+/** A search must not skip such batches by what else they contain. */
+export const mayHoldSecrets = (records: Buffer): boolean => marks.some((mark) => records.includes(mark));
 
 const maskedRecords = new WeakSet<object>();
 
@@ -22,15 +26,32 @@ function settingsIn({ key, value }: ReadRecord): Record<string, unknown> | null 
   }
 }
 
+/** Kafka Connect's workers sign their requests to each other with this key. */
+function maskedSessionKey({ key, value }: ReadRecord): object | null {
+  if (key?.length !== sessionKey.length || value === null || !sessionKey.equals(key)) return null;
+  try {
+    const fields = JSON.parse(Buffer.from(value).toString());
+    return "key" in fields && "algorithm" in fields ? { ...fields, key: hidden } : null;
+  } catch {
+    return null;
+  }
+}
+
 /** No worker says what the options are, so only the settings of Connect itself stay visible. */
-export function withoutSecrets<Read extends ReadRecord>(record: Read): Read {
+function maskedSettings(record: ReadRecord): object | null {
   const settings = settingsIn(record);
-  if (settings === null) return record;
+  if (settings === null) return null;
   const texts = Object.entries(settings).map(([name, value]) => [
     name,
     typeof value === "string" ? value : JSON.stringify(value),
   ]);
-  const value = Buffer.from(JSON.stringify({ properties: masked(new Map(), Object.fromEntries(texts)) }));
+  return { properties: masked(new Map(), Object.fromEntries(texts)) };
+}
+
+export function withoutSecrets<Read extends ReadRecord>(record: Read): Read {
+  const fields = maskedSettings(record) ?? maskedSessionKey(record);
+  if (fields === null) return record;
+  const value = Buffer.from(JSON.stringify(fields));
   if (value.equals(record.value!)) return record;
   const shown = { ...record, value };
   maskedRecords.add(shown);

@@ -80,6 +80,18 @@ test.for([true, false])("after 100 unknown ids, a search relies on a list or fai
   expect(schema.mock.calls.flat()).toEqual([250, 251]);
 });
 
+test("a schema that the login may not read leaves only its records undecoded", async () => {
+  const denied = new ClientError("REGISTRY_UNAVAILABLE", "refused", { cause: { status: 403 } });
+  vi.spyOn(RegistryClient.prototype, "usesOf").mockRejectedValue(denied);
+  vi.spyOn(RegistryClient.prototype, "schema").mockImplementation(async (id) => {
+    if (id === 1) throw denied;
+    return { type: "AVRO", text: '"int"', references: [] } as never;
+  });
+  const decoding = realDecoding();
+  expect(await decoding.decode(framed(1), "value")).toEqual({ problem: "the login may not read schema 1" });
+  expect(await decoding.decode(framed(2), "value")).toMatchObject({ json: "7" });
+});
+
 test("brokers that refuse to name their registry are not taken to have none", async () => {
   const denied = new ClientError("REGISTRY_UNAVAILABLE", "denied", { cause: new Error(), retriable: false });
   vi.spyOn(RegistryClient.prototype, "urls").mockRejectedValue(denied);

@@ -73,7 +73,7 @@ export class Decoding {
 
   #connect(): { cache: SchemaCache; decoder: RecordDecoder } {
     const { apiTimeoutMs: _, ...timeouts } = patience;
-    const cache = openSchemaCache(realClientEnv(), {
+    const connection: ConnectionConfig = {
       ...this.#connection,
       ...timeouts,
       onEvent: (event) => {
@@ -81,7 +81,8 @@ export class Decoding {
         this.#outage = { message: event.error.message, atMs: performance.now() };
         this.#close();
       },
-    });
+    };
+    const cache = openSchemaCache(realClientEnv(), connection, { waitsIfDenied: false });
     if (!schemaUses.has(this.#connection)) schemaUses.set(this.#connection, new Set());
     return { cache, decoder: new RecordDecoder(cache, schemaUses.get(this.#connection)) };
   }

@@ -1,6 +1,6 @@
 // adapter: a line of a download, in the form of `ottla consume --json`. It also says if the record's
 // transaction was not committed, if it is masked, and why a part that was to be decoded is not.
-import { decodedJson } from "../../../base/formats/decoders.ts";
+import { decodedJson, problemIn } from "../../../base/formats/decoders.ts";
 import { recordLine } from "../../../base/formats/record-line.ts";
 import type { LogRecord } from "../../../client/operations/records/topic-log.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
@@ -26,10 +26,10 @@ export async function downloadLine(
   for (const [part, field] of decodedFields) {
     const decoded = await decoding.decode(record, part);
     const json = decodedJson(decoded);
+    const problem = problemIn(decoded);
     if (json !== null) added += `,"${field}":${json}`;
-    else if (decoded !== null && "problem" in decoded)
-      added += `,"${part}Problem":${JSON.stringify(decoded.problem)}`;
-    else if (schemaKeyOf(record[part], part, record.headers))
+    else if (problem !== null) added += `,"${part}Problem":${JSON.stringify(problem)}`;
+    else if (decoded === null && schemaKeyOf(record[part], part, record.headers))
       added += `,"${part}Problem":"it may name a schema, but the cluster has no schema registry"`;
   }
   return `${line.slice(0, -1)}${added}}`;

@@ -85,7 +85,9 @@ async function cellsOf(
     if (decoded !== null && "json" in decoded) return new JsonText(decoded.json);
     const stored = asBuffer(bytes).toString();
     if (isJson(stored)) return new JsonText(stored);
-    return decoded !== null && "problem" in decoded ? { problem: decoded.problem } : null;
+    return decoded !== null && "problem" in decoded && !decoded.isBinary
+      ? { problem: decoded.problem }
+      : null;
   };
   const parts = { key: await jsonOf("key"), value: await jsonOf("value") };
   return fields.map(({ part, name }): Cell => {

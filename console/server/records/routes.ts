@@ -20,7 +20,7 @@ import {
   type ValueOf,
   whole,
 } from "../input.ts";
-import { configMark } from "./config-records.ts";
+import { mayHoldSecrets } from "./config-records.ts";
 import { conditionShape, decoderFields } from "./filter.ts";
 import { Follow, type FollowLine, positionsShape } from "./follow.ts";
 import { chosenPartitions, Readings, type Send } from "./reading.ts";
@@ -143,6 +143,6 @@ async function search(
     ms: given.msMax ?? msMax,
   };
   const lacksMatch = compileBatchFilter(given.conditions ?? [], given);
-  const rulesOut = lacksMatch && ((records: Buffer) => lacksMatch(records) && !records.includes(configMark));
+  const rulesOut = lacksMatch && ((records: Buffer) => lacksMatch(records) && !mayHoldSecrets(records));
   await new Search({ log, filter, decoding, rulesOut, cursor, range, limits, send, signal }).run();
 }

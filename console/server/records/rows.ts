@@ -1,4 +1,5 @@
 // adapter: records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
+import { problemIn } from "../../../base/formats/decoders.ts";
 import type { LogRecord } from "../../../client/operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { asBuffer } from "../../../registry/tools/filter.ts";
@@ -58,7 +59,8 @@ export async function rowOf(
       throw error;
     });
     if (part === null || decoded === null) return part;
-    if ("problem" in decoded) return { ...part, decoded: { problem: decoded.problem } };
+    if ("problem" in decoded)
+      return problemIn(decoded) === null ? part : { ...part, decoded: { problem: decoded.problem } };
     // A slice would keep the whole text in memory, and a few bytes can decode to megabytes.
     const cut = (text: string): string =>
       text.length <= lengthMax ? text : structuredClone(text.slice(0, lengthMax));
