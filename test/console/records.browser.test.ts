@@ -173,6 +173,8 @@ async function foldAndChooseColumns(tab: ConsoleTab, cluster: Cluster): Promise<
   const value = page.getByRole("group", { name: "Value" });
   await value.locator("mark").waitFor();
   expect(await page.locator("mark").allTextContents()).toEqual(["oolong", "Oolong"]);
+  await sees("If this is a number, choose the decoder int64");
+  expect(await page.locator(".record-undecoded").count()).toBe(0);
   await tab.checkLayout("records-marked");
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
   await value.getByRole("button", { name: "Copy" }).click();
