@@ -267,3 +267,15 @@ test("a download says what it has not decoded, and what cannot be written back",
   const aborted = await downloadLine("t", 0, { ...record, headers: [], transaction: "aborted" }, null);
   expect(() => contentOfLine(JSON.parse(aborted))).toThrow(/was not committed/);
 });
+
+test("doubts plain text among records whose schema has been deleted", slow, async () => {
+  await filled("orphans", { value: framed(9_999, "02") });
+  expect(await write("orphans", { record: { value: "plain" } })).toMatch(/registry has none that fits/);
+});
+
+test("offers no origin for a result that Streams has derived", slow, async () => {
+  const named = { "ottla-error-topic": "bank-balances", "ottla-error-offset": "-1" };
+  const headers = Object.entries(named).map(([key, text]) => ({ key, value: Buffer.from(text) }));
+  await filled("derived", { headers });
+  expect((await newest("derived")).whole.origin).toBeNull();
+});

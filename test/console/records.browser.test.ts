@@ -99,6 +99,11 @@ async function writeAndOpen(tab: ConsoleTab, cluster: Cluster): Promise<void> {
   expect(await raw("Key")).toEqual(Buffer.from([0xff, 0]));
   await sees("Failed with: no such customer");
   await tab.checkLayout("records-opened");
+  await button("Edit and resend").click();
+  await tab.page.getByLabel("Write it to invoices").check();
+  expect(await field("Topic").inputValue()).toBe("invoices");
+  await tab.checkLayout("records-edit-letter");
+  await button("Cancel").click();
   await button("Write to its origin").click();
   expect(await field("Topic").inputValue()).toBe("invoices");
   await tab.check("records-origin");

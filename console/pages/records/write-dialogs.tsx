@@ -8,7 +8,7 @@ import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionDialog, DialogButton } from "../ui/action.tsx";
-import { CopyButton, Field, Input } from "../ui/controls.tsx";
+import { Check, CopyButton, Field, Input } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { Loading } from "../ui/loaded.tsx";
 import { openRecord, requestOf, type Typed, type TypedRecord } from "./typed-parts.ts";
@@ -138,8 +138,10 @@ function EditDialog({ place, record: original, onClose }: ResendProps): ReactNod
   const [topic, setTopic] = useState(place.topic);
   const [partition, setPartition] = useState<string | null>(null);
   // Another key or topic has its own partition.
-  const isInPlace = topic === place.topic && record.key.text === record.key.opened?.text;
-  const shownPartition = partition ?? (isInPlace ? `${place.partition}` : "");
+  const { origin } = original;
+  const home = [place, origin].find((one) => one?.topic === topic);
+  const hasSameKey = record.key.text === record.key.opened?.text;
+  const shownPartition = partition ?? (hasSameKey ? `${home?.partition ?? ""}` : "");
   const to = targetOf(topic, shownPartition);
   const { line: changes, ...schemas } = requestOf(record) ?? {};
   const preview = usePreview(
@@ -157,6 +159,14 @@ function EditDialog({ place, record: original, onClose }: ResendProps): ReactNod
     >
       <p>Writes a new record with the current time. What you leave as it is keeps its bytes.</p>
       <TransactionNotice record={original} />
+      {origin !== null && origin.topic !== place.topic && (
+        <Check
+          value={topic === origin.topic}
+          onChange={(isChosen) => setTopic(isChosen ? origin.topic : place.topic)}
+        >
+          Write it to {origin.topic}, which its headers name as its origin
+        </Check>
+      )}
       <RecordFields
         topic={place.topic}
         {...{ known, record }}

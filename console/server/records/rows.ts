@@ -102,7 +102,8 @@ function originOf({ headers }: ReadRecord): Origin | null {
     Buffer.from(headers.findLast(({ key }) => key === prefix + name)?.value ?? []).toString();
   const topic = textOf("topic");
   const partition = textOf("partition");
-  if (!/^[\w.-]{1,249}$/.test(topic)) return null;
+  // A result that Streams has derived has no offset, and names a store instead of a topic.
+  if (!/^[\w.-]{1,249}$/.test(topic) || textOf("offset") === "-1") return null;
   return { topic, partition: /^\d{1,9}$/.test(partition) ? Number(partition) : null };
 }
 

@@ -95,16 +95,17 @@ export class TopicSchemas {
     const records = await (this.#latest ??= this.#openLog().then(latestRecords));
     const filled = records.filter((record) => record[part] !== null);
     const framed = filled.filter((record) => schemaKeyOf(record[part], part, record.headers));
+    const isFramed = framed.length === filled.length && framed.some((one) => !mayBePlain(one[part]));
+    const unusable = (why: string): Expectation =>
+      isFramed
+        ? { kind: "unknown", reason: `The latest ${part}s seem to name a schema, but ${why}.` }
+        : { kind: "plain" };
     try {
       const choice = await this.#choice(part, filled, framed);
-      return choice === null ? { kind: "plain" } : { kind: "schema", choice };
+      return choice === null ? unusable("the registry has none that fits") : { kind: "schema", choice };
     } catch (error) {
       if (!isOfRegistry(error)) throw error;
-      if (await this.#hasNoRegistry()) {
-        const isFramed = framed.length === filled.length && framed.some((one) => !mayBePlain(one[part]));
-        const reason = `The latest ${part}s seem to name a schema, but the console knows of no registry.`;
-        return isFramed ? { kind: "unknown", reason } : { kind: "plain" };
-      }
+      if (await this.#hasNoRegistry()) return unusable("the console knows of no registry");
       if (framed.length === 0 && (part === "key" ? records : filled).length > 0) return { kind: "plain" };
       const start = `The registry cannot say whether the ${part}s have a schema`;
       return { kind: "unknown", reason: `${start}: ${problemOf(error).message}` };
