@@ -1,8 +1,8 @@
 // core: JSON whose integers may lie beyond 2^53, where `JSON.parse` rounds them.
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
 import { formatProblem, parseJson, stringifyJson } from "../../client/core.ts";
-import type { ValuePath } from "../formats/json/closed-objects.ts";
-import { anything, inPlace, type SchemaNode } from "../formats/json/nodes.ts";
+import { type ValuePath, withoutUndeclared } from "../formats/json/closed-objects.ts";
+import { inPlace, type SchemaNode } from "../formats/json/nodes.ts";
 import { isSame, problemAt } from "./json-outputs.ts";
 
 /** It also finds digits inside a string, which costs only time. */
@@ -62,55 +62,86 @@ export function readExactly(
   });
   if (!hasBigints) return validate(exact);
   let doubtful = 0;
+  /** What a schema gets if it makes a bigint of a number, where that is not the stored integer. */
+  const altered = new Map<bigint, ValuePath>();
   const inputOf = (prefersNumbers: boolean): unknown =>
-    withIntegers(exact, [root], [], (integer, isNumber, path) => {
+    withIntegers(exact, [root], [], (integer, declared, path) => {
       const number = Number(integer);
       const isExact = Number.isFinite(number) && BigInt(number) === integer;
       const printsSame = compareDecimal(String(number), parseDecimal(String(integer))!) === 0;
-      if (isNumber && !isExact && !printsSame) throw problemAt(path, rounding);
-      if (isNumber || (isExact && printsSame)) return number;
+      if (declared === "number" && !isExact && !printsSame) throw problemAt(path, rounding);
+      if (declared === "number" && !isExact) altered.set(BigInt(number), path);
+      if (declared === "number" || (printsSame && (isExact || declared === "nothing"))) return number;
       if (!printsSame || !prefersNumbers) return integer;
       doubtful++;
       return number;
     });
   const output = validate(inputOf(true));
+  for (const [wrong, path] of altered) if (valueAt(output, path) === wrong) throw problemAt(path, rounding);
   if (doubtful === 0) return output;
   // Such a number is written with the same digits again, but a transform of it would see other ones.
+  let other: unknown;
   try {
-    const other = validate(inputOf(false));
-    const isUntouched = (a: unknown, b: unknown): boolean => typeof b === "bigint" && a === Number(b);
-    return isSame(output, other, isUntouched) ? output : other;
+    other = validate(inputOf(false));
   } catch (error) {
-    if (doubtful === 1) return output;
-    throw error;
+    if (hasBigint(output)) throw error;
+    return output;
   }
+  let untouched = 0;
+  isSame(output, other, (a, b) => {
+    if (typeof b === "bigint" && a === Number(b)) untouched++;
+    return typeof a !== "object";
+  });
+  return untouched >= doubtful ? output : other;
 }
 
-/** Copies `value`, which one of `nodes` describes, and replaces its bigints. */
+function valueAt(value: unknown, path: ValuePath): unknown {
+  return path.reduce((part, key) => Object(part)[key], value);
+}
+
+function hasBigint(value: unknown, seen = new Set<unknown>()): boolean {
+  if (typeof value !== "object" || value === null || seen.has(value)) return typeof value === "bigint";
+  seen.add(value);
+  return Object.values(value).some((part) => hasBigint(part, seen));
+}
+
+/** The nodes that apply to `value`. Of a union, that is the first branch that fits, as for a validator. */
+function applying(nodes: readonly SchemaNode[], value: unknown): SchemaNode[] {
+  const reached = new Set(nodes);
+  // The loop also visits what it adds.
+  for (const node of reached) {
+    const branches = "branches" in node ? node.branches : [];
+    const fitting = branches.find((branch) => withoutUndeclared(branch, value).fits);
+    for (const inner of fitting === undefined ? inPlace(node) : [fitting]) reached.add(inner);
+  }
+  return [...reached];
+}
+
+function memberNodes(node: SchemaNode, key: string | number): readonly SchemaNode[] {
+  if (node.kind !== "plain") return node.kind === "anything" ? [node] : [];
+  if (typeof key === "number") return [node.prefixItems[key] ?? node.items];
+  const byPattern = [...node.patternProperties].filter(([pattern]) => new RegExp(pattern).test(key));
+  return [node.properties.get(key) ?? byPattern[0]?.[1] ?? node.additionalProperties];
+}
+
+/** Copies `value`, which `nodes` describe, and replaces its bigints. */
 function withIntegers(
   value: unknown,
   nodes: readonly SchemaNode[],
   path: ValuePath,
-  replace: (integer: bigint, isNumber: boolean, path: ValuePath) => unknown,
+  replace: (integer: bigint, declared: "number" | "anything" | "nothing", path: ValuePath) => unknown,
 ): unknown {
-  if (typeof value !== "bigint" && (typeof value !== "object" || value === null)) return value;
-  const reached = new Set(nodes);
-  // The loop also visits what it adds.
-  for (const node of reached) for (const inner of inPlace(node)) reached.add(inner);
-  const plain = [...reached].filter((node) => node.kind === "plain");
-  const isOpen = [...reached].some(({ kind }) => kind === "anything");
-  if (typeof value === "bigint")
-    return replace(value, !isOpen && plain.some(({ type }) => type === "number" || type === "integer"), path);
+  if (!hasBigint(value)) return value;
+  const reached = applying(nodes, value);
+  if (typeof value === "bigint") {
+    const isNumber = reached.some((node) => "type" in node && /number|integer/.test(`${node.type}`));
+    const isDropped = reached.every(({ kind }) => kind === "nothing");
+    return replace(value, isNumber ? "number" : isDropped ? "nothing" : "anything", path);
+  }
   const member = (key: string | number, part: unknown): unknown => {
-    const inner = plain
-      .filter(({ type }) => type === (typeof key === "number" ? "array" : "object"))
-      .map((node) =>
-        typeof key === "number"
-          ? (node.prefixItems[key] ?? node.items)
-          : (node.properties.get(key) ?? node.additionalProperties),
-      );
-    return withIntegers(part, isOpen ? [anything] : inner, [...path, key], replace);
+    const inner = reached.flatMap((node) => memberNodes(node, key));
+    return withIntegers(part, inner, [...path, key], replace);
   };
   if (Array.isArray(value)) return value.map((part, index) => member(index, part));
-  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, member(key, part)]));
+  return Object.fromEntries(Object.entries(value as object).map(([key, part]) => [key, member(key, part)]));
 }

@@ -152,7 +152,8 @@ function compile<R extends RecordContent>(
     return decoding.decode(record, part).then((decoded) => {
       if (decoded !== null && "json" in decoded) return onJson(Buffer.from(decoded.json));
       if (decoded === null || !("problem" in decoded)) return undecoded(record, noRegistry);
-      if (decoded.isBinary) return stored(record);
+      // A path has no use for binary data, so it is meant for a record whose schema is missing.
+      if (decoded.isBinary && field !== "json") return stored(record);
       if (decoded.reading !== undefined) return either(stored(record), onJson, Buffer.from(decoded.reading));
       if (!decoded.isSkipped) return undecoded(record, decoded.problem);
       const remedy = `To search the stored bytes, choose the ${part} decoder "text".`;

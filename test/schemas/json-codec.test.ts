@@ -63,10 +63,30 @@ it("never rounds an integer", async () => {
   for (const digits of long)
     for (const other of long.slice(2))
       expect(both.decode(bytesOf(`[${digits},${other}]`))).toEqual({ id: [BigInt(digits), 2 ** 59] });
+  const coerced = await withId(z.union([z.number(), z.string()]).pipe(z.coerce.bigint()));
+  expect(() => coerced.decode(bytesOf(long[3]!))).toThrow(/would round/);
   const fallback = await withId(z.number().catch(0).nullable());
   expect(() => fallback.decode(bytesOf(long[0]!))).toThrow(/would round/);
   expect(number.decode(bytesOf('1,"unused":9007199254740993'))).toEqual({ id: 1 });
   expect(() => number.decode(bytesOf('"a","unused":9007199254740993'))).toThrow(/expected number/);
+});
+
+it("gives a long integer the type of the union's branch that fits", async () => {
+  const times = { start: 1700000000123000000, end: 1700000000457000000 };
+  const link = z
+    .unknown()
+    .pipe(z.coerce.bigint())
+    .transform((id) => new URL(`ids:${id}`));
+  const event = z.union([
+    z.object({ kind: z.literal("span"), start: z.number(), end: z.number() }),
+    z.object({ kind: z.literal("link"), start: link }),
+    z.looseObject({}),
+  ]);
+  const { own } = await bound(jsonSchema(event));
+  for (const kind of ["span", "other"])
+    expect(own.decode(own.encode({ kind, ...times }))).toEqual({ kind, ...times });
+  const { start } = own.decode(own.encode({ kind: "link", start: times.start }));
+  expect(String(start)).toBe("ids:1700000000123000000");
 });
 
 it("refuses what JSON would turn into null or an empty object", async () => {
