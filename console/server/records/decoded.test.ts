@@ -8,6 +8,7 @@ import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { compileFilter } from "../../../registry/tools/filter.ts";
 import { Patterns } from "../../../registry/tools/patterns.ts";
 import type { Decoded } from "../../../registry/tools/record-decoder.ts";
+import { Undecoded } from "../../../registry/tools/undecoded.ts";
 import { Decoding } from "./decoding.ts";
 import { type Row, rowOf } from "./rows.ts";
 
@@ -97,4 +98,24 @@ test("brokers that refuse to name their registry are not taken to have none", as
   vi.spyOn(RegistryClient.prototype, "urls").mockRejectedValue(denied);
   vi.spyOn(RegistryClient.prototype, "schema").mockRejectedValue(denied);
   await expect(realDecoding().decode(framed(1), "value")).rejects.toThrow("denied");
+});
+
+test("bytes that may be a binary number count as undecoded only for a path", async () => {
+  const undecoded = new Undecoded();
+  const decoding = Object.assign(
+    decodingTo(() => ({ problem: "the registry has no schema 7", isBinary: true })),
+    { undecoded },
+  );
+  for (const field of ["value", "json"] as const) {
+    const condition = {
+      field,
+      ...(field === "json" && { name: "id" }),
+      operator: "equals",
+      text: "8",
+    } as const;
+    expect(
+      await compileFilter([condition], new Patterns(new AbortController().signal), decoding)(content),
+    ).toBe(false);
+    expect(undecoded.passOver(content)).toBe(field === "json");
+  }
 });
