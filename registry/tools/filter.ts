@@ -144,7 +144,7 @@ function compile<R extends RecordContent>(
       return decoded !== null && "text" in decoded ? onText(Buffer.from(decoded.text)) : stored(record);
     };
   }
-  const onJson = field === "json" ? onBytes : jsonTest(condition, test);
+  const onJson = field === "json" ? onBytes : jsonTest(condition, test, patterns);
   const noRegistry = "it may name a schema, but the cluster has no schema registry";
   return (record) => {
     if (!decoding.applies(record, part))
@@ -179,11 +179,16 @@ function orEqualNumber({ operator, text = "" }: Condition, test: Test): Test {
 }
 
 /** For the JSON of a whole key or value. Its strings count both as displayed and without their escapes. */
-function jsonTest(condition: Condition, test: Test): Test {
-  const isOrder = condition.operator === "less" || condition.operator === "greater";
+function jsonTest(condition: Condition, onString: Test, patterns: PatternSource): Test {
+  const { operator, text = "" } = condition;
+  // Decoded JSON has no white space between its tokens, but it is displayed with some.
+  const isWhole = operator === "equals" && isJson(Buffer.from(text));
+  const compact = isWhole ? text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, "$1") : text;
+  const test = compact === text ? onString : testOf({ ...condition, text: compact }, patterns);
+  const isOrder = operator === "less" || operator === "greater";
   const onOthers = orEqualNumber(condition, test);
   return (json) => {
-    if (json[0] === 0x22) return either(!isOrder && test(json), test, stringAt(json, 0, json.length));
+    if (json[0] === 0x22) return either(!isOrder && test(json), onString, stringAt(json, 0, json.length));
     if (isOrder || !json.includes(0x5c)) return onOthers(json);
     const unescaped = json.toString().replace(/\\(u.{4}|.)/g, (escaped) => JSON.parse(`"${escaped}"`));
     return either(test(json), test, Buffer.from(unescaped));

@@ -29,7 +29,7 @@ export async function writeWithSchema(tab: ConsoleTab, cluster: Cluster): Promis
   await sees("--message shop.Refund");
   await tab.check("records-write-schema");
   await page.getByLabel("Form of the value").selectOption("text");
-  await sees("This record can stop the topic's consumers.");
+  await sees("This record can mislead or stop the topic's consumers.");
   expect(await button("Write").isDisabled()).toBe(true);
   await tab.checkLayout("records-write-plain");
   await page.getByLabel("Form of the value").selectOption("schema");

@@ -1,4 +1,5 @@
 // test: writing to topics with schemas, editing a record, and decoded downloads.
+import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
@@ -188,6 +189,37 @@ test("doubts a schema that is not the topic's, and resends with a newer version"
   const newer = ({ value }: TypedRecord) => ({ value: withSchema(value, { subject: "bills-value" }) });
   expect(await resend("bills", newer)).toBe("written");
   expect((await newest("bills")).content.value).toEqual(framed(second, "02 00"));
+});
+
+test("writes a key with the schema id that the topic's keys have", slow, async () => {
+  const first = await register("people-key", "AVRO", invoice);
+  await filled("people", { key: framed(first, "02"), value: Buffer.from("Ann") });
+  const second = await register("people-key", "AVRO", invoice.replace("{", '{"doc":"a person",'));
+  const proposed = { subject: "people-key", version: 1 };
+  expect((await schemasOf("people")).key).toMatchObject({ choice: proposed });
+  const tombstone = { key: '{"number":1}', value: null };
+  const latest = { keySchema: { subject: "people-key" } };
+  expect(await write("people", { record: tombstone, ...latest })).toMatch(/counts as another key/);
+  expect(await write("people", { record: tombstone, keySchema: proposed })).toBe("written");
+  expect((await newest("people")).content.key).toEqual(framed(first, "02"));
+  expect(await resend("people", ({ key }) => ({ key: { ...key, text: '{"number":2}' } }))).toBe("written");
+  expect((await newest("people")).content.key).toEqual(framed(first, "04"));
+  // With both ids in use, only the very bytes of a recent key are certain to delete something.
+  const record = { key: '{"number":3}', value: "Cy" };
+  expect(await write("people", { record, ...latest, isConfirmed: true })).toBe("written");
+  expect(await write("people", { record: tombstone, ...latest })).toMatch(/counts as another key/);
+  expect(await write("people", { record: { ...record, value: null }, ...latest })).toBe("written");
+  expect((await newest("people")).content.key).toEqual(framed(second, "06"));
+});
+
+test("resends a record that fits its topic only when compressed", slow, async () => {
+  await cluster.createTopic("packed", { partitions: 1, configs: { "max.message.bytes": "2000" } });
+  const value = Buffer.from("open ".repeat(2_000));
+  await using producer = cluster.producer({ compression: "gzip" });
+  await producer.send({ topic: "packed", value });
+  expect(await resend("packed", () => ({}))).toBe("written");
+  expect(await newest("packed")).toMatchObject({ place: { offset: 1 }, content: { value } });
+  expect(await write("packed", { record: binary(randomBytes(3_000)) })).toMatch(/MESSAGE_TOO_LARGE/);
 });
 
 test("does not guess while the registry is away", slow, async () => {

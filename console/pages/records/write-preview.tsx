@@ -81,7 +81,7 @@ export function usePreview(request: WriteRequest | CopyRequest | null): Preview 
       )}
       {doubts !== "" && (
         <>
-          <Notice tone="warning" title="This record can stop the topic's consumers.">
+          <Notice tone="warning" title="This record can mislead or stop the topic's consumers.">
             <Text isMultiline>{doubts}</Text>
           </Notice>
           <Check value={isConfirmed} onChange={(isOn) => setConfirmed(isOn ? doubts : null)}>

@@ -28,6 +28,22 @@ test("a path still reaches plain JSON whose header names a schema that cannot be
   }
 });
 
+test.for([
+  ['{"id":5,"n":"a b"}', '{\n  "id": 5,\n  "n": "a b"\n}', true],
+  ['{"n":"a\\" b"}', ' { "n" : "a\\" b" }', true],
+  ['{"n":"ab"}', '{"n": "a b"}', false],
+  ["[12]", "[1 2]", false],
+  ['"[1]"', "[ 1 ]", false],
+  ['"[ 1 ]"', "[ 1 ]", true],
+] as const)("whether the decoded %s equals %j is %s", async ([json, text, expected]) => {
+  const filter = compileFilter(
+    [{ field: "value", operator: "equals", text }],
+    new Patterns(new AbortController().signal),
+    decodingTo(() => ({ id: 1, type: "AVRO", json })),
+  );
+  expect(await filter(content)).toBe(expected);
+});
+
 test("a row does not keep the whole decoded text in memory", async () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;

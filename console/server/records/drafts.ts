@@ -27,7 +27,7 @@ interface Schemas {
 
 export interface Draft {
   readonly record: RecordContent;
-  /** Why the record could stop the topic's consumers. */
+  /** Why the record could mislead or stop the topic's consumers. */
   readonly doubts: readonly string[];
 }
 
@@ -135,6 +135,6 @@ async function edited(
     refuse(`${part}Schema`, `"own" only for a copy of a ${part} that has a schema`);
   const { key, payload } = readFrame(original[part]!, part, original.headers);
   const { text } = writable(await schemas.named(key), key);
-  const edit = (): Uint8Array => new RecordEncoder(text).edit(original[part]!, payload, json);
+  const edit = (): Uint8Array => new RecordEncoder(text).edit(original[part]!, payload, json, part);
   return { ...record, [part]: explained(`The ${part} cannot be written with schema ${key}`, edit) };
 }

@@ -112,7 +112,7 @@ export class TopicSchemas {
     }
   }
 
-  /** Why this part of the record could stop the topic's consumers, or null. The topic has `held`. */
+  /** Why this part of the record could mislead or stop consumers, or null. The topic has `held`. */
   async doubtAbout(
     record: RecordContent,
     part: PartName,
@@ -131,10 +131,13 @@ export class TopicSchemas {
     if ("problem" in fit) return `${start} ${fit.problem}.`;
     const namesIt = (one: RecordContent | null): boolean =>
       one !== null && one[part] !== null && schemaKeyOf(one[part], part, one.headers) === key;
-    if ([held, ...(await this.#latest!)].some(namesIt)) return null;
-    const schema = (await this.named(key))!;
-    if (await this.#isRegistered(schema, subject)) return null;
-    return `${start} has another one (${schema.text.type} schema ${key}).`;
+    const latest = await this.#latest!;
+    if (![held, ...latest].some(namesIt)) {
+      const schema = (await this.named(key))!;
+      if (!(await this.#isRegistered(schema, subject)))
+        return `${start} has another one (${schema.text.type} schema ${key}).`;
+    }
+    return part === "key" && !namesIt(held) ? doubtAboutKey(record, latest) : null;
   }
 
   /** Under `expected`, or under a subject that is named after the topic and the schema's record. */
@@ -169,10 +172,14 @@ export class TopicSchemas {
       return part === "value" ? await this.#byRecordName(subjects) : null;
     }
     const { key, ...form } = seen;
-    if (subjects.includes(own)) return { subject: own, ...form };
+    // The id is part of a key's bytes, so a newer version would make it another key.
+    if (part === "value" && subjects.includes(own)) return { subject: own, ...form };
     if (typeof key === "string") return { guid: key, ...form };
     const uses = await this.client.usesOf(key);
-    const use = uses.find(({ subject }) => subjects.includes(subject)) ?? uses[0];
+    const use =
+      uses.find(({ subject }) => subject === own) ??
+      uses.find(({ subject }) => subjects.includes(subject)) ??
+      uses[0];
     return use === undefined ? { id: key, ...form } : { ...use, ...form };
   }
 
@@ -226,6 +233,21 @@ export class TopicSchemas {
     }
     return null;
   }
+}
+
+/** Partitioners and compaction compare the bytes of keys, which include an id that is not in a header. */
+function doubtAboutKey(record: RecordContent, latest: readonly RecordContent[]): string | null {
+  const prefixOf = ({ key, headers }: RecordContent): string =>
+    schemaIdHeader("key", headers) === null ? `schema ${schemaKeyOf(key, "key", headers)}` : "no schema";
+  const framed = latest.filter(({ key, headers }) => key !== null && schemaKeyOf(key, "key", headers));
+  const prefixes = new Set(framed.map(prefixOf));
+  const isInUse = prefixes.delete(prefixOf(record));
+  if (prefixes.size === 0 || (isInUse && record.value !== null)) return null;
+  if (framed.some(({ key }) => Buffer.compare(key!, record.key!) === 0)) return null;
+  const others = [...prefixes].join(" or ");
+  const facts = `The bytes of this key name ${prefixOf(record)}, but those of recent keys name ${others}.`;
+  const effect = "it can go to another partition, and does not replace or delete the other";
+  return `${facts} The same JSON with another schema counts as another key: ${effect}.`;
 }
 
 const isOfRegistry = (error: unknown): boolean =>

@@ -1,7 +1,7 @@
 // adapter: reads whole records by partition and offset, and writes single records.
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { pause } from "../../../base/real/pause.ts";
-import { hasClientCode } from "../../../client/core.ts";
+import { hasBrokerCode, hasClientCode } from "../../../client/core.ts";
 import { BrokerError, Producer } from "../../../client/index.ts";
 import type { LogRecord, TopicLog } from "../../../client/operations/records/topic-log.ts";
 import { type ConsoleContext, patience } from "../context.ts";
@@ -111,15 +111,23 @@ export async function writeRecord(
   { key, value, headers }: RecordContent,
 ): Promise<{ topic: string; partition: number; offset: number }> {
   const { apiTimeoutMs, ...timeouts } = patience;
-  await using producer = new Producer({
-    ...options.connection,
-    ...timeouts,
-    maxBlockMs: apiTimeoutMs,
-    deliveryTimeoutMs: apiTimeoutMs,
-    unknownTopicMs: 500,
-    maxRequestBytes: recordBytesMax,
-    bufferBytes: recordBytesMax,
+  const send = async (compression: "none" | "gzip") => {
+    await using producer = new Producer({
+      ...options.connection,
+      ...timeouts,
+      compression,
+      maxBlockMs: apiTimeoutMs,
+      deliveryTimeoutMs: apiTimeoutMs,
+      unknownTopicMs: 500,
+      maxRequestBytes: recordBytesMax,
+      bufferBytes: recordBytesMax,
+    });
+    return await producer.send({ topic, partition, key, value, headers });
+  };
+  // The topic's limit applies to the compressed size, and every client can read gzip.
+  const written = await send("none").catch((error) => {
+    if (!hasBrokerCode(error, "MESSAGE_TOO_LARGE")) throw error;
+    return send("gzip");
   });
-  const written = await producer.send({ topic, partition, key, value, headers });
   return { topic, partition: written.partition, offset: written.offset };
 }
