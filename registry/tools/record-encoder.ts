@@ -43,7 +43,7 @@ export class RecordEncoder {
       const reason = "its JSON does not show all that is stored, such as a field that occurs twice";
       throw new Error(`${reason}, so an edit could change more than you meant. ${remedy}`);
     }
-    if (part === "key" && !this.#isEncodedAs(shown, message, body)) {
+    if (part === "key" && !this.reproduces(payload)) {
       const reason = "its producer encodes the same JSON as other bytes";
       throw new Error(`${reason}, and a key with other bytes counts as another key. ${remedy}`);
     }
@@ -51,7 +51,11 @@ export class RecordEncoder {
     return Buffer.concat([frame, this.#bodyOf(this.dynamic.fromJson(json, message))]);
   }
 
-  #isEncodedAs(json: string, message: string | undefined, body: Uint8Array): boolean {
+  /** True if encoding the JSON of `payload` gives the same bytes. */
+  reproduces(payload: Uint8Array): boolean {
+    const json = this.dynamic.toJson(payload);
+    const message = this.dynamic.messageOf?.(payload);
+    const body = this.#bodyOf(payload);
     // It may not be valid before the edit.
     if (this.#schema.type === "JSON") return Buffer.from(json).equals(body);
     return Buffer.compare(this.#bodyOf(this.dynamic.fromJson(json, message)), body) === 0;

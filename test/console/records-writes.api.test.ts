@@ -212,6 +212,14 @@ test("writes a key with the schema id that the topic's keys have", slow, async (
   expect((await newest("people")).content.key).toEqual(framed(second, "06"));
 });
 
+test("doubts a key that the topic's producer would encode as other bytes", slow, async () => {
+  const id = await register("spaced-key", "JSON", '{"type":"object"}');
+  await filled("spaced", { key: Buffer.concat([idBytes(id), Buffer.from('{"id": 5}')]) });
+  const tombstone = { record: { key: '{"id": 5}', value: null }, keySchema: { subject: "spaced-key" } };
+  expect(await write("spaced", tombstone)).toMatch(/encodes the JSON of a key as other bytes/);
+  expect(await resend("spaced", () => ({}))).toBe("written");
+});
+
 test("resends a record that fits its topic only when compressed", slow, async () => {
   await cluster.createTopic("packed", { partitions: 1, configs: { "max.message.bytes": "2000" } });
   const value = Buffer.from("open ".repeat(2_000));

@@ -137,7 +137,31 @@ export class TopicSchemas {
       if (!(await this.#isRegistered(schema, subject)))
         return `${start} has another one (${schema.text.type} schema ${key}).`;
     }
-    return part === "key" && !namesIt(held) ? doubtAboutKey(record, latest) : null;
+    if (part === "value" || namesIt(held)) return null;
+    return (
+      doubtAboutKey(record, latest) ?? (await this.#doubtAboutEncoding(record, latest.filter(namesIt), key))
+    );
+  }
+
+  /** `peers` are recent records whose keys name the same schema. */
+  async #doubtAboutEncoding(
+    record: RecordContent,
+    peers: RecordContent[],
+    key: SchemaKey,
+  ): Promise<string | null> {
+    if (peers.some((peer) => Buffer.compare(peer.key!, record.key!) === 0)) return null;
+    const { text } = (await this.named(key))!;
+    try {
+      const encoder = new RecordEncoder(text);
+      const isOurs = ({ key, headers }: RecordContent): boolean =>
+        encoder.reproduces(readFrame(key!, "key", headers).payload);
+      // A key that is not in the console's encoding was given as bytes.
+      if (peers.every(isOurs) || !isOurs(record)) return null;
+    } catch {
+      return null;
+    }
+    const facts = "The topic's producer encodes the JSON of a key as other bytes than the console does.";
+    return `${facts} Such a key counts as another key. To replace or delete one, edit and resend its record.`;
   }
 
   /** Under `expected`, or under a subject that is named after the topic and the schema's record. */
@@ -173,7 +197,7 @@ export class TopicSchemas {
     }
     const { key, ...form } = seen;
     // The id is part of a key's bytes, so a newer version would make it another key.
-    if (part === "value" && subjects.includes(own)) return { subject: own, ...form };
+    if ((part === "value" || form.isInHeader) && subjects.includes(own)) return { subject: own, ...form };
     if (typeof key === "string") return { guid: key, ...form };
     const uses = await this.client.usesOf(key);
     const use =
