@@ -8,6 +8,8 @@ import { isSame, problemAt } from "./json-outputs.ts";
 /** It also finds digits inside a string, which costs only time. */
 const longInteger = /(?<![\d."])\d{16}/;
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+/** The prototypes of objects whose content `isSame` sees. Others may have private fields. */
+const openClasses = [null, ...[Object, Array, Date, Map, Set].map(({ prototype }) => prototype)];
 const rounding =
   "a number would round this integer, which is beyond 2^53; to read it as a bigint, " +
   "use z.unknown().pipe(z.coerce.bigint())";
@@ -61,24 +63,20 @@ export function readExactly(
     hasBigints = true;
   });
   if (!hasBigints) return validate(exact);
-  let doubtful = 0;
-  /** What a schema gets if it makes a bigint of a number, where that is not the stored integer. */
-  const altered = new Map<bigint, ValuePath>();
+  let isInDoubt = false;
   const inputOf = (prefersNumbers: boolean): unknown =>
-    withIntegers(exact, [root], [], (integer, declared, path) => {
+    withIntegers(exact, [root], [], (integer, isNumber, path) => {
       const number = Number(integer);
       const isExact = Number.isFinite(number) && BigInt(number) === integer;
       const printsSame = compareDecimal(String(number), parseDecimal(String(integer))!) === 0;
-      if (declared === "number" && !isExact && !printsSame) throw problemAt(path, rounding);
-      if (declared === "number" && !isExact) altered.set(BigInt(number), path);
-      if (declared === "number" || (printsSame && (isExact || declared === "nothing"))) return number;
+      if (isNumber && !isExact && !printsSame) throw problemAt(path, rounding);
+      if (isNumber || (printsSame && isExact)) return number;
       if (!printsSame || !prefersNumbers) return integer;
-      doubtful++;
+      isInDoubt = true;
       return number;
     });
   const output = validate(inputOf(true));
-  for (const [wrong, path] of altered) if (valueAt(output, path) === wrong) throw problemAt(path, rounding);
-  if (doubtful === 0) return output;
+  if (!isInDoubt) return output;
   // Such a number is written with the same digits again, but a transform of it would see other ones.
   let other: unknown;
   try {
@@ -87,16 +85,12 @@ export function readExactly(
     if (hasBigint(output)) throw error;
     return output;
   }
-  let untouched = 0;
-  isSame(output, other, (a, b) => {
-    if (typeof b === "bigint" && a === Number(b)) untouched++;
-    return typeof a !== "object";
-  });
-  return untouched >= doubtful ? output : other;
-}
-
-function valueAt(value: unknown, path: ValuePath): unknown {
-  return path.reduce((part, key) => Object(part)[key], value);
+  let hidesContent = false;
+  const isUntouched = (a: unknown, b: unknown): boolean => {
+    hidesContent ||= typeof a === "object" && a !== null && !openClasses.includes(Object.getPrototypeOf(a));
+    return typeof b === "bigint" && a === Number(b);
+  };
+  return isSame(output, other, isUntouched) && !hidesContent ? output : other;
 }
 
 function hasBigint(value: unknown, seen = new Set<unknown>()): boolean {
@@ -120,7 +114,9 @@ function applying(nodes: readonly SchemaNode[], value: unknown): SchemaNode[] {
 function memberNodes(node: SchemaNode, key: string | number): readonly SchemaNode[] {
   if (node.kind !== "plain") return node.kind === "anything" ? [node] : [];
   if (typeof key === "number") return [node.prefixItems[key] ?? node.items];
-  const byPattern = [...node.patternProperties].filter(([pattern]) => new RegExp(pattern).test(key));
+  const byPattern = [...node.patternProperties].filter(([pattern]) =>
+    new RegExp(pattern, /\\[pPu]\{/.test(pattern) ? "u" : "").test(key),
+  );
   return [node.properties.get(key) ?? byPattern[0]?.[1] ?? node.additionalProperties];
 }
 
@@ -129,14 +125,17 @@ function withIntegers(
   value: unknown,
   nodes: readonly SchemaNode[],
   path: ValuePath,
-  replace: (integer: bigint, declared: "number" | "anything" | "nothing", path: ValuePath) => unknown,
+  replace: (integer: bigint, isNumber: boolean, path: ValuePath) => unknown,
 ): unknown {
   if (!hasBigint(value)) return value;
   const reached = applying(nodes, value);
   if (typeof value === "bigint") {
-    const isNumber = reached.some((node) => "type" in node && /number|integer/.test(`${node.type}`));
-    const isDropped = reached.every(({ kind }) => kind === "nothing");
-    return replace(value, isNumber ? "number" : isDropped ? "nothing" : "anything", path);
+    const takesIt = (node: SchemaNode): boolean =>
+      node.kind === "plain" &&
+      (node.type === "number" || node.type === "integer") &&
+      value <= (node.limits.maximum ?? value) &&
+      value >= (node.limits.minimum ?? value);
+    return replace(value, reached.some(takesIt), path);
   }
   const member = (key: string | number, part: unknown): unknown => {
     const inner = reached.flatMap((node) => memberNodes(node, key));

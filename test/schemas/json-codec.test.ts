@@ -63,8 +63,13 @@ it("never rounds an integer", async () => {
   for (const digits of long)
     for (const other of long.slice(2))
       expect(both.decode(bytesOf(`[${digits},${other}]`))).toEqual({ id: [BigInt(digits), 2 ** 59] });
-  const coerced = await withId(z.union([z.number(), z.string()]).pipe(z.coerce.bigint()));
-  expect(() => coerced.decode(bytesOf(long[3]!))).toThrow(/would round/);
+  const recipe = z.unknown().pipe(z.coerce.bigint());
+  const renamed = z.preprocess((old) => ({ id: Object(old).ID }), z.object({ id: recipe }));
+  expect((await withId(renamed)).decode(bytesOf(`{"ID":${long[3]}}`))).toEqual({
+    id: { id: BigInt(long[3]!) },
+  });
+  const either = await withId(z.union([z.int(), recipe]));
+  for (const digits of long) expect(either.decode(bytesOf(digits))).toEqual({ id: BigInt(digits) });
   const fallback = await withId(z.number().catch(0).nullable());
   expect(() => fallback.decode(bytesOf(long[0]!))).toThrow(/would round/);
   expect(number.decode(bytesOf('1,"unused":9007199254740993'))).toEqual({ id: 1 });
