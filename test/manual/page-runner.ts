@@ -143,7 +143,9 @@ export class PageRunner implements AsyncDisposable {
   }
 
   #start(line: string, kind: Command["kind"] = "command"): Command {
-    const inherited = Object.entries(process.env).filter(([name]) => !/^(VITEST|NODE_OPTIONS)/.test(name));
+    // Under npm's user agent, commands suggest "npx ottla" instead of "ottla".
+    const ofTheTests = /^(VITEST|NODE_OPTIONS|npm_config_user_agent)/;
+    const inherited = Object.entries(process.env).filter(([name]) => !ofTheTests.test(name));
     const path = [join(this.#folder, "node_modules/.bin"), dirname(process.execPath), process.env.PATH];
     const env = { ...Object.fromEntries(inherited), ...this.#surroundings.env, PATH: path.join(":") };
     // In a process group of its own, so that all of a pipeline can be ended.
