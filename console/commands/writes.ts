@@ -7,7 +7,7 @@ export interface Target {
   readonly partition?: number | undefined;
 }
 
-/** `ottla produce` refuses more than 1 MiB by default, and such a record may fit its topic only compressed. */
+/** By default, `ottla produce` refuses more than 1 MiB. Such a record may fit its topic only compressed. */
 function produce({ topic, partition }: Target, bytes: number): OttlaCommand {
   const flags = ["--records", ...(partition === undefined ? [] : ["--partition", `${partition}`])];
   if (bytes > 500_000) flags.push("--max-record-size", "100M", "--compression", "gzip");
