@@ -150,6 +150,9 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
     const leaders = new DeposedLeaders();
     await using running = stage.start(leaders.env, { guarantee: "exactlyOnce" });
     await running.started();
+    // The first commit writes positions, which must not be what is held.
+    await stage.click();
+    await stage.results(1);
     leaders.hold("Produce");
     await stage.click();
     await vi.waitFor(() => expect(leaders.isHolding("Produce")).toBe(true), patience);
@@ -160,7 +163,7 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
     const hasRejoined = { state: "Stable", members: [expect.anything()] };
     await vi.waitFor(async () => expect(await describeGroup()).toMatchObject(hasRejoined), patience);
     leaders.release();
-    // The aborted result and its marker come first.
-    expect(await stage.results(1)).toEqual([{ value: 1, offset: 2 }]);
+    // The first result and the aborted one, each with its marker, come before it.
+    expect((await stage.results(2))[1]).toEqual({ value: 2, offset: 4 });
   });
 });
