@@ -327,7 +327,7 @@ class Planner {
       if (isCutOff ? mode !== "IMPORT" : mode !== null && isWanted(["mode", mode]))
         modes.push({ subject, mode });
     }
-    // Under READONLY_OVERRIDE, a registry does not tell the modes of its subjects.
+    // Under READONLY_OVERRIDE, a registry does not report the modes of its subjects.
     const rank = ({ subject }: { subject: string | null }): number =>
       subject === null ? 2 : Number(splitSubject(subject).name === "");
     return { configs, modes: modes.sort((one, other) => rank(one) - rank(other)) };

@@ -1,5 +1,5 @@
-// shell: tells the replicas that a reassignment is adding from those that have fallen behind, for tools that
-// poll. Both look the same in the metadata, so it asks the controller about each that is not in sync.
+// shell: distinguishes replicas that a reassignment is adding from those that have fallen behind, for tools
+// that poll. Both look the same in the metadata, so it asks the controller about each that is not in sync.
 import type { Clock } from "../../../base/ports/clock.ts";
 import { reassignmentsAt } from "./broker-questions.ts";
 import type { ClusterProbe } from "./cluster-probe.ts";

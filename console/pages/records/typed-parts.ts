@@ -96,7 +96,7 @@ export function inForm(typed: Typed, form: Form, schema: SchemaChoice | undefine
   return { form, text, schema: isOwn ? "own" : schema, opened: { part, text: shown } };
 }
 
-/** The part is then encoded anew, even if its text stays as it is. A Protobuf record keeps its message. */
+/** The part is then encoded again, even if its text stays as it is. A Protobuf record keeps its message. */
 export function withSchema(typed: Typed, choice: SchemaChoice): Typed {
   const part = typed.opened?.part ?? null;
   const message = part?.decoded !== undefined && "json" in part.decoded ? part.decoded.message : undefined;
