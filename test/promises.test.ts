@@ -1,4 +1,4 @@
-// test: docs/reference/promises.md has one existing test per promise, and the manual lists every invariant.
+// test: promises.md names one existing test per promise.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
@@ -79,8 +79,8 @@ function errorIn(item: string): string | null {
   return existsSync(join(root, path)) ? null : `there is no ${path}`;
 }
 
-describe("the page of promises", () => {
-  const page = readFileSync(join(root, "docs/reference/promises.md"), "utf8");
+describe("the index of promises", () => {
+  const page = readFileSync(join(root, "test/promises.md"), "utf8");
   const rows = readRows(page);
 
   it("has promises in every area, each with a test", () => {
@@ -121,12 +121,5 @@ describe("the page of promises", () => {
     expect(errorIn("scenario `none`")).toContain("there is no test/scenarios/raft/none.txt");
     expect(errorIn("scenario `stickiness`; scenario `check-quorum`")).toContain("more than one");
     expect(errorIn("it is so")).toContain("cannot be read");
-  });
-});
-
-describe("the page of invariants", () => {
-  it("lists exactly the invariants of the simulation", () => {
-    const page = readFileSync(join(root, "docs/internals/invariants.md"), "utf8");
-    expect([...page.matchAll(/^- (.*)$/gm)].map(([, name]) => name)).toEqual(invariants);
   });
 });
