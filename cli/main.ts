@@ -3,11 +3,11 @@
 // stderr, and sets the exit code: 0 for success, 1 if the cluster refused or failed, 2 for wrong usage or
 // input.
 import { Command, CommanderError, Help } from "commander";
+import { version } from "../base/version.ts";
 import { examples } from "./commands/examples.ts";
 import { endWithParent } from "./launch/end-signals.ts";
 import { endWithClosedOutput } from "./output/closed-output.ts";
 import { visibleText } from "./output/visible.ts";
-import { packageVersion } from "./package-version.ts";
 import { isUsageError } from "./usage-error.ts";
 
 type AddCommand = (program: Command) => void;
@@ -47,7 +47,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
 export async function commandTree(names: readonly string[] = []): Promise<Command> {
   const program = new Command("ottla")
     .description("Kafka for TypeScript: brokers on Raft, a typed client, Streams and Connect, without a JVM.")
-    .version(packageVersion(), "-V, --version", "show the version")
+    .version(version, "-V, --version", "show the version")
     .helpOption("-h, --help", "show help")
     .helpCommand("help [command]", "show help for a command")
     .configureHelp({ formatItem: helpItem, minWidthToWrap: 10 })

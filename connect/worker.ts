@@ -9,6 +9,7 @@ import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
+import { version } from "../base/version.ts";
 import { type ConnectionConfig, connectionRules, pickConnection, readOptions } from "../client/core.ts";
 import type { ConnectorType } from "./config/connector-types.ts";
 import type { NewConnector } from "./config/properties.ts";
@@ -30,7 +31,6 @@ import { LogLines } from "./runtime/log-lines.ts";
 import type { WorkerFacts } from "./runtime/start-task.ts";
 import { observeWorker } from "./runtime/worker-metrics.ts";
 
-const connectVersion = "0.1.0";
 const refusalMs = 300;
 const joinMs = 10_000;
 
@@ -154,10 +154,7 @@ export class ConnectWorker implements AsyncDisposable {
     const { masksSecrets } = settings.rest;
     const send = (url: string, request: ApiRequest) => sendRequest(url, request, security.forwardTls);
     const api = { herder, facts, clock: env.clock, send, isAlone: settings.groupId === null, scheme };
-    const routes = routesOf(
-      { ...api, policy, masksSecrets, version: connectVersion, lines, setLogLevel },
-      env.metrics,
-    );
+    const routes = routesOf({ ...api, policy, masksSecrets, version, lines, setLogLevel }, env.metrics);
     try {
       const ofExposure = server.isLocal ? [] : exposureWarnings(settings);
       const warnings = [...settings.warnings.values(), ...converterWarnings(facts), ...ofExposure];

@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
+import { version } from "../../base/version.ts";
 import { type Systems, withSystems } from "../../bench/both-systems.ts";
 import type { Bench } from "../../bench/compare.ts";
 import { endOnSignals } from "../../bench/interruption.ts";
@@ -22,7 +23,6 @@ import { type HttpFlags, httpAccessOf } from "../commands/http-access.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
-import { packageVersion } from "../package-version.ts";
 import { UsageError } from "../usage-error.ts";
 import { type MeasuredSystem, type RunReport, reportJson } from "./bench-report.ts";
 import { ottlaFrom } from "./bench-run.ts";
@@ -56,7 +56,7 @@ export async function runPoints(options: Options, command: Command, plan: Points
     title: options.title ?? titleOf(plan, [...seen.keys()]),
     command: typedCommand(["ottla", "bench", command.name(), ...process.argv.slice(4)]),
     date,
-    ottla: packageVersion(),
+    ottla: version,
     machine: thisMachine(),
     systems: [...seen.values()],
     warmUps,

@@ -3,11 +3,13 @@
 //
 // Requests are held back while the broker throttles the client, and while the login is renewed. Renewal
 // starts with the first request after most of the session has passed, so an idle connection has no timer.
+
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address, Socket } from "../../base/ports/network.ts";
 import { startsLikeTls, TlsError } from "../../base/tls-error.ts";
+import { version } from "../../base/version.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
@@ -23,7 +25,7 @@ import { clientTlsOf, closedEarlyError, openSocket, type SocketSettings, tlsFail
 
 /** Sent to brokers with ApiVersions (KIP-511). */
 export const softwareName = "ottla";
-export const softwareVersion = "0.1.0";
+export const softwareVersion: string = version;
 
 export interface ConnectionSettings extends SocketSettings {
   readonly clientId: string;

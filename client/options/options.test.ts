@@ -1,8 +1,6 @@
 // test: the defaults of options, and the errors for wrong ones.
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { readAdminOptions } from "../admin/admin-calls.ts";
-import { softwareVersion } from "../connection/connection.ts";
 import { readConsumerOptions } from "../consumer/consumer-options.ts";
 import { readProducerOptions } from "../producer/producer-options.ts";
 
@@ -82,9 +80,4 @@ describe("options", () => {
     expect(readProducerOptions({ bootstrap: "a", acks: 1 }).idempotent).toBe(false);
     expect(readProducerOptions({ bootstrap: "a", deliveryTimeoutMs: 500 }).requestTimeoutMs).toBe(500);
   });
-});
-
-it("the client sends the version of its package", () => {
-  const { version } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
-  expect(softwareVersion).toBe(version);
 });

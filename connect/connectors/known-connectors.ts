@@ -1,4 +1,5 @@
 // adapter: the connectors that come with Ottla, and the Java classes whose configurations they understand.
+import { version } from "../../base/version.ts";
 import { type ConnectorType, ConnectorTypes } from "../config/connector-types.ts";
 import type { Connector } from "../connector.ts";
 import { elasticsearchSink } from "./elasticsearch/elasticsearch-sink.ts";
@@ -85,7 +86,7 @@ export const knownConnectors = new ConnectorTypes(
     name: connector.definition.name!,
     className,
     aliases,
-    version: "0.1.0",
+    version,
     connector,
     ...more,
   })),

@@ -45,7 +45,7 @@ describe("records of groups, as Kafka writes them", () => {
     const bytes = `${common} 01 e807 10 ${"00".repeat(15)}01`;
     expect(hexOf({ ...offset, value }).value).toBe(plain(bytes));
     expect(decode(offsetKey, bytes)).toEqual({ ...offset, value });
-    // Kafka and release 0.1.0 skip tagged fields that they do not know, as this one does.
+    // Kafka and release 0.1 skip tagged fields that they do not know, as this one does.
     expect(decode(offsetKey, `${common} 01 e907 01 ff`)).toEqual({ ...offset, value: committed });
   });
 
