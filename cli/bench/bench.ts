@@ -7,18 +7,18 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureIdle, measureMany } from "../../bench/partitions.ts";
 import { type BatchName, measureLatency, measureThroughput } from "../../bench/produce.ts";
 import { wholeNumber } from "../commands/options.ts";
-import { addAllCommand } from "./bench-all.ts";
-import { addConnectBenchCommand } from "./bench-connect.ts";
-import { addConsoleBenchCommand } from "./bench-console.ts";
-import { addCoresCommand } from "./bench-cores.ts";
-import { addGroupsCommand } from "./bench-groups.ts";
-import { addPartitionsCommand, addRunCommand, addSteadyCommand } from "./bench-load.ts";
+import { addAllCommand } from "./all.ts";
+import { addConnectBenchCommand } from "./connect.ts";
+import { addConsoleBenchCommand } from "./console.ts";
+import { addCoresCommand } from "./cores.ts";
+import { addGroupsCommand } from "./groups.ts";
+import { addPartitionsCommand, addRunCommand, addSteadyCommand } from "./load.ts";
 import {
   addCatchUpCommand,
   addCleaningCommand,
   addFreshCommands,
   addPackageCommands,
-} from "./bench-own-clusters.ts";
+} from "./own-clusters.ts";
 import {
   type BenchCommandOptions,
   chosen,
@@ -27,12 +27,12 @@ import {
   runRounds,
   withBench,
   withFlush,
-} from "./bench-run.ts";
-import { addSecurityCommand } from "./bench-security.ts";
-import { addStreamsBenchCommand } from "./bench-streams.ts";
-import { addTransactionsCommand } from "./bench-transactions.ts";
-import { addWorkCommand } from "./bench-work.ts";
+} from "./run.ts";
+import { addSecurityCommand } from "./security.ts";
+import { addStreamsBenchCommand } from "./streams.ts";
+import { addTransactionsCommand } from "./transactions.ts";
 import { checkUnusedFlags } from "./unused-flags.ts";
+import { addWorkCommand } from "./work.ts";
 
 interface ProduceOptions extends BenchCommandOptions {
   replicas?: string;

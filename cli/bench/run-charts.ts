@@ -10,8 +10,8 @@ import type {
   SideSummary,
   TurnResult,
 } from "../../bench/run/run-types.ts";
-import { pointText } from "./bench-report.ts";
 import type { Axis, Chart, ChartPoint, ChartSeries } from "./chart.ts";
+import { pointText } from "./report.ts";
 
 const tailTicks: readonly Tick[] = [
   { at: 0, label: "0" },

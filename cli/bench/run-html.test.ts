@@ -13,7 +13,7 @@ import {
   reportJson,
   runCells,
   unsteadyLines,
-} from "./bench-report.ts";
+} from "./report.ts";
 import { overviewCharts, pointCharts, steadyCharts } from "./run-charts.ts";
 import { runHtml } from "./run-html.ts";
 

@@ -4,6 +4,7 @@
 import { escaped, figure } from "../../base/svg.ts";
 import type { PointResult, SideResult } from "../../bench/run/run-types.ts";
 import { warmUpText } from "../../bench/warm-up.ts";
+import { type Chart, chartSvg } from "./chart.ts";
 import {
   failuresOf,
   loadText,
@@ -13,8 +14,7 @@ import {
   ratioText,
   runCells,
   unsteadyLines,
-} from "./bench-report.ts";
-import { type Chart, chartSvg } from "./chart.ts";
+} from "./report.ts";
 import { overviewCharts, pointCharts, steadyCharts } from "./run-charts.ts";
 
 export function runHtml(report: RunReport): string {

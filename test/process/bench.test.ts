@@ -9,7 +9,7 @@ import { describe, expect, it } from "vitest";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import type { PointResult } from "../../bench/run/run-types.ts";
 import type { WarmUp } from "../../bench/warm-up.ts";
-import type { WorkRow } from "../../cli/bench/bench-work.ts";
+import type { WorkRow } from "../../cli/bench/work.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";
 

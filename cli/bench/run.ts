@@ -18,9 +18,9 @@ import { DevCluster } from "../launch/dev-cluster.ts";
 import { freeFirstPort } from "../launch/ports.ts";
 import { checkFiles, printJson, progress, type ReportFiles, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { type BenchReport, benchMarkdown } from "./bench-report.ts";
-import { showBench, thisMachine } from "./bench-table.ts";
 import { type KafkaOption, kafkaOption, kafkaStarter } from "./kafka-option.ts";
+import { type BenchReport, benchMarkdown } from "./report.ts";
+import { showBench, thisMachine } from "./table.ts";
 
 /**
  * Runs `work` and shows its rows. Without rows the exit code is 1. `hasBrokers` is false for measurements

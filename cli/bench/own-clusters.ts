@@ -29,7 +29,7 @@ import {
   warmupSeconds,
   warmupText,
   withBench,
-} from "./bench-run.ts";
+} from "./run.ts";
 
 interface FreshOptions extends BenchCommandOptions {
   flush: string;

@@ -17,10 +17,10 @@ import { brokersOf, type WorkCase, workCases } from "../../bench/work/requests.t
 import { wholeNumber } from "../commands/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { machineLine } from "./bench-report.ts";
-import { chosen, policies } from "./bench-run.ts";
-import { thisMachine } from "./bench-table.ts";
+import { machineLine } from "./report.ts";
+import { chosen, policies } from "./run.ts";
 import { otherTree, type SourceTree, scratchFolder, thisTree, withCountedCluster } from "./source-tree.ts";
+import { thisMachine } from "./table.ts";
 
 interface WorkOptions {
   againstCommit?: string;

@@ -24,14 +24,14 @@ import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { spanText } from "../output/amounts.ts";
 import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { type MeasuredSystem, type RunReport, reportJson } from "./bench-report.ts";
-import { ottlaFrom } from "./bench-run.ts";
-import { runMarkdown, showRun, thisMachine } from "./bench-table.ts";
 import { type KafkaOption, kafkaStarter } from "./kafka-option.ts";
 import { flushOfAll, type LoadOptions, type RunningSystem, runShapeOf } from "./load-shape.ts";
 import { parentWatcher } from "./parent-watcher.ts";
 import { ProgressBar } from "./progress-bar.ts";
+import { type MeasuredSystem, type RunReport, reportJson } from "./report.ts";
+import { ottlaFrom } from "./run.ts";
 import { runHtml } from "./run-html.ts";
+import { runMarkdown, showRun, thisMachine } from "./table.ts";
 
 type Options = Omit<PointsOptions, "replicas"> &
   SystemOptions & { replicas?: number; touchMemory?: boolean; quick?: boolean };

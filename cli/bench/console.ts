@@ -5,7 +5,7 @@ import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { launcher } from "../launch/broker-process.ts";
 import { UsageError } from "../usage-error.ts";
-import { type BenchCommandOptions, runBench, withBench } from "./bench-run.ts";
+import { type BenchCommandOptions, runBench, withBench } from "./run.ts";
 
 interface ConsoleOptions extends BenchCommandOptions {
   names?: number;

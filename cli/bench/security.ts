@@ -6,7 +6,7 @@ import { measureAcls, measureTls } from "../../bench/security/throughput.ts";
 import { createTlsFiles } from "../../bench/security/tls-files.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { UsageError } from "../usage-error.ts";
-import { type BenchCommandOptions, chosen, policies, runBench, withFlush } from "./bench-run.ts";
+import { type BenchCommandOptions, chosen, policies, runBench, withFlush } from "./run.ts";
 
 const allCases = ["tls", "acls", "reconnect"] as const;
 const allBatches = ["16", "64", "single"] as const;

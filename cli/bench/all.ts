@@ -4,9 +4,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Command } from "commander";
 import { checkFiles, progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import type { BenchReport } from "./bench-report.ts";
-import { deliver, filesOf } from "./bench-run.ts";
-import { thisMachine } from "./bench-table.ts";
+import type { BenchReport } from "./report.ts";
+import { deliver, filesOf } from "./run.ts";
+import { thisMachine } from "./table.ts";
 import { argumentsFor } from "./unused-flags.ts";
 
 /** Benchmarks that report rows, in the order in which they run. */

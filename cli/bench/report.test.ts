@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { type Measurement, makeRow } from "../../bench/measure/row.ts";
 import { warmUpOf } from "../../bench/warm-up.ts";
-import { benchMarkdown } from "./bench-report.ts";
+import { benchMarkdown } from "./report.ts";
 
 const machine = { cores: 2, cpu: "some CPU", memoryGiB: 24, kernel: "6.1", node: "v24.0.0" };
 const turns = (cost: number | null, ...values: number[]): Measurement[] =>

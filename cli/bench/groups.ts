@@ -17,8 +17,8 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { checkFiles, writeFiles } from "../output/print.ts";
-import { type BenchCommandOptions, chosen, runBench, withBench } from "./bench-run.ts";
 import { linePlot } from "./line-plot.ts";
+import { type BenchCommandOptions, chosen, runBench, withBench } from "./run.ts";
 
 const moves: readonly Move[] = ["start", "join", "leave", "kill", "growth"];
 const steady = ["coordinator", "commits", "idle", "rate", "clients"] as const;

@@ -14,7 +14,7 @@ import { wholeNumber } from "../commands/options.ts";
 import { BrokerProcess, notReady } from "../launch/broker-process.ts";
 import { freeFirstPort, portsOf } from "../launch/ports.ts";
 import { UsageError } from "../usage-error.ts";
-import { type BenchCommandOptions, chosen, policies, runBench, withFlush } from "./bench-run.ts";
+import { type BenchCommandOptions, chosen, policies, runBench, withFlush } from "./run.ts";
 
 const host = "127.0.0.1";
 const readyMs = 60_000;

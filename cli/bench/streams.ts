@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { measureStreams, type StreamsShape } from "../../bench/streams.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { wholeNumber } from "../commands/options.ts";
-import { type BenchCommandOptions, runBench, withBench } from "./bench-run.ts";
+import { type BenchCommandOptions, runBench, withBench } from "./run.ts";
 
 interface StreamsOptions extends BenchCommandOptions {
   records?: number;

@@ -14,7 +14,7 @@ import {
   ratioLines,
   runCells,
   unsteadyLines,
-} from "./bench-report.ts";
+} from "./report.ts";
 
 export function thisMachine(): Machine {
   return {

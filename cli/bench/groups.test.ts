@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { rateName } from "../../bench/groups/rate.ts";
 import { makeRow } from "../../bench/measure/row.ts";
-import { ratePlot } from "./bench-groups.ts";
+import { ratePlot } from "./groups.ts";
 
 it("draws what was measured", () => {
   const head = { unit: "MB/s", flush: "os", isLowerBetter: false };

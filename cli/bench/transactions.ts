@@ -9,7 +9,7 @@ import {
   warmingFor,
 } from "../../bench/transactions.ts";
 import { wholeNumber } from "../commands/options.ts";
-import { type BenchCommandOptions, chosen, policies, runRounds, withFlush } from "./bench-run.ts";
+import { type BenchCommandOptions, chosen, policies, runRounds, withFlush } from "./run.ts";
 
 interface TransactionsOptions extends BenchCommandOptions {
   cases?: string;

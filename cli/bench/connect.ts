@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { type ConnectShape, measureConnect } from "../../bench/connect.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { wholeNumber } from "../commands/options.ts";
-import { type BenchCommandOptions, runBench, withBench } from "./bench-run.ts";
+import { type BenchCommandOptions, runBench, withBench } from "./run.ts";
 
 interface ConnectOptions extends BenchCommandOptions {
   lines?: number;

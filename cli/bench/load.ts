@@ -8,7 +8,9 @@ import { withConnection } from "../commands/connection.ts";
 import { withHttpAccess } from "../commands/http-access.ts";
 import { wholeNumber } from "../commands/options.ts";
 import { UsageError } from "../usage-error.ts";
-import { type PointsOptions, runPoints } from "./bench-points.ts";
+import { type KafkaOption, kafkaOption } from "./kafka-option.ts";
+import { byteSize, codecNames } from "./load-shape.ts";
+import { type PointsOptions, runPoints } from "./points.ts";
 import {
   type BenchCommandOptions,
   benchOf,
@@ -19,9 +21,7 @@ import {
   systemsOf,
   warmupSeconds,
   withFlush,
-} from "./bench-run.ts";
-import { type KafkaOption, kafkaOption } from "./kafka-option.ts";
-import { byteSize, codecNames } from "./load-shape.ts";
+} from "./run.ts";
 
 interface RunOptions extends PointsOptions {
   partitions: number;
