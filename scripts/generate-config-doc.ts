@@ -13,7 +13,7 @@ import { quotaSettings } from "../services/config/quota-settings.ts";
 import { schemaSettings } from "../services/config/schema-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
 import { tlsSettings } from "../services/config/tls-settings.ts";
-import { topicDefaultSettings, topicSettings, topicSynonyms } from "../services/config/topic-settings.ts";
+import { topicSettings, topicSynonyms } from "../services/config/topic-settings.ts";
 import { transactionSettings } from "../services/config/transaction-settings.ts";
 import { allSettings } from "../services/config/values.ts";
 
@@ -43,8 +43,7 @@ A node takes each setting from the first of these sources that has it:
 4. The default.
 
 Apache Kafka's broker settings that are not on this page are ignored with a warning. Any other unknown name is
-an error, except in the environment, which other programs share. A listener without a host binds to the
-loopback address. Values can contain
+an error, except in the environment. Values can contain
 [variables](../operate/security/logins.md#keeping-passwords-out-of-the-configuration).
 `;
 
@@ -54,9 +53,9 @@ const dynamicIntroduction = `## Changing settings at run time
 npx ottla config set --all-brokers log.retention.ms=86400000
 \`\`\`
 
-A value set for one broker overrides a value set for all brokers, which overrides the sources above. The
-column "Dynamic" below shows which settings can be changed this way: \`yes\` for one broker or all,
-\`cluster\` only for all brokers together. The other settings need a restart.
+Settings marked *dynamic* can be changed this way for one broker or all, and those marked *cluster-wide* only
+for all. The others need a restart. A value for one broker overrides a value for all brokers, which overrides
+the sources above.
 `;
 
 const topicsIntroduction = `## Topic settings
@@ -71,8 +70,8 @@ npx ottla topic create orders
 npx ottla config set --topic orders retention.ms=86400000
 \`\`\`
 
-A topic that does not override a setting follows the broker. Where several broker settings are listed, the
-first one that is set applies.
+A topic that does not override a setting follows the broker setting beside it; of several, the first one that
+is set applies. These broker settings are dynamic, unless they are marked cluster-wide.
 `;
 
 const escaped = (text: string): string => text.replaceAll("|", "\\|");
@@ -83,31 +82,31 @@ function table(columns: readonly string[], rows: readonly (readonly string[])[])
 }
 
 function defaultCell({ defaultText }: ConfigDefinition): string {
-  if (defaultText === null) return "not set";
-  return defaultText === "" ? "empty" : `\`${defaultText}\``;
+  return defaultText ? `\`${defaultText}\`` : "";
 }
 
 /** The allowed values, without the words that error messages need around them. */
 function valueCell({ type }: ConfigDefinition): string {
+  if (type.name === "boolean") return "boolean";
   const range = /at least (-?\d+)(?: and at most (\d+))?$/.exec(type.allowed);
-  if (range === null) return type.allowed;
+  if (range === null)
+    return type.allowed.replace("values separated by commas", "list").replace(/^one of /, "");
   return range[2] === undefined ? `${type.name} ≥ ${range[1]}` : `${type.name}, ${range[1]} to ${range[2]}`;
 }
 
-function dynamicCell({ name }: ConfigDefinition): string {
-  if (dynamicNames("broker").includes(name)) return "yes";
-  return dynamicNames("allBrokers").includes(name) ? "cluster" : "";
+function dynamicMark({ name }: ConfigDefinition): string {
+  if (dynamicNames("broker").includes(name)) return " (dynamic)";
+  return dynamicNames("allBrokers").includes(name) ? " (cluster-wide)" : "";
 }
 
 function settingsTable(settings: readonly ConfigDefinition[]): string {
   const rows = settings.map((row) => [
-    `\`${row.name}\``,
+    `\`${row.name}\`${dynamicMark(row)}`,
     valueCell(row),
     defaultCell(row),
-    dynamicCell(row),
     row.doc,
   ]);
-  return table(["Setting", "Values", "Default", "Dynamic", "Description"], rows);
+  return table(["Setting", "Values", "Default", "Description"], rows);
 }
 
 function differences(): string {
@@ -117,26 +116,30 @@ function differences(): string {
   return table(["Setting", "Ottla", "Kafka", "Why"], rows);
 }
 
+/** Each topic setting with the broker settings that provide its default. */
 function topicsTable(): string {
   const rows = [...topicSettings.values()]
     .filter(({ effect }) => effect)
     .map((row) => {
-      const inherited = topicSynonyms[row.name]?.from.map(({ name }) => `\`${name}\``).join(", ");
-      return [`\`${row.name}\``, valueCell(row), inherited ?? defaultCell(row), row.doc];
+      const synonyms = (topicSynonyms[row.name]?.from ?? []).map(
+        ({ name }) => allSettings.find((setting) => setting.name === name)!,
+      );
+      const names = synonyms.map((one) => `\`${one.name}\`${dynamicMark(one).replace(" (dynamic)", "")}`);
+      // Only the last of several has a default, and its unit is hours.
+      const fallback = `${defaultCell(synonyms.at(-1) ?? row)}${synonyms.length > 1 ? " hours" : ""}`;
+      return [`\`${row.name}\``, names.join(", "), valueCell(row), fallback, row.doc];
     });
-  return table(["Setting", "Values", "Default from", "Description"], rows);
+  return table(["Setting", "Broker setting", "Values", "Default", "Description"], rows);
 }
 
 /** One row for each explanation, because most of them apply to many settings. */
-function ignoredTable(settings: readonly ConfigDefinition[]): string {
-  const idle = settings.filter(({ effect }) => !effect);
-  const cell = (row: ConfigDefinition): string =>
-    row.defaultText ? `\`${row.name}\` (${row.defaultText})` : `\`${row.name}\``;
-  const groups = Map.groupBy(idle, ({ doc }) => doc);
-  return table(
-    ["Settings (default)", "Note"],
-    [...groups].map(([doc, rows]) => [rows.map(cell).join(", "), doc]),
-  );
+function ignoredTable(): string {
+  const idle = [...allSettings, ...topicSettings.values()].filter(({ effect }) => !effect);
+  const rows = [...Map.groupBy(idle, ({ doc }) => doc)].map(([doc, group]) => [
+    [...new Set(group.map(({ name }) => `\`${name}\``))].join(", "),
+    doc,
+  ]);
+  return table(["Settings", "Note"], rows);
 }
 
 /** The content of docs/reference/config.md. */
@@ -171,17 +174,11 @@ export function configDoc(): string {
     "## Quotas\n",
     "These settings tune how [quotas](../operate/security/quotas.md) are measured.\n",
     `${settingsTable(quotaSettings)}\n`,
-    "## Topic defaults\n",
-    "These broker settings apply to topics that do not override them.\n",
-    `${settingsTable(topicDefaultSettings.filter(({ effect }) => effect))}\n`,
     topicsIntroduction,
     `${topicsTable()}\n`,
     "## Accepted without effect\n",
-    "Ottla accepts these broker settings so that configurations written for Kafka work. A node logs a " +
-      "warning if one of them\ndiffers from its default.\n",
-    `${ignoredTable(allSettings)}\n`,
-    "These topic settings are also accepted and have no effect.\n",
-    ignoredTable([...topicSettings.values()]),
+    "Ottla accepts these broker and topic settings so that configurations written for Kafka work.\n",
+    ignoredTable(),
   ];
   return `${sections.join("\n")}\n`;
 }

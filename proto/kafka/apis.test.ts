@@ -45,7 +45,7 @@ describe("the list of APIs", () => {
     );
     const doc = readFile("../../docs/reference/protocol.md");
     expect(doc === protocolDoc(), "run scripts/generate-protocol-doc.ts").toBe(true);
-    expect(doc).toContain("| 0 | Produce | 0-12 | 9+ | versions 0-2 are refused [1] |");
+    expect(doc).toContain("| 0 | Produce | 0-12 (0-2 are advertised but refused) |");
   });
 });
 
