@@ -1,10 +1,9 @@
-// entry: the command line. Each file in commands/ defines commands and calls the other folders or
-// client/operations to do the work. This file loads and runs the requested command, prints any error to
-// stderr, and sets the exit code: 0 for success, 1 if the cluster refused or failed, 2 for wrong usage or
-// input.
+// entry: the command line. Each family of commands has a folder; options/, output/ and launch/ are shared.
+// This file loads and runs the requested command, prints any error to stderr, and sets the exit code: 0 for
+// success, 1 if the cluster refused or failed, 2 for wrong usage or input.
 import { Command, CommanderError, Help } from "commander";
 import { version } from "../base/version.ts";
-import { examples } from "./commands/examples.ts";
+import { examples } from "./help/examples.ts";
 import { endWithParent } from "./launch/end-signals.ts";
 import { endWithClosedOutput } from "./output/closed-output.ts";
 import { visibleText } from "./output/visible.ts";
@@ -14,33 +13,33 @@ type AddCommand = (program: Command) => void;
 
 /** In the order of `ottla help`. Each command is loaded only when it is needed. */
 const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
-  dev: async () => (await import("./commands/dev.ts")).addDevCommand,
-  start: async () => (await import("./commands/start.ts")).addStartCommand,
-  container: async () => (await import("./commands/start.ts")).addContainerCommand,
-  demo: async () => (await import("./commands/demo.ts")).addDemoCommand,
+  dev: async () => (await import("./launch/dev.ts")).addDevCommand,
+  start: async () => (await import("./node/start.ts")).addStartCommand,
+  container: async () => (await import("./node/start.ts")).addContainerCommand,
+  demo: async () => (await import("./demo/command.ts")).addDemoCommand,
   bench: async () => (await import("./bench/bench.ts")).addBenchCommand,
-  topic: async () => (await import("./commands/topic.ts")).addTopicCommands,
-  config: async () => (await import("./commands/config.ts")).addConfigCommands,
-  produce: async () => (await import("./commands/produce.ts")).addProduceCommand,
-  consume: async () => (await import("./commands/consume.ts")).addConsumeCommand,
-  schemas: async () => (await import("./commands/schemas.ts")).addSchemasCommands,
-  group: async () => (await import("./commands/group.ts")).addGroupCommands,
-  transactions: async () => (await import("./commands/transactions.ts")).addTransactionCommands,
-  streams: async () => (await import("./commands/streams.ts")).addStreamsCommands,
-  connect: async () => (await import("./commands/connect.ts")).addConnectCommands,
-  cluster: async () => (await import("./commands/cluster.ts")).addClusterCommands,
-  broker: async () => (await import("./commands/broker.ts")).addBrokerCommands,
-  log: async () => (await import("./commands/log.ts")).addLogCommands,
-  user: async () => (await import("./commands/user.ts")).addUserCommands,
-  acl: async () => (await import("./commands/acl.ts")).addAclCommands,
-  quota: async () => (await import("./commands/quota.ts")).addQuotaCommands,
-  security: async () => (await import("./commands/security.ts")).addSecurityCommands,
-  whoami: async () => (await import("./commands/whoami.ts")).addWhoamiCommand,
-  console: async () => (await import("./commands/console.ts")).addConsoleCommand,
-  watch: async () => (await import("./commands/watch.ts")).addWatchCommand,
-  failover: async () => (await import("./commands/failover.ts")).addFailoverCommand,
-  chaos: async () => (await import("./commands/dev.ts")).addChaosCommands,
-  completion: async () => (await import("./commands/completion.ts")).addCompletionCommand,
+  topic: async () => (await import("./topics/topic.ts")).addTopicCommands,
+  config: async () => (await import("./topics/config.ts")).addConfigCommands,
+  produce: async () => (await import("./records/produce.ts")).addProduceCommand,
+  consume: async () => (await import("./records/consume.ts")).addConsumeCommand,
+  schemas: async () => (await import("./schemas/schemas.ts")).addSchemasCommands,
+  group: async () => (await import("./groups/group.ts")).addGroupCommands,
+  transactions: async () => (await import("./transactions/transactions.ts")).addTransactionCommands,
+  streams: async () => (await import("./streams/streams.ts")).addStreamsCommands,
+  connect: async () => (await import("./connect/connect.ts")).addConnectCommands,
+  cluster: async () => (await import("./cluster/cluster.ts")).addClusterCommands,
+  broker: async () => (await import("./cluster/broker.ts")).addBrokerCommands,
+  log: async () => (await import("./node/log.ts")).addLogCommands,
+  user: async () => (await import("./security/user.ts")).addUserCommands,
+  acl: async () => (await import("./security/acl.ts")).addAclCommands,
+  quota: async () => (await import("./security/quota.ts")).addQuotaCommands,
+  security: async () => (await import("./security/security.ts")).addSecurityCommands,
+  whoami: async () => (await import("./security/whoami.ts")).addWhoamiCommand,
+  console: async () => (await import("./console/command.ts")).addConsoleCommand,
+  watch: async () => (await import("./watch/command.ts")).addWatchCommand,
+  failover: async () => (await import("./failover/command.ts")).addFailoverCommand,
+  chaos: async () => (await import("./launch/dev.ts")).addChaosCommands,
+  completion: async () => (await import("./help/completion.ts")).addCompletionCommand,
 };
 
 /** The commands with these names; all commands if none of the names is one. Each is loaded on its own. */

@@ -1,7 +1,7 @@
 // entry: writes the table in docs/operate/timeline.md from the kinds of events. Run it after changing one; a
 // test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
-import { timelineKinds } from "../services/timeline-kinds.ts";
+import { timelineKinds } from "../services/timeline/timeline-kinds.ts";
 
 /** The rows of the table in docs/operate/timeline.md. */
 export function timelineTable(): string {

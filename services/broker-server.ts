@@ -17,38 +17,38 @@ import type { GatedBroker } from "../proto/broker-api.ts";
 import type { Peers, RegisteredListener } from "../proto/peer/peer-api.ts";
 import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
-import { type BrokerIdentity, BrokerLifecycle } from "./broker-lifecycle.ts";
 import { type Cleaner, nodeCleaner } from "./cleaning/cleaner.ts";
-import type { MetadataFollower, MetadataHolder } from "./cluster-metadata.ts";
 import { TopicConfigs } from "./config/dynamic-settings.ts";
 import type { NodeConfig } from "./config/node-config.ts";
-import type { ControllerChannel } from "./controller-channel.ts";
-import type { ControllerApi } from "./controller-requests.ts";
 import {
   coordinatorSettingsOf,
   createGroupCoordinator,
   createTransactionCoordinator,
-} from "./coordinators.ts";
-import { DirectoryAssignments } from "./directory-assignments.ts";
-import { directoryUses, noteApplied, noteRegistration } from "./directory-uses.ts";
-import { DiskTrouble } from "./disk-trouble.ts";
-import { LeadershipCheck } from "./leadership-check.ts";
-import { type LogDirectories, logDirStates } from "./log-directories.ts";
-import { MarkerWriter } from "./marker-writer.ts";
+} from "./coordination/coordinators.ts";
+import { MarkerWriter } from "./coordination/marker-writer.ts";
+import { TransactionPartitions } from "./coordination/transaction-partitions.ts";
+import { type BrokerIdentity, BrokerLifecycle } from "./membership/broker-lifecycle.ts";
+import type { MetadataFollower, MetadataHolder } from "./membership/cluster-metadata.ts";
+import type { ControllerChannel } from "./membership/controller-channel.ts";
+import type { ControllerApi } from "./membership/controller-requests.ts";
+import { LeadershipCheck } from "./membership/leadership-check.ts";
+import type { PeerConnections } from "./membership/peer-connections.ts";
+import { PeerReachability } from "./membership/peer-reachability.ts";
 import { connectionError } from "./peer/probe.ts";
-import type { PeerConnections } from "./peer-connections.ts";
-import { PeerReachability } from "./peer-reachability.ts";
 import type { NodeProblem, ProblemSource } from "./problems/node-problem.ts";
-import { BrokerLogs, metadataTopic } from "./replica-logs.ts";
-import { RetentionRounds } from "./retention-rounds.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
 import { ProduceValidation } from "./schemas/produce-validation.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { createGate } from "./security/gate/gate.ts";
 import type { NodeTls } from "./security/node-tls.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
-import type { NodeTimeline } from "./timeline.ts";
-import { TransactionPartitions } from "./transaction-partitions.ts";
+import { DirectoryAssignments } from "./storage/directory-assignments.ts";
+import { directoryUses, noteApplied, noteRegistration } from "./storage/directory-uses.ts";
+import { DiskTrouble } from "./storage/disk-trouble.ts";
+import { type LogDirectories, logDirStates } from "./storage/log-directories.ts";
+import { BrokerLogs, metadataTopic } from "./storage/replica-logs.ts";
+import { RetentionRounds } from "./storage/retention-rounds.ts";
+import type { NodeTimeline } from "./timeline/timeline.ts";
 
 /** Where clients and other nodes connect. Known once the node listens. */
 export interface AdvertisedAddresses {

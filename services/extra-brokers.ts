@@ -8,7 +8,7 @@ import { type ExtraBroker, extraBrokersOf } from "./config/extra-brokers.ts";
 import { extraBrokersFolder, type NodeConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/setting-types.ts";
 import type { ConfigSources } from "./config/values.ts";
-import { metadataTopic } from "./replica-logs.ts";
+import { metadataTopic } from "./storage/replica-logs.ts";
 
 /** Longer than a controlled shutdown, and shorter than the 30 s after which many supervisors kill. */
 const stopTimeoutMs = 20_000;

@@ -1,7 +1,7 @@
 // entry: writes the identity of a log directory before its first use, for `ottla dev` and scripts.
 import { realDisk } from "../base/real/disk.ts";
 import type { Uuid } from "../base/uuid.ts";
-import { checkIdentity, readIdentity, writeIdentity } from "../cluster/log/directory-identity.ts";
+import { checkIdentity, readIdentity, writeIdentity } from "../cluster/log/directories/directory-identity.ts";
 
 /**
  * Does nothing when the directory has this identity already. Throws ForeignDirectoryError when it has another

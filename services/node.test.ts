@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import type { Host } from "../base/ports/env.ts";
 import { createVirtualWorld } from "../base/virtual/world.ts";
-import { LogDirectory } from "../cluster/log/log-directory.ts";
+import { LogDirectory } from "../cluster/log/directories/log-directory.ts";
 import type { Peers } from "../proto/peer/peer-api.ts";
 import { logConfig, topicId } from "../test/support/log/log-model.ts";
 import { resolveConfig } from "./config/node-config.ts";

@@ -14,7 +14,7 @@ import {
   type ProducerOptions,
   type RawTopic,
 } from "../client/index.ts";
-import { roleAcls } from "../client/operations/access/roles.ts";
+import { roleAcls } from "../operations/access/roles.ts";
 import { ClusterError, type ClusterOptions, type LogLine } from "../services/embedded/cluster-options.ts";
 import type { EmbeddedBroker } from "../services/embedded/embedded-broker.ts";
 import { EmbeddedCluster } from "../services/embedded/embedded-cluster.ts";

@@ -6,7 +6,7 @@ import { fetching, measureEndToEnd, measureFetch } from "../../bench/fetch.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureIdle, measureMany } from "../../bench/partitions.ts";
 import { type BatchName, measureLatency, measureThroughput } from "../../bench/produce.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { addAllCommand } from "./all.ts";
 import { addConnectBenchCommand } from "./connect.ts";
 import { addConsoleBenchCommand } from "./console.ts";

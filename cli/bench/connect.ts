@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { type ConnectShape, measureConnect } from "../../bench/connect.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { type BenchCommandOptions, runBench, withBench } from "./run.ts";
 
 interface ConnectOptions extends BenchCommandOptions {

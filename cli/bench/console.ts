@@ -2,8 +2,8 @@
 import type { Command } from "commander";
 import { measureConsole } from "../../bench/console.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { wholeNumber } from "../commands/options.ts";
 import { launcher } from "../launch/broker-process.ts";
+import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type BenchCommandOptions, runBench, withBench } from "./run.ts";
 

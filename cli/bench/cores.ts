@@ -10,9 +10,9 @@ import type { BenchRow, Measurement } from "../../bench/measure/row.ts";
 import { nameOf, type ProduceShape, produceTo, throughput, unitOf } from "../../bench/produce.ts";
 import { kafkaAt } from "../../bench/systems/clusters.ts";
 import { withTopic } from "../../bench/topics.ts";
-import { wholeNumber } from "../commands/options.ts";
 import { BrokerProcess, notReady } from "../launch/broker-process.ts";
 import { freeFirstPort, portsOf } from "../launch/ports.ts";
+import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type BenchCommandOptions, chosen, policies, runBench, withFlush } from "./run.ts";
 

@@ -15,7 +15,7 @@ import { type GroupBench, type Move, measureMoves } from "../../bench/groups/mov
 import { measureClients, measureGroupRate, type RateShape, rateIn } from "../../bench/groups/rate.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { checkFiles, writeFiles } from "../output/print.ts";
 import { linePlot } from "./line-plot.ts";
 import { type BenchCommandOptions, chosen, runBench, withBench } from "./run.ts";

@@ -4,9 +4,9 @@
 import { tmpdir } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";
-import { withConnection } from "../commands/connection.ts";
-import { withHttpAccess } from "../commands/http-access.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { withConnection } from "../options/connection.ts";
+import { withHttpAccess } from "../options/http-access.ts";
+import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type KafkaOption, kafkaOption } from "./kafka-option.ts";
 import { byteSize, codecNames } from "./load-shape.ts";

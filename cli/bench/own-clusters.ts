@@ -18,7 +18,7 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureImport, measureTestCluster, type PackageEntries } from "../../bench/package-costs.ts";
 import { measureMemory, measureStart } from "../../bench/start.ts";
 import { warmUpText } from "../../bench/warm-up.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {

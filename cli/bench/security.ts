@@ -4,7 +4,7 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureReconnect } from "../../bench/security/reconnect.ts";
 import { measureAcls, measureTls } from "../../bench/security/throughput.ts";
 import { createTlsFiles } from "../../bench/security/tls-files.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { type BenchCommandOptions, chosen, policies, runBench, withFlush } from "./run.ts";
 

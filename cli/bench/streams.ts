@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { measureStreams, type StreamsShape } from "../../bench/streams.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { type BenchCommandOptions, runBench, withBench } from "./run.ts";
 
 interface StreamsOptions extends BenchCommandOptions {

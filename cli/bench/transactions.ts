@@ -8,7 +8,7 @@ import {
   transactionCases,
   warmingFor,
 } from "../../bench/transactions.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { type BenchCommandOptions, chosen, policies, runRounds, withFlush } from "./run.ts";
 
 interface TransactionsOptions extends BenchCommandOptions {

@@ -14,7 +14,7 @@ import {
 } from "../../bench/work/figures.ts";
 import { measureWork } from "../../bench/work/measure.ts";
 import { brokersOf, type WorkCase, workCases } from "../../bench/work/requests.ts";
-import { wholeNumber } from "../commands/options.ts";
+import { wholeNumber } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { machineLine } from "./report.ts";

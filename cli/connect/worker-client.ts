@@ -13,7 +13,7 @@ import {
   httpAccessOf,
   type LoginPrefix,
   loginAdvice,
-} from "../commands/http-access.ts";
+} from "../options/http-access.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 

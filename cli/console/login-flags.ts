@@ -3,11 +3,11 @@
 import { dirname, join, resolve } from "node:path";
 import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
-import type { ConnectionFlags } from "../commands/connection.ts";
-import { type HttpFlags, httpAccessOf } from "../commands/http-access.ts";
-import { type SecurityFlags, securityArguments } from "../commands/security-flags.ts";
 import { workerOf } from "../connect/worker-client.ts";
 import { readCluster } from "../launch/cluster-folder.ts";
+import type { ConnectionFlags } from "../options/connection.ts";
+import { type HttpFlags, httpAccessOf } from "../options/http-access.ts";
+import { type SecurityFlags, securityArguments } from "../options/security-flags.ts";
 import { progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 

@@ -2,10 +2,10 @@
 // measures throughput with 1 to 96 partitions. `ottla demo streams` shows an application instead.
 
 import { Admin, Producer } from "../../client/index.ts";
-import type { CommandConnection } from "../commands/connection.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { freeFirstPort } from "../launch/ports.ts";
+import type { CommandConnection } from "../options/connection.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { dataFile } from "./data-file.ts";

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Admin, Consumer, Producer } from "../../client/index.ts";
-import type { CommandConnection } from "../commands/connection.ts";
 import type { DevCluster } from "../launch/dev-cluster.ts";
+import type { CommandConnection } from "../options/connection.ts";
 import { table } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import {

@@ -1,8 +1,9 @@
 // core: the typed topics of `ottla demo traffic`, and its Streams application: delays by airport and minute.
 // Unlike in `ottla demo streams`, windows close at once, so the state stays small however long it runs.
-import { sampleStore, sampleTopics } from "../../client/operations/sample-names.ts";
+
 import { json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
+import { sampleStore, sampleTopics } from "../../operations/sample-names.ts";
 import type { StreamsDefinition } from "../../streams/dsl/definition.ts";
 import { tumbling } from "../../streams/dsl/window-options.ts";
 import type { Windowed } from "../../streams/operators/windows.ts";

@@ -1,7 +1,7 @@
 // core: draws a run of failovers as SVG: the phases of each round as stacked bars, and the distribution of
 // the gaps. It is legible on light and dark backgrounds.
 import { escaped, niceTop } from "../../base/svg.ts";
-import { failoverPhases, type PhaseName } from "../../client/operations/timeline/phases.ts";
+import { failoverPhases, type PhaseName } from "../../operations/timeline/phases.ts";
 import { type FailoverReport, type FailoverRound, phaseTitles } from "./report.ts";
 
 const size = { width: 760, height: 430 };

@@ -1,11 +1,6 @@
 // core: the report of a run of failovers: its types, which are also the JSON of --json, distributions, and
 // lines for the terminal.
-import {
-  failoverPhases,
-  type Marks,
-  type PhaseName,
-  type Phases,
-} from "../../client/operations/timeline/phases.ts";
+import { failoverPhases, type Marks, type PhaseName, type Phases } from "../../operations/timeline/phases.ts";
 
 export const phaseTitles: Readonly<Record<PhaseName | "gap", string>> = {
   notice: "notice",

@@ -9,12 +9,12 @@ import { PartitionWatch } from "../../bench/load/leaders.ts";
 import { NumberedWrites, OneWriter } from "../../bench/load/one-writer.ts";
 import { createTopic, inSync } from "../../bench/topics.ts";
 import { Admin } from "../../client/index.ts";
-import type { NodeEvent } from "../../client/operations/timeline/events.ts";
-import { type FailedBroker, isComplete, marksOf, phasesOf } from "../../client/operations/timeline/phases.ts";
-import { type AskNode, TimelineReader } from "../../client/operations/timeline/timeline-watch.ts";
-import type { CommandConnection } from "../commands/connection.ts";
-import { accessProblem } from "../commands/http-access.ts";
+import type { NodeEvent } from "../../operations/timeline/events.ts";
+import { type FailedBroker, isComplete, marksOf, phasesOf } from "../../operations/timeline/phases.ts";
+import { type AskNode, TimelineReader } from "../../operations/timeline/timeline-watch.ts";
 import { notReady } from "../launch/broker-process.ts";
+import type { CommandConnection } from "../options/connection.ts";
+import { accessProblem } from "../options/http-access.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import {
   distributionsOf,

@@ -1,5 +1,5 @@
 // port: a cluster whose brokers `ottla failover` can make fail and restore.
-import type { WatchedNode } from "../../client/operations/timeline/events.ts";
+import type { WatchedNode } from "../../operations/timeline/events.ts";
 import type { FailureKind } from "./report.ts";
 
 export interface FailoverTarget {

@@ -1,8 +1,8 @@
 // core: groups, partitions and offsets as users name them: `orders` or `orders:0,2` on a command line, and
 // `topic,partition,offset` in the lines of a file.
 import { InputError } from "../../base/formats/format-error.ts";
-import { type FileOffset, offsetsIn } from "../../client/operations/reset/offsets-file.ts";
-import type { TopicPartitions } from "../../client/operations/reset/plan.ts";
+import { type FileOffset, offsetsIn } from "../../operations/reset/offsets-file.ts";
+import type { TopicPartitions } from "../../operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
 
 const groupIdBytesMax = 32_767;

@@ -1,7 +1,7 @@
 // test: arguments and files that name groups, partitions and offsets, and the plan of an offset reset.
 import { describe, expect, it } from "vitest";
-import { parseDuration } from "../../client/operations/reset/duration.ts";
-import { planReset, type ResetFacts } from "../../client/operations/reset/plan.ts";
+import { parseDuration } from "../../operations/reset/duration.ts";
+import { planReset, type ResetFacts } from "../../operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
 import {
   groupName,

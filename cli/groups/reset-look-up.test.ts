@@ -1,7 +1,7 @@
 // test: what a reset of a group's offsets would do, and when it is refused, with fake brokers.
 import { expect, it } from "vitest";
 import { AdminClient } from "../../client/admin/admin.ts";
-import { lookUpReset, partitionKey, refuseLive } from "../../client/operations/reset/look-up.ts";
+import { lookUpReset, partitionKey, refuseLive } from "../../operations/reset/look-up.ts";
 import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { parseTopicPartitions } from "./group-arguments.ts";
 import { resetTarget, type TargetOptions } from "./reset-target.ts";

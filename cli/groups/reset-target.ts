@@ -1,8 +1,8 @@
 // core: parses the target of an offset reset.
 
 import { timeOf } from "../../base/times.ts";
-import { parseDuration } from "../../client/operations/reset/duration.ts";
-import type { ResetTarget } from "../../client/operations/reset/plan.ts";
+import { parseDuration } from "../../operations/reset/duration.ts";
+import type { ResetTarget } from "../../operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface TargetOptions {

@@ -10,7 +10,7 @@ import { portsInUse } from "../../base/real/free-ports.ts";
 import { pause } from "../../base/real/pause.ts";
 import { randomUuid, type Uuid } from "../../base/uuid.ts";
 import { formatLogDirectory } from "../../services/format.ts";
-import { type CommandConnection, connectionOf } from "../commands/connection.ts";
+import { type CommandConnection, connectionOf } from "../options/connection.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
 import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
@@ -264,7 +264,7 @@ export class DevCluster {
   }
 
   async #secure(): Promise<void> {
-    const { secureDevCluster } = await import("../setup/dev-security.ts");
+    const { secureDevCluster } = await import("../security/init/dev-security.ts");
     const { settings, commandConfig } = await secureDevCluster(this.folder.path, this.bootstrap);
     this.#secureSettings = settings;
     this.#file.commandConfig = commandConfig;

@@ -1,6 +1,6 @@
 // adapter: the ports of a development cluster.
 import { isPortFree, portsInUse } from "../../base/real/free-ports.ts";
-import { httpAboveKafka } from "../../client/operations/status/node-metrics.ts";
+import { httpAboveKafka } from "../../operations/status/node-metrics.ts";
 
 export interface ListenerPorts {
   kafka: number;

@@ -3,7 +3,7 @@ import { RegistryError } from "../../client/errors.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { contextOf, qualified } from "../../registry/core/subject-names.ts";
 import { logicalWarnings } from "../../registry/tools/schema-check.ts";
-import type { ConnectionFlags } from "../commands/options.ts";
+import type { ConnectionFlags } from "../options/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";

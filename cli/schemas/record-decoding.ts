@@ -17,7 +17,7 @@ import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import type { RecordDecoder } from "../../registry/tools/record-decoder.ts";
 import { Undecoded } from "../../registry/tools/undecoded.ts";
-import type { CommandConnection } from "../commands/connection.ts";
+import type { CommandConnection } from "../options/connection.ts";
 import { progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 

@@ -2,8 +2,8 @@
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import { openSchemaCache, type SchemaCache } from "../../client/schemas/schema-cache.ts";
-import { connectionOf } from "../commands/connection.ts";
-import { type ConnectionFlags, reachCluster } from "../commands/options.ts";
+import { connectionOf } from "../options/connection.ts";
+import { type ConnectionFlags, reachCluster } from "../options/options.ts";
 import { ClusterFailure } from "../usage-error.ts";
 
 /** A command gives up on a registry after this many attempts, where a program would wait. */

@@ -9,7 +9,7 @@ import { realThreads } from "../../base/real/threads.ts";
 import { asError } from "../../client/core.ts";
 import { clientTlsOf } from "../../client/shells.ts";
 import { serveRegistry } from "../../registry/standalone/serve.ts";
-import { type ConnectionFlags, connectionOf } from "../commands/connection.ts";
+import { type ConnectionFlags, connectionOf } from "../options/connection.ts";
 import { print } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 

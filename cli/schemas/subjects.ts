@@ -2,7 +2,7 @@
 import { indentJson } from "../../base/indent-json.ts";
 import type { RegistryConfig, StoredSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
-import { type ConnectionFlags, type ExecuteOptions, isExecuted, notExecuted } from "../commands/options.ts";
+import { type ConnectionFlags, type ExecuteOptions, isExecuted, notExecuted } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onStopSignal } from "../../base/real/stop-signals.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import { restoredSubjectOf } from "../../registry/core/subject-names.ts";
-import type { ConnectionFlags } from "../commands/options.ts";
+import type { ConnectionFlags } from "../options/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { type ImportChoices, modeNote, versionText } from "./import-plan.ts";

@@ -4,7 +4,7 @@ import { basename, extname } from "node:path";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { avroTypeModule } from "../../registry/formats/avro/type-module.ts";
 import { SchemaError } from "../../registry/formats/schema-error.ts";
-import type { ConnectionFlags } from "../commands/options.ts";
+import type { ConnectionFlags } from "../options/options.ts";
 import { print, progress, writeFiles } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { linkFiles } from "./linked-files.ts";

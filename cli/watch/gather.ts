@@ -5,21 +5,21 @@
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { Admin } from "../../client/index.ts";
-import { ClusterProbe } from "../../client/operations/status/cluster-probe.ts";
-import { HealthWatch, type Probed } from "../../client/operations/status/health-watch.ts";
+import { addressText } from "../../client/options/connection-options.ts";
+import { ClusterProbe } from "../../operations/status/cluster-probe.ts";
+import { HealthWatch, type Probed } from "../../operations/status/health-watch.ts";
 import {
   httpBeside,
   loadOf,
   longTransactionNotes,
   type MetricsReading,
   readMetrics,
-} from "../../client/operations/status/node-metrics.ts";
-import { activeVoterIds } from "../../client/operations/status/quorum-findings.ts";
-import type { NodeEvent } from "../../client/operations/timeline/events.ts";
-import { TimelineWatch } from "../../client/operations/timeline/timeline-watch.ts";
-import { addressText } from "../../client/options/connection-options.ts";
-import type { CommandConnection } from "../commands/connection.ts";
-import { accessProblem } from "../commands/http-access.ts";
+} from "../../operations/status/node-metrics.ts";
+import { activeVoterIds } from "../../operations/status/quorum-findings.ts";
+import type { NodeEvent } from "../../operations/timeline/events.ts";
+import { TimelineWatch } from "../../operations/timeline/timeline-watch.ts";
+import type { CommandConnection } from "../options/connection.ts";
+import { accessProblem } from "../options/http-access.ts";
 import { Canary, canaryTopic } from "./canary.ts";
 import {
   brokerRows,

@@ -1,6 +1,6 @@
 // test: what `ottla watch` derives from metrics, timelines and the canary.
 import { describe, expect, it } from "vitest";
-import { loadOf, longTransactionNotes, readMetrics } from "../../client/operations/status/node-metrics.ts";
+import { loadOf, longTransactionNotes, readMetrics } from "../../operations/status/node-metrics.ts";
 import { brokerRows, CanaryStrip, controllerNow, newProblems, RecentEvents, slotMs } from "./observations.ts";
 
 it("a transaction that is open for longer than usual is a note", () => {

@@ -1,9 +1,9 @@
 // core: derives what `ottla watch` shows from its sources: rows of brokers from metrics and metadata, the
 // controller, a list of events, and the waits of the canary.
 
-import type { NodeLoad } from "../../client/operations/status/node-metrics.ts";
-import type { ProbedBroker } from "../../client/operations/status/probed-cluster.ts";
-import { eventText, type NodeEvent } from "../../client/operations/timeline/events.ts";
+import type { NodeLoad } from "../../operations/status/node-metrics.ts";
+import type { ProbedBroker } from "../../operations/status/probed-cluster.ts";
+import { eventText, type NodeEvent } from "../../operations/timeline/events.ts";
 import type { BrokerRow, CanarySlot, CanaryState, ShownEvent } from "./state.ts";
 
 export interface HttpReading {

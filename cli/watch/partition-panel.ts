@@ -3,7 +3,7 @@
 //   detailed   orders     0▸1,2,3   1▸2,3 ✗1      leader, in-sync followers, replicas that are not in sync
 //   compact    orders     123123!23123            one leader per partition; ! no leader, red: not all in sync
 //   summary    the counts, then the topics with problems first, compact
-import { conditionOf, type PartitionCondition } from "../../client/operations/status/partition-health.ts";
+import { conditionOf, type PartitionCondition } from "../../operations/status/partition-health.ts";
 import { brokerStyle, columns, cut, type Span, type StyledLine, span } from "./spans.ts";
 import type { PartitionRow, WatchState } from "./state.ts";
 

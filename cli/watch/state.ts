@@ -1,5 +1,5 @@
 // port: what `ottla watch` shows at one moment. This is also the JSON of --json.
-import type { NodeLoad } from "../../client/operations/status/node-metrics.ts";
+import type { NodeLoad } from "../../operations/status/node-metrics.ts";
 
 export interface BrokerRow extends NodeLoad {
   readonly id: number;

@@ -1,6 +1,6 @@
 // test: explicit commits of a consumer that also commits automatically.
 import { expect, it } from "vitest";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ConsumerClient } from "../consumer/consumer.ts";
 
 const partition = { topic: "in", partition: 0 };

@@ -6,7 +6,7 @@ import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { Offsets } from "../../cluster/coordinator/state/group-image.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { FakeRequest, Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-stage.ts";
+import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
 import type { AssignorName } from "./assignors/known-assignors.ts";
 
 const partitions = 4;

@@ -2,7 +2,7 @@
 // leaving, rebalances, commits, coordinators that move or refuse, slow programs, and closing.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-stage.ts";
+import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
 
 const share = (reading: Reading): number => reading.consumer.assignment().length;
 const protocols: Protocol[] = ["classic", "consumer"];

@@ -3,7 +3,7 @@
 // fallback to the classic one. Also a run of handlers during a rebalance.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { GroupStage, type Reading } from "../../test/support/fakes/group-stage.ts";
+import { GroupStage, type Reading } from "../../test/support/fakes/group-fixture.ts";
 import type { Assignor } from "./assignors/assignor.ts";
 
 const share = (reading: Reading): number => reading.consumer.assignment().length;

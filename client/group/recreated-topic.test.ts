@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import { zeroUuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
-import { GroupStage } from "../../test/support/fakes/group-stage.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { GroupStage } from "../../test/support/fakes/group-fixture.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ConsumerClient } from "../consumer/consumer.ts";
 import type { ClientEvent } from "../events.ts";
 

@@ -1,6 +1,6 @@
 // test: commits for a topic that was created again, on brokers that ignore the topic id of a commit.
 import { expect, it } from "vitest";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 
 const partition = { topic: "in", partition: 0 };
 

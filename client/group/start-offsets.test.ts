@@ -1,7 +1,7 @@
 // test: where a group with offsetReset "latest" begins: at the log end of partitions that existed when it
 // started, and at the first record of partitions that were added later.
 import { describe, expect, it } from "vitest";
-import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-stage.ts";
+import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
 import type { BrokerPattern } from "./group-options.ts";
 
 const minuteMs = 60_000;

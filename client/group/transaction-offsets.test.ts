@@ -2,7 +2,7 @@
 // partitions away, or a transaction is aborted.
 import { describe, expect, it } from "vitest";
 import type { ApiName } from "../../proto/kafka/apis.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ConsumerClient } from "../consumer/consumer.ts";
 import type { ClientError } from "../errors.ts";
 

@@ -6,7 +6,7 @@ import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import { ClientError } from "../errors.ts";
 
 const partitions = 3;

@@ -2,7 +2,7 @@
 // Ottla and as Apache Kafka do, and the renewal that keeps an idle producer's id.
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ProducerClient } from "./producer.ts";
 
 const write = (producer: ProducerClient, value: string): Promise<void> =>

@@ -1,6 +1,6 @@
 // test: a record has the bytes that its buffers held during the call, however long it waits afterwards.
 import { expect, it } from "vitest";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import { runPipeline } from "../run/pipeline.ts";
 import { ProducerClient } from "./producer.ts";
 import type { ProducerRecord } from "./record.ts";

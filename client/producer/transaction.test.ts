@@ -5,7 +5,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ApiName } from "../../proto/kafka/apis.ts";
 import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import { type ClientError, hasBrokerCode } from "../errors.ts";
 import type { Transaction } from "./transaction.ts";
 

@@ -1,7 +1,7 @@
 // test: the instance id that a pipeline generates costs it nothing that a dynamic member has.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import { runPipeline } from "./pipeline.ts";
 import type { PipelineOptions } from "./pipeline-options.ts";
 

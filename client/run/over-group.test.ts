@@ -1,7 +1,7 @@
 // test: runs of two members of a group, from the first record to the dead-letter topic: the second one joins,
 // the first one leaves, and every record is processed or moved, and committed.
 import { describe, expect, it } from "vitest";
-import { GroupStage, type Protocol } from "../../test/support/fakes/group-stage.ts";
+import { GroupStage, type Protocol } from "../../test/support/fakes/group-fixture.ts";
 import { deadLetter, retry, retryTopics } from "./failure-policy.ts";
 
 const partitions = [0, 1, 2, 3];

@@ -7,7 +7,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
 import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-stage.ts";
+import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
 import { HandlerError } from "../errors.ts";
 import type { ClientEvent } from "../events.ts";
 import { json, string } from "../topics/codecs.ts";

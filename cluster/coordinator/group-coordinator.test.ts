@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import { joinOf } from "../../test/support/coordinator/consumer-group.ts";
-import { GroupStage, settle } from "../../test/support/coordinator/group-stage.ts";
+import { GroupStage, settle } from "../../test/support/coordinator/group-fixture.ts";
 import { heartbeatIntervalFor } from "./coordinator-settings.ts";
 
 const settings = { consumerHeartbeatIntervalMs: 500, consumerSessionTimeoutMs: 45_000 };

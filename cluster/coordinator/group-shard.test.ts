@@ -10,7 +10,7 @@ import {
   settle,
   subscription,
   textOf,
-} from "../../test/support/coordinator/group-stage.ts";
+} from "../../test/support/coordinator/group-fixture.ts";
 import { unpackRecord } from "./shard/coordinator-topic.ts";
 import { encodeGroupRecord } from "./state/record-codec.ts";
 

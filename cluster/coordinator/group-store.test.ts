@@ -1,6 +1,6 @@
 // test: the offset commits of one turn are written together, before later changes.
 import { afterEach, describe, expect, it } from "vitest";
-import { GroupStage, outcome, settle } from "../../test/support/coordinator/group-stage.ts";
+import { GroupStage, outcome, settle } from "../../test/support/coordinator/group-fixture.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

@@ -4,8 +4,8 @@ import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { walkBatches } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
+import type { LogDirectory } from "./directories/log-directory.ts";
 import { paddedOffset } from "./file-names.ts";
-import type { LogDirectory } from "./log-directory.ts";
 import type { PartitionLog } from "./partition-log.ts";
 
 const stepBytes = 1024 * 1024;

@@ -4,9 +4,9 @@
 // Invariants: epochs and their start offsets grow; an epoch without an entry has no records in this log.
 // Source: KIP-101, KIP-279.
 import type { Env } from "../../base/ports/env.ts";
-import { readWholeFile, replaceFile } from "./atomic-file.ts";
+import { verifiedText, withChecksum } from "./directories/offset-checkpoints.ts";
+import { readWholeFile, replaceFile } from "./durability/atomic-file.ts";
 import { baseOffsetsOf } from "./file-names.ts";
-import { verifiedText, withChecksum } from "./offset-checkpoints.ts";
 import type { EpochEnd } from "./replica-log.ts";
 
 interface EpochStart {

@@ -7,7 +7,7 @@ import { buildBatch } from "../../proto/batch/build.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { caseBlind } from "../../test/support/log/disks.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
-import { LogNotReadyError } from "./directory-health.ts";
+import { LogNotReadyError } from "./directories/directory-health.ts";
 
 const config = { ...logConfig, isCreatedLazily: true };
 const folder = "/data/flights-0";

@@ -8,11 +8,11 @@ import { readBatches } from "../../proto/batch/read.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { watchDisk } from "../../test/support/log/disks.ts";
 import { key, logConfig, openDirectory, runLogModel, topicId } from "../../test/support/log/log-model.ts";
-import { stampBatches } from "./batch-check.ts";
-import { DiskFullError } from "./directory-health.ts";
-import { LogDirectory } from "./log-directory.ts";
+import { DiskFullError } from "./directories/directory-health.ts";
+import { LogDirectory } from "./directories/log-directory.ts";
 import type { PartitionLog } from "./partition-log.ts";
 import { LogDamagedError } from "./recovery.ts";
+import { stampBatches } from "./segments/batch-check.ts";
 
 const file = "/data/flights-0/00000000000000000000.log";
 

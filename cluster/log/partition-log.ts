@@ -11,11 +11,11 @@ import { batch } from "../../proto/batch/header.ts";
 import { wholeBatchesEnd } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
-import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./batch-check.ts";
-import { DiskFullError } from "./directory-health.ts";
-import { type ReserveUser, reserveUserOf } from "./disk-reserve.ts";
+import { DiskFullError } from "./directories/directory-health.ts";
+import { type ReserveUser, reserveUserOf } from "./directories/disk-reserve.ts";
+import { LogTail, type TailPoint } from "./durability/log-tail.ts";
+import { Unsynced } from "./durability/unsynced.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
-import { LogTail, type TailPoint } from "./log-tail.ts";
 import type { Purges } from "./purges.ts";
 import type {
   AppendedRange,
@@ -30,7 +30,8 @@ import type {
   TimestampHit,
 } from "./replica-log.ts";
 import { expiredSegments, isTooOld, mustRoll } from "./retention.ts";
-import type { Segment } from "./segment.ts";
+import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./segments/batch-check.ts";
+import type { Segment } from "./segments/segment.ts";
 import {
   findAborted,
   findFirstSince,
@@ -39,9 +40,8 @@ import {
   segmentHolding,
   type TimeRange,
   truncateSegments,
-} from "./segment-list.ts";
-import type { AbortedRange } from "./transaction-index.ts";
-import { Unsynced } from "./unsynced.ts";
+} from "./segments/segment-list.ts";
+import type { AbortedRange } from "./segments/transaction-index.ts";
 
 /**
  * A truncation rereads all batches since the last producer snapshot in a single turn, so snapshots are also

@@ -22,8 +22,8 @@ import {
   writeInt32,
   writeInt64,
 } from "../../proto/batch/header.ts";
-import { readWholeFile, writeNewFile } from "./atomic-file.ts";
-import type { FileDeletion } from "./file-deletion.ts";
+import type { FileDeletion } from "./directories/file-deletion.ts";
+import { readWholeFile, writeNewFile } from "./durability/atomic-file.ts";
 import { paddedOffset } from "./file-names.ts";
 import { type EndedRange, OpenTransactions, UnstableTransactions } from "./open-transactions.ts";
 import {
@@ -34,7 +34,7 @@ import {
   type WrittenBatch,
 } from "./producer-state.ts";
 import { type Steps, stepBytes } from "./recovery.ts";
-import type { Segment } from "./segment.ts";
+import type { Segment } from "./segments/segment.ts";
 
 const version = 2;
 const versionWithTransactions = 3;

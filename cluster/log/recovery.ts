@@ -23,11 +23,11 @@
 import { isDiskFull } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../proto/batch/header.ts";
-import { BrokenBatchError, baseOffsetProblem, findHeaderProblem } from "./batch-check.ts";
 import { baseOffsetsOf } from "./file-names.ts";
 import { OpenTransactions } from "./open-transactions.ts";
-import { Segment, type SegmentOptions } from "./segment.ts";
-import { transactionsOf } from "./segment-list.ts";
+import { BrokenBatchError, baseOffsetProblem, findHeaderProblem } from "./segments/batch-check.ts";
+import { Segment, type SegmentOptions } from "./segments/segment.ts";
+import { transactionsOf } from "./segments/segment-list.ts";
 
 /**
  * A long job, split into steps of a few milliseconds with an event loop turn after each. A step that yields a

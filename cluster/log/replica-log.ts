@@ -6,7 +6,7 @@
 // DiskFullError, has written nothing, and can be retried.
 
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
-import type { ReserveUser } from "./disk-reserve.ts";
+import type { ReserveUser } from "./directories/disk-reserve.ts";
 import type { Purges } from "./purges.ts";
 
 export interface LogConfig {

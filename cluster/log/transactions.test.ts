@@ -10,7 +10,7 @@ import { ErrorCode } from "../../proto/errors.ts";
 import { watchDisk } from "../../test/support/log/disks.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { paddedOffset } from "./file-names.ts";
-import { footerBytes } from "./index-files.ts";
+import { footerBytes } from "./segments/index-files.ts";
 
 const folder = "/data/flights-0";
 const path = (base: number, ending: string) => `${folder}/${paddedOffset(base)}.${ending}`;

@@ -8,7 +8,7 @@
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
 import type { PullPart, PullPosition } from "../../proto/peer/peer-api.ts";
-import { DiskFullError } from "../log/directory-health.ts";
+import { DiskFullError } from "../log/directories/directory-health.ts";
 import type { ReplicaLog } from "../log/replica-log.ts";
 import { epochOfLastRecord, repairOutOfRange, truncationOffset } from "./epoch-divergence.ts";
 import type { RoleHost } from "./replica-context.ts";

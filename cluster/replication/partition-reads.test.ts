@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
-import { stampBatches } from "../log/batch-check.ts";
+import { stampBatches } from "../log/segments/batch-check.ts";
 import {
   endOfEpochForReader,
   type ReadCandidate,

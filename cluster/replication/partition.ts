@@ -8,7 +8,7 @@ import { assert } from "../../base/assert.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
-import { DiskFullError } from "../log/directory-health.ts";
+import { DiskFullError } from "../log/directories/directory-health.ts";
 import type { EpochEnd, ProducerStatus, ReplicaLog } from "../log/replica-log.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { FollowerRole } from "./follower-role.ts";

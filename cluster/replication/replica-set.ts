@@ -12,7 +12,7 @@ import type { Env } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { LogEnd, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
-import { DiskFullError, LogNotReadyError } from "../log/directory-health.ts";
+import { DiskFullError, LogNotReadyError } from "../log/directories/directory-health.ts";
 import {
   canRecreateReplica,
   directoryOf,

@@ -1,7 +1,7 @@
 // test: the commands that the Access page shows are accepted, and mean the same users, ACLs and quotas.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { takeEntity } from "../../client/operations/access/quota-text.ts";
+import { takeEntity } from "../../operations/access/quota-text.ts";
 import { parseCommand } from "../../test/console/parse-command.ts";
 import { changeAcl, changeQuotas, deleteUser, entityWords, explainAccess, setPassword } from "./access.ts";
 

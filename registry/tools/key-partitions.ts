@@ -1,7 +1,7 @@
 // shell: the partitions in which the default partitioner puts the keys that a search names.
 import { alternativesOf, type Condition, isExactKey } from "../../base/formats/conditions.ts";
 import { type DecoderName, storedForms } from "../../base/formats/decoders.ts";
-import type { TopicLog } from "../../client/operations/records/topic-log.ts";
+import type { TopicLog } from "../../operations/records/topic-log.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import { meansBytes } from "./filter.ts";
 import { operandOf, shownBytesOf, spellingsOf } from "./text-tests.ts";

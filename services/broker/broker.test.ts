@@ -11,8 +11,8 @@ import {
   produceRequest,
   type Stage,
   stage,
-} from "../../test/broker/broker-stage.ts";
-import { MetadataHolder } from "../cluster-metadata.ts";
+} from "../../test/broker/broker-fixture.ts";
+import { MetadataHolder } from "../membership/cluster-metadata.ts";
 
 /** As after a restart: the metadata read so far ends before the topics. */
 async function starting(changes: Partial<MetadataImage> = {}): Promise<Stage> {

@@ -4,7 +4,7 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
-import { ask, stage, zero } from "../../test/broker/broker-stage.ts";
+import { ask, stage, zero } from "../../test/broker/broker-fixture.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 
 describe("metadata", () => {

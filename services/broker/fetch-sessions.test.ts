@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
-import { ask, fetchRequest, produceRequest, stage, values, zero } from "../../test/broker/broker-stage.ts";
+import { ask, fetchRequest, produceRequest, stage, values, zero } from "../../test/broker/broker-fixture.ts";
 import { type FetchScope, FetchSessions, type TopicResults } from "./fetch-sessions.ts";
 
 type Request = RequestOf<"Fetch">;

@@ -2,7 +2,7 @@
 // waits.
 import { expect, it } from "vitest";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
-import { fetchRequest, produceRequest, stage, values } from "../../test/broker/broker-stage.ts";
+import { fetchRequest, produceRequest, stage, values } from "../../test/broker/broker-fixture.ts";
 import { LentBuffers } from "../kafka/lent-buffers.ts";
 import { ResponseSpace } from "./fetch.ts";
 

@@ -16,9 +16,9 @@ import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
 import type { TlsStatus } from "../../proto/security/tls-status.ts";
 import type { TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import type { MarkerWriter } from "../marker-writer.ts";
+import type { MarkerWriter } from "../coordination/marker-writer.ts";
+import type { TransactionPartitions } from "../coordination/transaction-partitions.ts";
 import type { ProblemSource } from "../problems/node-problem.ts";
-import type { TransactionPartitions } from "../transaction-partitions.ts";
 import type { ProducerIds } from "./producer-ids.ts";
 
 /** The committed metadata as this broker has applied it. */

@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { type ErrorName, errorName } from "../../proto/errors.ts";
 import type { ResponseOf } from "../../proto/kafka/apis.ts";
-import { fetchRequest, produceRequest, type Stage, stage, values } from "../../test/broker/broker-stage.ts";
+import { fetchRequest, produceRequest, type Stage, stage, values } from "../../test/broker/broker-fixture.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 import { rackAwareSelector } from "../config/broker-settings.ts";
 

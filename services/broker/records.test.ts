@@ -15,7 +15,7 @@ import {
   type Stage,
   stage,
   values,
-} from "../../test/broker/broker-stage.ts";
+} from "../../test/broker/broker-fixture.ts";
 import { namedBatch } from "../../test/support/replication/named-batch.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 

@@ -7,7 +7,7 @@ import { MemoryMetrics } from "../../base/memory/metrics.ts";
 import type { Log } from "../../base/ports/log.ts";
 import { realEnv } from "../../base/real/env.ts";
 import { cleanLog } from "../../cluster/log/cleaning/clean-log.ts";
-import { LogDirectory } from "../../cluster/log/log-directory.ts";
+import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { readBatches } from "../../proto/batch/read.ts";
 import { compression } from "../../test/support/log/compaction-model.ts";

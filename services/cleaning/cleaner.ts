@@ -17,7 +17,7 @@ import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { dynamicText, type TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import type { BrokerLogs } from "../replica-logs.ts";
+import type { BrokerLogs } from "../storage/replica-logs.ts";
 
 /** After checking this many logs, the cleaner pauses, so that other work gets a turn. */
 const logsPerTurn = 20;

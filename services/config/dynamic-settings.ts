@@ -12,7 +12,7 @@ import type {
   LeaderRebalance,
 } from "../../cluster/controller/settings.ts";
 import type { CompactionPolicy } from "../../cluster/log/cleaning/cleanable.ts";
-import type { ReserveUser } from "../../cluster/log/disk-reserve.ts";
+import type { ReserveUser } from "../../cluster/log/directories/disk-reserve.ts";
 import type { LogConfig } from "../../cluster/log/replica-log.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";

@@ -14,7 +14,7 @@ import type { Network } from "../../base/ports/network.ts";
 import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { readIdentity, writeIdentity } from "../../cluster/log/directory-identity.ts";
+import { readIdentity, writeIdentity } from "../../cluster/log/directories/directory-identity.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { KafkaListeners } from "../kafka/listeners.ts";
 import { type RunningNode, startNode } from "../node.ts";

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { resolveConfig } from "../config/node-config.ts";
 import { NodeTls } from "../security/node-tls.ts";
-import { NodeTimeline } from "../timeline.ts";
+import { NodeTimeline } from "../timeline/timeline.ts";
 import { monitoringSecurity } from "./http-security.ts";
 import { startHttpServer } from "./server.ts";
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
-import { NodeTimeline } from "../timeline.ts";
+import { NodeTimeline } from "../timeline/timeline.ts";
 import { type HttpServer, type HttpServerOptions, startHttpServer } from "./server.ts";
 
 const silent = {

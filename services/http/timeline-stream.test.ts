@@ -7,7 +7,7 @@ import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import { until } from "../../test/support/until.ts";
-import { NodeTimeline } from "../timeline.ts";
+import { NodeTimeline } from "../timeline/timeline.ts";
 import { type HttpServer, startHttpServer } from "./server.ts";
 import type { StreamTiming } from "./timeline-stream.ts";
 

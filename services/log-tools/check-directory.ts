@@ -1,16 +1,16 @@
 // shell: `ottla log check`: reads all logs of a stopped node's directory, and changes nothing in it.
 import type { Env } from "../../base/ports/env.ts";
-import { isSalvaged, readDamageMark } from "../../cluster/log/damaged-logs.ts";
-import { readShutdownMark } from "../../cluster/log/directory-integrity.ts";
-import { movedStartOffset } from "../../cluster/log/file-deletion.ts";
+import { isSalvaged, readDamageMark } from "../../cluster/log/directories/damaged-logs.ts";
+import { readShutdownMark } from "../../cluster/log/directories/directory-integrity.ts";
+import { movedStartOffset } from "../../cluster/log/directories/file-deletion.ts";
+import { OffsetCheckpoints } from "../../cluster/log/directories/offset-checkpoints.ts";
+import { findFolders } from "../../cluster/log/directories/partition-folders.ts";
+import { type AsideFolder, reasonOf } from "../../cluster/log/directories/set-aside.ts";
+import { journaledFrom } from "../../cluster/log/durability/journal-replay.ts";
 import { folderName } from "../../cluster/log/file-names.ts";
-import { journaledFrom } from "../../cluster/log/journal-replay.ts";
-import { OffsetCheckpoints } from "../../cluster/log/offset-checkpoints.ts";
-import { findFolders } from "../../cluster/log/partition-folders.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
 import { losesRecords, lossLines } from "../../cluster/log/salvage/loss-report.ts";
 import type { LostRange } from "../../cluster/log/salvage/repair-plan.ts";
-import { type AsideFolder, reasonOf } from "../../cluster/log/set-aside.ts";
 
 export interface LogFinding {
   /** As topic-partition. */

@@ -2,13 +2,13 @@
 // as accepted. It also puts logs that were set aside back in their place.
 import type { Env } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
-import { ForeignDirectoryError, readIdentity } from "../../cluster/log/directory-identity.ts";
+import { ForeignDirectoryError, readIdentity } from "../../cluster/log/directories/directory-identity.ts";
+import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
+import { type FoundLog, readTopicId } from "../../cluster/log/directories/partition-folders.ts";
 import { baseOffsetsOf, folderName, reasonFile } from "../../cluster/log/file-names.ts";
-import { LogDirectory } from "../../cluster/log/log-directory.ts";
-import { type FoundLog, readTopicId } from "../../cluster/log/partition-folders.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
 import { lossLines } from "../../cluster/log/salvage/loss-report.ts";
-import { metadataLogConfig, metadataTopic } from "../replica-logs.ts";
+import { metadataLogConfig, metadataTopic } from "../storage/replica-logs.ts";
 import type { DirectoryReport, LogFinding, LogSelection } from "./check-directory.ts";
 
 /** Only the index interval matters for a log that gets no appends. */

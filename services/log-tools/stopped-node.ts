@@ -11,7 +11,7 @@ import {
   DirectoryInUseError,
   ForeignDirectoryError,
   readIdentity,
-} from "../../cluster/log/directory-identity.ts";
+} from "../../cluster/log/directories/directory-identity.ts";
 import { extraBrokersFolder } from "../config/node-config.ts";
 import { checkDirectory, type DirectoryReport, type LogSelection } from "./check-directory.ts";
 import { salvageDirectory } from "./salvage-directory.ts";

@@ -1,6 +1,6 @@
 // shell: the damaged logs of a directory, and the folders that were set aside in it.
-import { isSalvaged } from "../../cluster/log/damaged-logs.ts";
-import type { LogDirectory } from "../../cluster/log/log-directory.ts";
+import { isSalvaged } from "../../cluster/log/directories/damaged-logs.ts";
+import type { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import type { NodeProblem } from "./node-problem.ts";
 
 const itemsMax = 5;

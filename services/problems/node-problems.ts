@@ -1,7 +1,7 @@
 // shell: collects the problems of one node from their sources.
 import type { Env } from "../../base/ports/env.ts";
 import type { Observation } from "../../base/ports/metrics.ts";
-import type { LogDirectory } from "../../cluster/log/log-directory.ts";
+import type { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import { keptLogProblems } from "./kept-logs.ts";
 import type { NodeProblem, ProblemSource } from "./node-problem.ts";

@@ -3,7 +3,7 @@
 // node that nobody writes to. It only reports; a directory goes offline when a write of its own fails.
 import { DiskError } from "../../base/disk-error.ts";
 import type { Env } from "../../base/ports/env.ts";
-import { writeSyncedFile } from "../../cluster/log/atomic-file.ts";
+import { writeSyncedFile } from "../../cluster/log/durability/atomic-file.ts";
 import type { NodeProblem } from "./node-problem.ts";
 
 const probeEveryMs = 5_000;

@@ -4,7 +4,7 @@ import type { ReplicaSet } from "../../cluster/replication/replica-set.ts";
 import type { PeerCaller } from "../../proto/peer/peer-api.ts";
 import type { ControllerPort, MetadataPort } from "../broker/ports.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import type { LeadershipCheck } from "../leadership-check.ts";
+import type { LeadershipCheck } from "../membership/leadership-check.ts";
 import type { Audit } from "../security/audit-event.ts";
 
 export interface SchemaDeps {

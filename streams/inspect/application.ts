@@ -2,9 +2,9 @@
 import { lagOf } from "../../base/lag.ts";
 import type { AdminClient, GroupDescription, PartitionLag } from "../../client/shells.ts";
 import { StreamsError } from "../errors.ts";
-import { isOwnOffset } from "../runtime/commit-metadata.ts";
-import { decodeInfo, type MemberInfo } from "../runtime/member-data.ts";
-import { assignorName } from "../runtime/tasks-assignor.ts";
+import { isOwnOffset } from "../runtime/commit/commit-metadata.ts";
+import { decodeInfo, type MemberInfo } from "../runtime/group/member-data.ts";
+import { assignorName } from "../runtime/group/tasks-assignor.ts";
 
 export interface InstanceSummary {
   readonly instance: string;

@@ -7,7 +7,7 @@ import { manifestName } from "../plan/manifest.ts";
 import { draw } from "../plan/picture.ts";
 import { outsideTopics, type Plan } from "../plan/plan.ts";
 import { positionsName } from "../plan/positions.ts";
-import { checkPositions } from "../runtime/position-checks.ts";
+import { checkPositions } from "../runtime/commit/position-checks.ts";
 import {
   checkTopics,
   hasRun,
@@ -16,8 +16,8 @@ import {
   storeLosses,
   type TopicCheck,
   warningsFor,
-} from "../runtime/topic-checks.ts";
-import { type ClusterAccess, findOwnership, isUnrecorded } from "../runtime/topic-owners.ts";
+} from "../runtime/topics/topic-checks.ts";
+import { type ClusterAccess, findOwnership, isUnrecorded } from "../runtime/topics/topic-owners.ts";
 import { AppSchemas } from "../schemas/app-schemas.ts";
 
 export interface PlannedTopic {

@@ -7,7 +7,7 @@ import { isApplicationId } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { type ManifestEntry, manifestName, resetKey, startKey, type TopicEnd } from "../plan/manifest.ts";
 import { internalName } from "../plan/plan.ts";
-import { readPositions } from "../runtime/position-log.ts";
+import { readPositions } from "../runtime/commit/position-log.ts";
 import {
   type ClusterAccess,
   checkVisible,
@@ -17,7 +17,7 @@ import {
   listTopics,
   readTraces,
   writeManifest,
-} from "../runtime/topic-owners.ts";
+} from "../runtime/topics/topic-owners.ts";
 import type { StateDisks } from "../state/state-disk.ts";
 import { progressRange, readProgressKey } from "../state/state-keys.ts";
 

@@ -9,9 +9,9 @@ import {
   isOwnOffset,
   type OffsetWithMetadata,
   withOffset,
-} from "../runtime/commit-metadata.ts";
-import { readPositions } from "../runtime/position-log.ts";
-import { type ClusterAccess, listTopics } from "../runtime/topic-owners.ts";
+} from "../runtime/commit/commit-metadata.ts";
+import { readPositions } from "../runtime/commit/position-log.ts";
+import { type ClusterAccess, listTopics } from "../runtime/topics/topic-owners.ts";
 import { checkStopped } from "./reset.ts";
 
 export interface SkipRequest extends TopicPartition {

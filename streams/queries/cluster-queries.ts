@@ -5,7 +5,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import { hasClientCode } from "../../client/core.ts";
 import { codecFor } from "../dsl/codec-types.ts";
 import { StreamsError } from "../errors.ts";
-import { otherVersionText } from "../runtime/member-data.ts";
+import { otherVersionText } from "../runtime/group/member-data.ts";
 import { Position } from "./key-order.ts";
 import { type LocalQueries, type Lookup, type QueriedInstance, unavailable } from "./local-queries.ts";
 import {

@@ -5,7 +5,7 @@ import { type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import type { AdminClient, ConsumerClient } from "../../client/shells.ts";
 import type { UnstableRange } from "../task/input-choice.ts";
 import type { InputQueue } from "../task/input-queue.ts";
-import { unlessDeleted } from "./topic-owners.ts";
+import { unlessDeleted } from "./topics/topic-owners.ts";
 
 const never = Number.NEGATIVE_INFINITY;
 

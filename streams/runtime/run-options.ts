@@ -19,7 +19,7 @@ import {
   whole,
 } from "../../client/core.ts";
 import type { StreamsEvent } from "./events.ts";
-import { producerRecordBytesMax } from "./record-limits.ts";
+import { producerRecordBytesMax } from "./topics/record-limits.ts";
 
 type Isolation = "readCommitted" | "readUncommitted";
 type TopicConfigs = Readonly<Record<string, string>>;

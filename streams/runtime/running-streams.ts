@@ -28,7 +28,7 @@ import type { StateDisks } from "../state/state-disk.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import { StreamsInstance } from "./instance.ts";
 import type { StreamsSettings } from "./run-options.ts";
-import { TopicRates } from "./topic-rates.ts";
+import { TopicRates } from "./topics/topic-rates.ts";
 
 /** A task of this instance. */
 export interface TaskDescription {

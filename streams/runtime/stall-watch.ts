@@ -3,11 +3,11 @@
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import { type OffsetCommit, topicPartitionKey } from "../../client/core.ts";
 import type { Task } from "../task/task.ts";
-import { otherVersionText } from "./member-data.ts";
-import type { Membership } from "./membership.ts";
+import { otherVersionText } from "./group/member-data.ts";
+import type { Membership } from "./group/membership.ts";
+import type { TaskSlot } from "./group/task-slot.ts";
 import type { Reporter } from "./reporter.ts";
 import { commitIntervalOf, type StreamsSettings } from "./run-options.ts";
-import type { TaskSlot } from "./task-slot.ts";
 
 const checkMs = 5_000;
 const stallMinMs = 60_000;

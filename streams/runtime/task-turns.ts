@@ -4,9 +4,9 @@ import type { Clock } from "../../base/ports/clock.ts";
 import { ClientError } from "../../client/core.ts";
 import { FlushCost, Pace } from "../task/pace.ts";
 import type { Task } from "../task/task.ts";
+import type { TaskSlot } from "./group/task-slot.ts";
 import type { Reporter } from "./reporter.ts";
 import type { StreamsSettings } from "./run-options.ts";
-import type { TaskSlot } from "./task-slot.ts";
 
 type RunningSlot = TaskSlot & { readonly task: Task };
 

@@ -8,7 +8,7 @@ import { type IdleSettings, type LinkProgress, silenceMsOf } from "../task/input
 import type { InputQueue } from "../task/input-queue.ts";
 import type { Task } from "../task/task.ts";
 import { Flow } from "../topology/flow.ts";
-import { unlessDeleted } from "./topic-owners.ts";
+import { unlessDeleted } from "./topics/topic-owners.ts";
 import { type PartitionEnd, Positions, Watermarks } from "./watermarks.ts";
 
 const pollIntervalMs = 250;

@@ -16,7 +16,7 @@ import { holdName, lagName, timelessName, versionName } from "../task/holds.ts";
 import { highestMark, taskTime } from "../task/stream-time.ts";
 import { allUpstream, type Flow, sourcesOf } from "../topology/flow.ts";
 import type { Operator, SourceSpec } from "../topology/operator.ts";
-import { type CommittedTimes, decodeTimes, mergeTimes } from "./commit-metadata.ts";
+import { type CommittedTimes, decodeTimes, mergeTimes } from "./commit/commit-metadata.ts";
 
 export interface PartitionEnd extends TopicPartition {
   readonly offset: number;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { StateFolder } from "../runtime/state-folder.ts";
+import { StateFolder } from "../runtime/restore/state-folder.ts";
 import { levelDisks } from "./level-disk.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);

@@ -16,7 +16,7 @@ import {
 } from "../queries/query-target.ts";
 import { type RangeOptions, RangeQuery, type WindowRangeOptions } from "../queries/range-query.ts";
 import { globalStores, TaskReader } from "../queries/task-reader.ts";
-import { payloadBytesMax, refusalOf } from "../runtime/record-limits.ts";
+import { payloadBytesMax, refusalOf } from "../runtime/topics/record-limits.ts";
 import { AppSchemas } from "../schemas/app-schemas.ts";
 import { type Part, registeredParts } from "../schemas/schema-codecs.ts";
 import { withIdsInPrefixes } from "../schemas/schema-input.ts";

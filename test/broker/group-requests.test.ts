@@ -7,7 +7,7 @@ import { ErrorCode } from "../../proto/errors.ts";
 import { type ApiName, apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import { Cluster } from "../../testing/index.ts";
-import { subscription } from "../support/coordinator/group-stage.ts";
+import { subscription } from "../support/coordinator/group-fixture.ts";
 
 let cluster: Cluster;
 let connections: Connection[] = [];

@@ -10,7 +10,7 @@ import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { turnMs } from "../../services/kafka/turns.ts";
 import { topicId } from "../support/replication/virtual-cluster.ts";
-import { ask, type BatchOptions, clientBatch, fetchRequest, stage, values } from "./broker-stage.ts";
+import { ask, type BatchOptions, clientBatch, fetchRequest, stage, values } from "./broker-fixture.ts";
 import { FrameClient } from "./fake-broker.ts";
 
 async function slowStage(change: (work: () => void, broker: BrokerApi) => Partial<BrokerApi> = () => ({})) {

@@ -7,7 +7,7 @@ import { ErrorCode, type ErrorName, errorName } from "../../proto/errors.ts";
 import { type ApiName, apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import type { Cluster } from "../../testing/index.ts";
-import { type BatchOptions, clientBatch } from "./broker-stage.ts";
+import { type BatchOptions, clientBatch } from "./broker-fixture.ts";
 
 const transactionKey = 1;
 

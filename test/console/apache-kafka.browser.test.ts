@@ -2,10 +2,10 @@
 // Chromium. The tests build on each other, so that the pages have something to show.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as client from "../../client/index.ts";
-import { throttle } from "../../client/operations/balance/reassignment.ts";
 import { builtPages } from "../../console/built-pages.ts";
 import type { FollowLine } from "../../console/server/records/follow.ts";
 import type { SearchQuery } from "../../console/server/records/routes.ts";
+import { throttle } from "../../operations/balance/reassignment.ts";
 import * as streams from "../../streams/index.ts";
 import { installed } from "../conformance/clients/installed.ts";
 import { skipWhen } from "../parts/missing.ts";
@@ -15,7 +15,7 @@ import { type SecuredKafka, startSecuredKafka } from "../security/secured-kafka.
 import { type TestConsole, testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";
 import { linesOf, searchPage, textOf } from "./records-fixture.ts";
-import { wordCount } from "./streams-stage.ts";
+import { wordCount } from "./streams-fixture.ts";
 
 const java = installed("java");
 const owned = new AsyncDisposableStack();

@@ -38,7 +38,7 @@ it("gives the browser only types from the server", () => {
   expect(loaded.filter((path) => !watched.test(path))).toEqual([]);
 });
 
-it.each(["cli/main.ts", "cli/commands/start.ts", "cli/commands/dev.ts", "services/start.ts"])(
+it.each(["cli/main.ts", "cli/node/start.ts", "cli/launch/dev.ts", "services/start.ts"])(
   "loads nothing of the console with %s",
   (entry) => {
     expect(loadedWith(entry).filter((path) => path.startsWith("console/"))).toEqual([]);

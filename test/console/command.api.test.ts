@@ -3,13 +3,13 @@ import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { fetchWith } from "../../base/real/http-client.ts";
 import { basicAuthorization } from "../../base/real/http-logins.ts";
-import { httpAccessOf } from "../../cli/commands/http-access.ts";
-import { readCommandConfig } from "../../cli/commands/security-flags.ts";
 import { readCluster } from "../../cli/launch/cluster-folder.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
+import { httpAccessOf } from "../../cli/options/http-access.ts";
+import { readCommandConfig } from "../../cli/options/security-flags.ts";
 import { Admin } from "../../client/index.ts";
-import { roleAcls } from "../../client/operations/access/roles.ts";
 import { tokenHeader } from "../../console/server/guard.ts";
+import { roleAcls } from "../../operations/access/roles.ts";
 import { ottla, runCommand } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { PemFiles } from "../security/pem-files.ts";
@@ -17,7 +17,7 @@ import { runMain } from "../support/commands/run-main.ts";
 import { unusedServer } from "../support/commands/unused-server.ts";
 import { testConsole } from "./api-client.ts";
 import { patiently } from "./dev-console.ts";
-import { allRoutes, mentions, readEverything, recorder, send, shownAndHidden } from "./security-stage.ts";
+import { allRoutes, mentions, readEverything, recorder, send, shownAndHidden } from "./security-fixture.ts";
 
 let files: PemFiles;
 

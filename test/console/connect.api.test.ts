@@ -8,7 +8,7 @@ import type { Verdict } from "../../console/server/connect/connectors.ts";
 import { Cluster } from "../../testing/index.ts";
 import { TestWorker } from "../connect/test-worker.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
-import { vault } from "./connect-stage.ts";
+import { vault } from "./connect-fixture.ts";
 
 const password = "correct-horse-9";
 let cluster: Cluster;

@@ -7,7 +7,7 @@ import { TestWorker } from "../connect/test-worker.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";
-import { vault } from "./connect-stage.ts";
+import { vault } from "./connect-fixture.ts";
 
 const pin = "correct-horse-9";
 

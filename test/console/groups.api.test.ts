@@ -1,9 +1,9 @@
 // test: the groups routes on real clusters: lag, resets, brokers that are down, and the number of requests.
 import { expect, onTestFinished, test, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { Survey } from "../../client/operations/survey/survey.ts";
 import { Cluster as Connections } from "../../client/shells.ts";
 import type { ResetChoice } from "../../console/commands/groups.ts";
+import { Survey } from "../../operations/survey/survey.ts";
 import { Cluster } from "../../testing/index.ts";
 import { testConsole } from "./api-client.ts";
 

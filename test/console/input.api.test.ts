@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { Cluster } from "../../testing/index.ts";
 import { testConsole, testToken } from "./api-client.ts";
-import { send } from "./security-stage.ts";
+import { send } from "./security-fixture.ts";
 
 it("refuses JSON with very many values, but not text that looks like it", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { Admin } from "../../client/index.ts";
-import { pictureOf, throttleOf } from "../../client/operations/balance/reassignment.ts";
+import { pictureOf, throttleOf } from "../../operations/balance/reassignment.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 

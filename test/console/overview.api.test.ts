@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../testing/index.ts";
 import { testConsole } from "./api-client.ts";
-import { recorder } from "./security-stage.ts";
+import { recorder } from "./security-fixture.ts";
 
 test("records from its start, and reports a registry that is down or refuses", {
   timeout: 60_000,

@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openAccess } from "../../base/real/http-client.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import * as client from "../../client/index.ts";
-import { allow, parseResource } from "../../client/operations/access/acl-text.ts";
 import { securityHeaders, tokenHeader } from "../../console/server/guard.ts";
+import { allow, parseResource } from "../../operations/access/acl-text.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
@@ -22,8 +22,8 @@ import {
   recorder,
   send,
   shownAndHidden,
-} from "./security-stage.ts";
-import { wordCount } from "./streams-stage.ts";
+} from "./security-fixture.ts";
+import { wordCount } from "./streams-fixture.ts";
 import { smallInternalTopics } from "./transactions-setup.ts";
 
 let cluster: Cluster;

@@ -2,16 +2,16 @@
 import { expect, it } from "vitest";
 import { openAccess } from "../../base/real/http-client.ts";
 import * as client from "../../client/index.ts";
-import { allow, patternOf } from "../../client/operations/access/acl-text.ts";
 import { builtPages } from "../../console/built-pages.ts";
+import { allow, patternOf } from "../../operations/access/acl-text.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";
-import { recorder } from "./security-stage.ts";
-import { wordCount } from "./streams-stage.ts";
+import { recorder } from "./security-fixture.ts";
+import { wordCount } from "./streams-fixture.ts";
 import { smallInternalTopics } from "./transactions-setup.ts";
 
 const options = { ...skipWhen(missingChromium), timeout: 280_000 };

@@ -7,7 +7,7 @@ import { describeApplication } from "../../streams/inspect/application.ts";
 import { Cluster } from "../../testing/index.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole } from "./api-client.ts";
-import { wordCount } from "./streams-stage.ts";
+import { wordCount } from "./streams-fixture.ts";
 
 it("shows the graph, tasks, standbys and drops, and what remains after a stop", {
   timeout: 90_000,

@@ -8,7 +8,7 @@ import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";
-import { wordCount } from "./streams-stage.ts";
+import { wordCount } from "./streams-fixture.ts";
 
 it("draws an application, and says when it has stopped", {
   ...skipWhen(missingChromium),

@@ -8,7 +8,14 @@ import { renewCrc } from "../../proto/batch/walk.ts";
 import { type ApiName, apis } from "../../proto/kafka/apis.ts";
 import { encodeSubscription } from "../../proto/kafka/consumer-protocol.ts";
 import { decodeResponse } from "../../proto/kafka/frames.ts";
-import { frameOf, knownGroup, type RequestStage, smallBatch, type User, wideTopic } from "./request-stage.ts";
+import {
+  frameOf,
+  knownGroup,
+  type RequestStage,
+  smallBatch,
+  type User,
+  wideTopic,
+} from "./request-fixture.ts";
 
 export interface CraftedCase {
   readonly api: ApiName;

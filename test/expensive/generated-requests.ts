@@ -12,7 +12,7 @@ import {
   type Role,
   smallBatch,
   wideTopic,
-} from "./request-stage.ts";
+} from "./request-fixture.ts";
 
 type Values = Readonly<Record<string, unknown>>;
 

@@ -17,7 +17,7 @@ import {
   types,
   wide,
 } from "./expensive-schemas.ts";
-import type { Answer, HttpStage, Listener } from "./http-stage.ts";
+import type { Answer, HttpStage, Listener } from "./http-fixture.ts";
 
 export interface HttpCase {
   readonly name: string;

@@ -8,7 +8,7 @@ import { allRoutes } from "../../registry/core/routes.ts";
 import { until } from "../support/until.ts";
 import { sharedIds } from "./expensive-schemas.ts";
 import { type HttpCase, monitoringCases, registryCases, sendCase } from "./http-cases.ts";
-import { HttpStage, type Listener, validatedTopic } from "./http-stage.ts";
+import { HttpStage, type Listener, validatedTopic } from "./http-fixture.ts";
 import { holdMaxMs } from "./thread-hold.ts";
 
 const slow = { timeout: 900_000 };

@@ -7,7 +7,7 @@ import { type ApiDefinition, type ApiName, apis } from "../../proto/kafka/apis.t
 import { decodeResponse } from "../../proto/kafka/frames.ts";
 import { craftedCases } from "./crafted-requests.ts";
 import { apiCases, buildRequest, type GeneratedCase, generatedCases } from "./generated-requests.ts";
-import { RequestStage, type User } from "./request-stage.ts";
+import { RequestStage, type User } from "./request-fixture.ts";
 import { holdMaxMs } from "./thread-hold.ts";
 
 const served = (Object.keys(apis) as ApiName[]).filter((name) => apis[name].offered !== null);

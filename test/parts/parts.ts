@@ -222,8 +222,8 @@ export const parts: readonly Part[] = [
     files: ["test/security/**/*.process.test.ts", "test/security/client.test.ts"],
     needs: [],
     covers: [
-      "cli/access/",
-      "client/operations/access/",
+      "cli/security/",
+      "operations/access/",
       "services/security/",
       "proto/security/",
       "base/real/tls/",
@@ -252,7 +252,7 @@ export const parts: readonly Part[] = [
     about: "the console's API on real clusters: searches, changes, denied requests, brokers that are down",
     files: ["test/console/**/*.api.test.ts"],
     needs: [],
-    covers: ["console/server/", "cli/console/", "client/operations/", "test/console/"],
+    covers: ["console/server/", "cli/console/", "operations/", "test/console/"],
   },
   {
     name: "console-browser",

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { haltExitCode } from "../../base/real/host.ts";
 import { Consumer, Producer } from "../../client/index.ts";
-import { journalFileNames } from "../../cluster/log/journal-format.ts";
+import { journalFileNames } from "../../cluster/log/durability/journal-format.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { DiskFaultCluster } from "./disk-fault-cluster.ts";
 import { type DiskFault, Fiu, missingFiu } from "./fiu.ts";

@@ -12,7 +12,7 @@ import { describe, expect, it } from "vitest";
 import type { FailoverReport } from "../../cli/failover/report.ts";
 import { notReady } from "../../cli/launch/broker-process.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
-import { failoverPhases, type PhaseName } from "../../client/operations/timeline/phases.ts";
+import { failoverPhases, type PhaseName } from "../../operations/timeline/phases.ts";
 import { until } from "../support/until.ts";
 import { runCommand } from "./command.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";

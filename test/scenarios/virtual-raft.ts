@@ -6,7 +6,7 @@ import { zeroUuid } from "../../base/uuid.ts";
 import type { VirtualLinks } from "../../base/virtual/network.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../base/virtual/world.ts";
-import { LogDirectory } from "../../cluster/log/log-directory.ts";
+import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import type { PartitionLog } from "../../cluster/log/partition-log.ts";
 import type { JournalEntry, JournalEvents } from "../../cluster/machine/state-machine.ts";
 import { RaftNode } from "../../cluster/raft/driver/raft-node.ts";

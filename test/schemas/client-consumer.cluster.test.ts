@@ -12,7 +12,7 @@ import { runPipeline } from "../../client/run/pipeline.ts";
 import { nullable, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
-import { answer, framed, SchemaStage, textCodec } from "../support/fakes/schema-stage.ts";
+import { answer, framed, SchemaStage, textCodec } from "../support/fakes/schema-fixture.ts";
 
 const input = topic("in", { value: nullable(textCodec()) });
 const first = { topic: "in", partition: 0 };

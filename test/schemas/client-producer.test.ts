@@ -8,7 +8,7 @@ import { topic } from "../../client/topics/topic.ts";
 import { avro } from "../../registry/codecs/avro.ts";
 import { snapshotOf } from "../../registry/codecs/snapshot.ts";
 import { sessionWindowed } from "../../streams/dsl/windowed-codecs.ts";
-import { answer, framed, SchemaStage, textCodec } from "../support/fakes/schema-stage.ts";
+import { answer, framed, SchemaStage, textCodec } from "../support/fakes/schema-fixture.ts";
 
 const out = topic("out", { value: nullable(textCodec()) });
 

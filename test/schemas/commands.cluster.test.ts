@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { openInput } from "../../base/formats/read-input.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { writeAll } from "../../cli/input/write-records.ts";
+import { writeAll } from "../../cli/records/write-records.ts";
 import { jsonEncoder } from "../../cli/schemas/json-encoder.ts";
 import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts";
 import { SchemaCache } from "../../client/schemas/schema-cache.ts";

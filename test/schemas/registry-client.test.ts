@@ -11,7 +11,7 @@ import { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { mayShareLogin } from "../../client/schemas/registry-location.ts";
 import { openSchemaCache } from "../../client/schemas/schema-cache.ts";
 import * as framing from "../../proto/schemas/framing.ts";
-import { answer, SchemaStage } from "../support/fakes/schema-stage.ts";
+import { answer, SchemaStage } from "../support/fakes/schema-fixture.ts";
 
 it("writes and reads message indexes", () => {
   const hex = (indexes: number[]): string =>

@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { parseProperties } from "../../base/formats/properties.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { freePort } from "../../base/real/free-ports.ts";
-import { nodeSettings } from "../../cli/setup/file-texts.ts";
+import { nodeSettings } from "../../cli/security/init/file-texts.ts";
 import { connectionFromProperties } from "../../client/core.ts";
 import { Consumer, Producer, topic } from "../../client/index.ts";
 import { RegistryClient } from "../../client/shells.ts";

@@ -11,7 +11,7 @@ import { queryPorts } from "../../streams/runtime/query-ports.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { patience, Stage } from "../streams/cluster/runtime-stage.ts";
+import { patience, Stage } from "../streams/cluster/runtime-fixture.ts";
 import { protoText } from "./proto-files.ts";
 
 const text = { key: string(), value: string() };

@@ -4,8 +4,8 @@ import { expect, it, vi } from "vitest";
 import { deadLetter, retry, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
-import { patience } from "../streams/cluster/runtime-stage.ts";
-import { Scene } from "./streams-scene.ts";
+import { patience } from "../streams/cluster/runtime-fixture.ts";
+import { Scene } from "./streams-fixture.ts";
 
 const amount = { name: "amount", type: "int" } as const;
 const note = { name: "note", type: "string", default: "" } as const;

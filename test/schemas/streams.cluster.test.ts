@@ -6,8 +6,8 @@ import { type Codec, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { guarantees, patience } from "../streams/cluster/runtime-stage.ts";
-import { Scene } from "./streams-scene.ts";
+import { guarantees, patience } from "../streams/cluster/runtime-fixture.ts";
+import { Scene } from "./streams-fixture.ts";
 
 const name = { name: "name", type: "string" } as const;
 const team = { name: "team", type: "string" } as const;

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { pipeline, skip, string, topic } from "../../client/index.ts";
-import { allow, parseResource } from "../../client/operations/access/acl-text.ts";
+import { allow, parseResource } from "../../operations/access/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { untilEqual } from "../support/until.ts";

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest
 import { Admin } from "../../client/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { runMain } from "../support/commands/run-main.ts";
-import { CommandsStage } from "./commands-stage.ts";
+import { CommandsStage } from "./commands-fixture.ts";
 
 let stage: CommandsStage;
 

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { parseProperties } from "../../base/formats/properties.ts";
 import { freePort, isPortFree } from "../../base/real/free-ports.ts";
 import type { DevCluster } from "../../cli/launch/dev-cluster.ts";
-import { nodeSettings } from "../../cli/setup/file-texts.ts";
+import { nodeSettings } from "../../cli/security/init/file-texts.ts";
 import { connectionFromProperties } from "../../client/core.ts";
 import { Admin, Producer } from "../../client/index.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";

@@ -4,7 +4,7 @@ import { beforeAll, expect, test } from "vitest";
 import { apiByKey, apis, isLoginApi, type ServedApiName } from "../../proto/kafka/apis.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { type GateCase, gateCases } from "./gate-cases.ts";
-import { allow, deny, errorsIn, GateStage, type Need } from "./gate-stage.ts";
+import { allow, deny, errorsIn, GateStage, type Need } from "./gate-fixture.ts";
 
 let stage: GateStage;
 beforeAll(async () => {

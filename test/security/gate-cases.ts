@@ -3,7 +3,7 @@
 import type { ErrorName } from "../../proto/errors.ts";
 import type { ServedApiName } from "../../proto/kafka/apis.ts";
 import { aclToFields, filterToFields } from "../../proto/security/admin-codes.ts";
-import { clientBatch } from "../broker/broker-stage.ts";
+import { clientBatch } from "../broker/broker-fixture.ts";
 import {
   allow,
   type Body,
@@ -13,7 +13,7 @@ import {
   onGroup,
   onId,
   onTopic,
-} from "./gate-stage.ts";
+} from "./gate-fixture.ts";
 
 export interface GateCase<Name extends ServedApiName> {
   readonly needs: readonly Need[];

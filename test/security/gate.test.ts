@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { zeroUuid } from "../../base/uuid.ts";
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { filterToFields } from "../../proto/security/admin-codes.ts";
-import { clientBatch } from "../broker/broker-stage.ts";
+import { clientBatch } from "../broker/broker-fixture.ts";
 import {
   admin,
   allow,
@@ -16,7 +16,7 @@ import {
   onGroup,
   onId,
   onTopic,
-} from "./gate-stage.ts";
+} from "./gate-fixture.ts";
 
 const refused = "TOPIC_AUTHORIZATION_FAILED";
 const anonymous = { principal: anonymousPrincipal };

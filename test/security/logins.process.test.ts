@@ -8,7 +8,7 @@ import { createAuthority, issueCertificate } from "../../base/real/tls/authority
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
 import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
-import { plainModule } from "./login-stage.ts";
+import { plainModule } from "./login-fixture.ts";
 
 describe("a broker process with a SASL_SSL listener", () => {
   it("admits its users, refuses others at once, and shows no password", { timeout: 120_000 }, async () => {

@@ -9,7 +9,7 @@ import { expect, it } from "vitest";
 import { issueCertificate } from "../../base/real/tls/authority.ts";
 import { DevCluster } from "../../cli/launch/dev-cluster.ts";
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
-import { nodeSettings } from "../../cli/setup/file-texts.ts";
+import { nodeSettings } from "../../cli/security/init/file-texts.ts";
 import { Admin } from "../../client/index.ts";
 import { EverythingAtWork, fewPartitions, rolesOfWork } from "../operator/everything-at-work.ts";
 import { ottla, ottlaJson } from "../process/command.ts";

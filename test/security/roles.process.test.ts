@@ -16,7 +16,7 @@ import {
 import { sink, source } from "../../connect/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";
-import { CommandsStage, type Login } from "./commands-stage.ts";
+import { CommandsStage, type Login } from "./commands-fixture.ts";
 
 let stage: CommandsStage;
 

@@ -6,7 +6,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { watchRejections } from "../../base/virtual/ambient.ts";
 import type { VirtualScheduler } from "../../base/virtual/scheduler.ts";
 import type { TraceLine } from "../../base/virtual/trace.ts";
-import { ForeignDirectoryError } from "../../cluster/log/directory-identity.ts";
+import { ForeignDirectoryError } from "../../cluster/log/directories/directory-identity.ts";
 import { isReassigning, type MetadataImage, type PartitionImage } from "../../cluster/metadata/image.ts";
 import { ChangelogLoad } from "./changelog-load.ts";
 import { Checkers } from "./checkers.ts";

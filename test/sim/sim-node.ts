@@ -6,7 +6,7 @@ import type { CutMode } from "../../base/virtual/file-content.ts";
 import { RevokedError } from "../../base/virtual/life.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import type { VirtualWorld } from "../../base/virtual/world.ts";
-import { writeIdentity } from "../../cluster/log/directory-identity.ts";
+import { writeIdentity } from "../../cluster/log/directories/directory-identity.ts";
 import type { Peers } from "../../proto/peer/peer-api.ts";
 import type { NodeConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";

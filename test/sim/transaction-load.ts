@@ -17,7 +17,7 @@ import {
 import type { GroupCheck } from "./checks/group-check.ts";
 import type { TransactionCheck } from "./checks/transaction-check.ts";
 import { CommittedReader } from "./committed-reader.ts";
-import { CopyStage } from "./copy-stage.ts";
+import { CopyStage } from "./copy-fixture.ts";
 import { type CheckCounts, Violation } from "./invariants.ts";
 import type { ReadRecord } from "./ledger.ts";
 import type { TransactionPlan } from "./plan.ts";

@@ -8,7 +8,18 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const diff = fileURLToPath(new URL("next-release.diff", import.meta.url));
 /** The parts of the tree that a broker needs. */
-const copied = ["base", "proto", "cluster", "services", "registry", "client", "cli", "bin", "package.json"];
+const copied = [
+  "base",
+  "proto",
+  "cluster",
+  "services",
+  "registry",
+  "client",
+  "operations",
+  "cli",
+  "bin",
+  "package.json",
+];
 
 export interface OtherRelease extends Disposable {
   /** Its bin/ottla.mjs. */

@@ -4,8 +4,8 @@ import { globSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import type * as Codecs from "../../base/real/codecs.ts";
 import type * as Client from "../../client/index.ts";
+import type * as Format from "../../cluster/log/durability/journal-format.ts";
 import type * as FileNames from "../../cluster/log/file-names.ts";
-import type * as Format from "../../cluster/log/journal-format.ts";
 import type { RunningCluster } from "../process/running-cluster.ts";
 import { type StoredTopic, topicContents } from "./contents.ts";
 import type { EarlierRelease } from "./earlier-release.ts";
@@ -43,7 +43,7 @@ export async function writeJournaled(
 export async function cutPower(cluster: string, release: EarlierRelease): Promise<void> {
   const { journalFileNames, readBlocks, realCodecs, paddedOffset } = await release.load<
     typeof Format & typeof FileNames & typeof Codecs
-  >("cluster/log/journal-format.ts", "cluster/log/file-names.ts", "base/real/codecs.ts");
+  >("cluster/log/durability/journal-format.ts", "cluster/log/file-names.ts", "base/real/codecs.ts");
   const data = dataOf(cluster);
   const entries = globSync([...journalFileNames], { cwd: data })
     .flatMap((name) => [...readBlocks(readFileSync(join(data, name)), realCodecs)])

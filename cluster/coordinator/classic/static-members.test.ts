@@ -11,7 +11,7 @@ import {
   settle,
   subscription,
   textOf,
-} from "../../../test/support/coordinator/group-stage.ts";
+} from "../../../test/support/coordinator/group-fixture.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

@@ -10,7 +10,7 @@ import {
   settle,
   textOf,
   toStageMember,
-} from "../../../test/support/coordinator/group-stage.ts";
+} from "../../../test/support/coordinator/group-fixture.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

@@ -4,7 +4,7 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { joinOf } from "../../../test/support/coordinator/consumer-group.ts";
-import { GroupStage, isSettled, outcome, settle } from "../../../test/support/coordinator/group-stage.ts";
+import { GroupStage, isSettled, outcome, settle } from "../../../test/support/coordinator/group-fixture.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

@@ -7,7 +7,7 @@ import {
   outcome,
   settle,
   subscription,
-} from "../../../test/support/coordinator/group-stage.ts";
+} from "../../../test/support/coordinator/group-fixture.ts";
 
 let stage: GroupStage;
 afterEach(() => stage.stop());

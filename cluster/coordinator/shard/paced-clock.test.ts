@@ -1,6 +1,6 @@
 // test: the paced clock stops during a pause of the process.
 import { describe, expect, it } from "vitest";
-import { TurnClock } from "../../../test/support/coordinator/group-stage.ts";
+import { TurnClock } from "../../../test/support/coordinator/group-fixture.ts";
 import { PacedClock, tickMs } from "./paced-clock.ts";
 
 describe("the paced clock", () => {

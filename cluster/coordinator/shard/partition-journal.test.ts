@@ -6,7 +6,7 @@ import { buildEndTransactionMarker } from "../../../proto/batch/control.ts";
 import { batch, crcCoversFrom } from "../../../proto/batch/header.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import { describeJournalContract } from "../../../test/contracts/journal-contract.ts";
-import { bytesOf, settle, TurnClock } from "../../../test/support/coordinator/group-stage.ts";
+import { bytesOf, settle, TurnClock } from "../../../test/support/coordinator/group-fixture.ts";
 import { MemoryPartition } from "../../../test/support/coordinator/memory-partition.ts";
 import type { Journal, JournalEntry, JournalEvents } from "../../machine/state-machine.ts";
 import { packInTransaction, packRecord, unpackRecord, unpackTransaction } from "./coordinator-topic.ts";

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { BrokerError, ErrorCode, type ErrorName } from "../../../proto/errors.ts";
 import type { TxnMarkersRequest, TxnMarkersResponse } from "../../../proto/peer/peer-api.ts";
-import { settle, TurnClock } from "../../../test/support/coordinator/group-stage.ts";
+import { settle, TurnClock } from "../../../test/support/coordinator/group-fixture.ts";
 import { emptyImage, type MetadataImage, type PartitionImage } from "../../metadata/image.ts";
 import { type EndingTransaction, MarkerSender } from "./marker-sender.ts";
 

@@ -1,8 +1,8 @@
 // test: a transaction coordinator over a partition in memory: what its requests wait for, markers, timeouts,
 // expiry, and a change of the coordinator at every step of a transaction.
 import { afterEach, describe, expect, it } from "vitest";
-import { isSettled, outcome, settle } from "../../../test/support/coordinator/group-stage.ts";
-import { TransactionStage } from "../../../test/support/coordinator/transaction-stage.ts";
+import { isSettled, outcome, settle } from "../../../test/support/coordinator/group-fixture.ts";
+import { TransactionStage } from "../../../test/support/coordinator/transaction-fixture.ts";
 
 let stage: TransactionStage;
 afterEach(() => stage.stop());

@@ -6,7 +6,7 @@ import { buildEndTransactionMarker } from "../../../proto/batch/control.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import { readRecords } from "../../../proto/batch/read.ts";
 import { OpenTransactions } from "../open-transactions.ts";
-import { type AbortedRange, TransactionIndex } from "../transaction-index.ts";
+import { type AbortedRange, TransactionIndex } from "../segments/transaction-index.ts";
 import { AbortedRecords, type ActiveProducer, BatchCleaner } from "./batch-cleaner.ts";
 import { OffsetMap } from "./offset-map.ts";
 

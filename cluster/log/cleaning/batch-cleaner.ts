@@ -12,7 +12,7 @@ import { BatchFilter, emptiedBatch } from "../../../proto/batch/filter.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import type { RecordCursor } from "../../../proto/batch/record-cursor.ts";
 import { markerOf, OpenTransactions } from "../open-transactions.ts";
-import { type AbortedRange, TransactionIndex } from "../transaction-index.ts";
+import { type AbortedRange, TransactionIndex } from "../segments/transaction-index.ts";
 import type { OffsetMap } from "./offset-map.ts";
 
 /** A producer that may write again. */

@@ -6,11 +6,11 @@
 // is on stable storage. A segment loses a tombstone or marker only once the purged end is on stable storage,
 // and no follower is reading below it.
 import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
-import { BrokenBatchError } from "../batch-check.ts";
 import { cleanedSuffix } from "../file-names.ts";
 import type { PartitionLog } from "../partition-log.ts";
-import type { Segment } from "../segment.ts";
-import { transactionsOf } from "../segment-list.ts";
+import { BrokenBatchError } from "../segments/batch-check.ts";
+import type { Segment } from "../segments/segment.ts";
+import { transactionsOf } from "../segments/segment-list.ts";
 import { AbortedRecords, type CleaningStats, emptyStats } from "./batch-cleaner.ts";
 import { type Cleanable, type CompactionPolicy, cleanableOf, groupSegments } from "./cleanable.ts";
 import type { CleaningExecutor, CleaningPass, Rewritten, SealedSegment } from "./cleaning-executor.ts";

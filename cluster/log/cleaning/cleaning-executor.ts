@@ -1,6 +1,6 @@
 // port: where the cleaner reads and writes segments: in a thread of its own, or on the main thread in small
 // steps. An executor decides nothing and does not change the log. Only plain data goes through this port.
-import type { WrittenSegment } from "../segment.ts";
+import type { WrittenSegment } from "../segments/segment.ts";
 import type { ActiveProducer, CleaningStats } from "./batch-cleaner.ts";
 import type { HashSecret } from "./offset-map.ts";
 

@@ -3,9 +3,9 @@ import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
 import { batch, batchHeaderBytes } from "../../../proto/batch/header.ts";
 import { verifyCrc } from "../../../proto/batch/walk.ts";
-import { findHeaderProblem } from "../batch-check.ts";
-import type { WrittenSegment } from "../segment.ts";
-import { SegmentIndex } from "../segment-index.ts";
+import { findHeaderProblem } from "../segments/batch-check.ts";
+import type { WrittenSegment } from "../segments/segment.ts";
+import { SegmentIndex } from "../segments/segment-index.ts";
 import type { SealedSegment } from "./cleaning-executor.ts";
 
 /**

@@ -1,8 +1,8 @@
 // shell: a running broker's salvage of a damaged log that no other replica can replace.
 import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
 import { BrokerError } from "../../../proto/errors.ts";
-import { SalvageCancelledError } from "../damaged-logs.ts";
-import type { LogDirectory } from "../log-directory.ts";
+import { SalvageCancelledError } from "../directories/damaged-logs.ts";
+import type { LogDirectory } from "../directories/log-directory.ts";
 import { LogDamagedError } from "../recovery.ts";
 
 /** Resolves with false if it failed, and should be tried again later. */

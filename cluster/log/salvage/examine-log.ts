@@ -2,10 +2,10 @@
 // writes nothing.
 import type { Env } from "../../../base/ports/env.ts";
 import { batch, batchHeaderBytes } from "../../../proto/batch/header.ts";
-import { findHeaderProblem } from "../batch-check.ts";
 import { baseOffsetsOf, paddedOffset } from "../file-names.ts";
-import { readIndexFooters, readTransactionIndex } from "../index-files.ts";
-import { TransactionIndex } from "../transaction-index.ts";
+import { findHeaderProblem } from "../segments/batch-check.ts";
+import { readIndexFooters, readTransactionIndex } from "../segments/index-files.ts";
+import { TransactionIndex } from "../segments/transaction-index.ts";
 import { FileWindow, intactBatches } from "./intact-batches.ts";
 import { InterruptedTransactions } from "./interrupted-transactions.ts";
 import type { SegmentRepair } from "./repair-plan.ts";

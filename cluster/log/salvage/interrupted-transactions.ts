@@ -5,7 +5,7 @@
 // readers of committed records must never get aborted ones.
 import { batch } from "../../../proto/batch/header.ts";
 import { markerOf } from "../open-transactions.ts";
-import type { AbortedRange, TransactionIndex } from "../transaction-index.ts";
+import type { AbortedRange, TransactionIndex } from "../segments/transaction-index.ts";
 import type { Hole, UnknownOutcome } from "./repair-plan.ts";
 
 const markerBytes = 78;

@@ -2,10 +2,10 @@
 // list of what is lost. Each segment is then replaced by one rename, so the work can be interrupted anywhere.
 import type { DiskFile } from "../../../base/ports/disk.ts";
 import { batch } from "../../../proto/batch/header.ts";
+import type { SetAside } from "../directories/set-aside.ts";
 import { cleanedSuffix, paddedOffset } from "../file-names.ts";
-import { removeIndexFiles } from "../index-files.ts";
 import { epochFileName } from "../leader-epoch-cache.ts";
-import type { SetAside } from "../set-aside.ts";
+import { removeIndexFiles } from "../segments/index-files.ts";
 import { type LogFacts, type SalvageEnv, segmentPath } from "./examine-log.ts";
 import { FileWindow } from "./intact-batches.ts";
 import { lossLines } from "./loss-report.ts";

@@ -11,7 +11,7 @@ import { readRecords } from "../../../proto/batch/read.ts";
 import { walkBatches } from "../../../proto/batch/walk.ts";
 import { testSeed } from "../../../test/parts/seed.ts";
 import { key, logConfig, openDirectory, topicId } from "../../../test/support/log/log-model.ts";
-import type { LogDirectory } from "../log-directory.ts";
+import type { LogDirectory } from "../directories/log-directory.ts";
 import type { PartitionLog } from "../partition-log.ts";
 
 const name = "flights-0";

@@ -5,7 +5,7 @@
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import { buildEndTransactionMarker } from "../../../proto/batch/control.ts";
 import { batch, batchHeaderBytes, crcCoversFrom, writeInt32 } from "../../../proto/batch/header.ts";
-import type { TransactionIndex } from "../transaction-index.ts";
+import type { TransactionIndex } from "../segments/transaction-index.ts";
 import type { InterruptedTransactions } from "./interrupted-transactions.ts";
 import type { CopiedRange, Hole, IntactBatch, SegmentRepair } from "./repair-plan.ts";
 

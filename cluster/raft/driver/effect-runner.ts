@@ -2,7 +2,7 @@
 // the apply queue.
 import type { Env } from "../../../base/ports/env.ts";
 import { buildLeaderChange } from "../../../proto/batch/control.ts";
-import { DiskFullError } from "../../log/directory-health.ts";
+import { DiskFullError } from "../../log/directories/directory-health.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { LeaderContent, RaftEffect, RaftEvent, SnapshotMark, VoterRefusal } from "../core/events.ts";
 import type { RaftCore } from "../core/step.ts";

@@ -3,7 +3,7 @@
 import type { Env } from "../../../base/ports/env.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import { retryWhileDiskFull } from "../../log/atomic-file.ts";
+import { retryWhileDiskFull } from "../../log/durability/atomic-file.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { HardState } from "../core/events.ts";
 import { type Snapshot, SnapshotStore } from "./snapshot-store.ts";

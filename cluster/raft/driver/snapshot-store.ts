@@ -25,7 +25,7 @@ import {
 } from "../../../proto/batch/header.ts";
 import { ProtocolError } from "../../../proto/errors.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
-import { retryWhileDiskFull } from "../../log/atomic-file.ts";
+import { retryWhileDiskFull } from "../../log/durability/atomic-file.ts";
 import type { RaftEvent, SnapshotMark, Voter } from "../core/events.ts";
 import { decodeVoters, encodeVoters } from "../core/voters.ts";
 

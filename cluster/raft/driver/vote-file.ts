@@ -18,7 +18,7 @@ import {
   writeInt32,
   writeInt64,
 } from "../../../proto/batch/header.ts";
-import { readWholeFile, replaceFile, retryWhileDiskFull } from "../../log/atomic-file.ts";
+import { readWholeFile, replaceFile, retryWhileDiskFull } from "../../log/durability/atomic-file.ts";
 import type { HardState } from "../core/events.ts";
 
 const fileName = "vote";

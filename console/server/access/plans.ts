@@ -8,7 +8,7 @@ import {
   mechanismsOf,
   readAuthorizerSettings,
   unknownUserNote,
-} from "../../../client/operations/access/access-calls.ts";
+} from "../../../operations/access/access-calls.ts";
 import {
   aclsAfter,
   aclsOfRoles,
@@ -19,15 +19,10 @@ import {
   locksOut,
   openResourceWarnings,
   removalWarnings,
-} from "../../../client/operations/access/acl-checks.ts";
-import { type AclPlan, aclsWithout } from "../../../client/operations/access/acl-file.ts";
-import {
-  aclIdentity,
-  aclLines,
-  parseHost,
-  parsePrincipal,
-} from "../../../client/operations/access/acl-text.ts";
-import { askOwnLogin, type OwnLogin } from "../../../client/operations/access/own-login.ts";
+} from "../../../operations/access/acl-checks.ts";
+import { type AclPlan, aclsWithout } from "../../../operations/access/acl-file.ts";
+import { aclIdentity, aclLines, parseHost, parsePrincipal } from "../../../operations/access/acl-text.ts";
+import { askOwnLogin, type OwnLogin } from "../../../operations/access/own-login.ts";
 import type { Grant } from "../../commands/access.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { refuse } from "../input.ts";

@@ -7,12 +7,12 @@ import {
   changeAcls,
   mechanismsOf,
   readAuthorizerSettings,
-} from "../../../client/operations/access/access-calls.ts";
-import { checkUserName, parseQuestion } from "../../../client/operations/access/acl-checks.ts";
-import { resourceText, wordOf } from "../../../client/operations/access/acl-text.ts";
-import { parseQuotaKey, takeEntity } from "../../../client/operations/access/quota-text.ts";
-import { roleHelp } from "../../../client/operations/access/roles.ts";
-import { answerLines, explainAccess } from "../../../client/operations/access/why.ts";
+} from "../../../operations/access/access-calls.ts";
+import { checkUserName, parseQuestion } from "../../../operations/access/acl-checks.ts";
+import { resourceText, wordOf } from "../../../operations/access/acl-text.ts";
+import { parseQuotaKey, takeEntity } from "../../../operations/access/quota-text.ts";
+import { roleHelp } from "../../../operations/access/roles.ts";
+import { answerLines, explainAccess } from "../../../operations/access/why.ts";
 import {
   aclOperationCodes,
   patternTypeCodes,

@@ -2,8 +2,8 @@
 // even if the console stops. Only electing the preferred leaders and removing the throttle need the console.
 import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";
-import type { PlannedMove } from "../../../client/operations/balance/plan.ts";
-import { layoutChange } from "../../../client/operations/balance/planning.ts";
+import type { PlannedMove } from "../../../operations/balance/plan.ts";
+import { layoutChange } from "../../../operations/balance/planning.ts";
 import {
   cancelMoves,
   carryOut,
@@ -14,7 +14,7 @@ import {
   throttle,
   unthrottle,
   unthrottleAll,
-} from "../../../client/operations/balance/reassignment.ts";
+} from "../../../operations/balance/reassignment.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError, problemOf } from "../problem.ts";
 import { type KeptPlan, refuseWhileMoving } from "./plans.ts";

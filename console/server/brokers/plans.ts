@@ -2,19 +2,15 @@
 // all the time, so a page starts the plan that it shows by its id.
 import { randomUUID } from "node:crypto";
 import type { Admin } from "../../../client/index.ts";
-import type { BalancePlan } from "../../../client/operations/balance/plan.ts";
+import type { BalancePlan } from "../../../operations/balance/plan.ts";
 import {
   drainRefusal,
   nodeOf,
   planDrain,
   planRebalance,
   rackWarning,
-} from "../../../client/operations/balance/planning.ts";
-import {
-  type ClusterPicture,
-  pictureOf,
-  registryWarning,
-} from "../../../client/operations/balance/reassignment.ts";
+} from "../../../operations/balance/planning.ts";
+import { type ClusterPicture, pictureOf, registryWarning } from "../../../operations/balance/reassignment.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 

@@ -1,7 +1,7 @@
 // adapter: the reassignments in progress and the throttles, as the cluster reports them, whoever set them.
 import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";
-import { type BrokerThrottle, throttleOf } from "../../../client/operations/balance/reassignment.ts";
+import { type BrokerThrottle, throttleOf } from "../../../operations/balance/reassignment.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Reading, Source } from "../source.ts";

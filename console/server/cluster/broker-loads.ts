@@ -6,7 +6,7 @@ import {
   type MetricsReading,
   type NodeActivity,
   readMetrics,
-} from "../../../client/operations/status/node-metrics.ts";
+} from "../../../operations/status/node-metrics.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError } from "../problem.ts";
 import { Source } from "../source.ts";

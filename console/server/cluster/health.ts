@@ -1,6 +1,6 @@
 // core: the state of the cluster in one line, for the banner above the pages.
-import { someOf } from "../../../client/operations/status/cluster-report.ts";
-import { isLost } from "../../../client/operations/status/partition-health.ts";
+import { someOf } from "../../../operations/status/cluster-report.ts";
+import { isLost } from "../../../operations/status/partition-health.ts";
 import type { BrokerRow } from "./overview.ts";
 
 export interface Health {

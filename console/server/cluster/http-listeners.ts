@@ -1,7 +1,7 @@
 // adapter: the brokers' HTTP listeners, which serve metrics and timelines. Requests with the login for these
 // listeners all go through `get`.
 import { getFromNode } from "../../../base/real/http-client.ts";
-import { httpBeside } from "../../../client/operations/status/node-metrics.ts";
+import { httpBeside } from "../../../operations/status/node-metrics.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ClusterState } from "./cluster-state.ts";
 

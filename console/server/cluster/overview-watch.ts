@@ -2,8 +2,8 @@
 
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { pause } from "../../../base/real/pause.ts";
-import { HealthWatch } from "../../../client/operations/status/health-watch.ts";
-import { isLost } from "../../../client/operations/status/partition-health.ts";
+import { HealthWatch } from "../../../operations/status/health-watch.ts";
+import { isLost } from "../../../operations/status/partition-health.ts";
 import type { ConsoleContext } from "../context.ts";
 import type { DevBroker } from "../dev-controls.ts";
 import { type Problem, problemOf } from "../problem.ts";

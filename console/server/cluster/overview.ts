@@ -1,18 +1,10 @@
 // core: combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
 import type { QuorumDescription } from "../../../client/core.ts";
-import type {
-  LogDirState,
-  PartitionState,
-  TopicState,
-} from "../../../client/operations/status/cluster-report.ts";
-import type { NodeActivity } from "../../../client/operations/status/node-metrics.ts";
-import { partitionsByCondition } from "../../../client/operations/status/partition-health.ts";
-import type {
-  ProbedBroker,
-  ProbedCluster,
-  ProbedTopic,
-} from "../../../client/operations/status/probed-cluster.ts";
-import { timeOf } from "../../../client/operations/status/quorum-findings.ts";
+import type { LogDirState, PartitionState, TopicState } from "../../../operations/status/cluster-report.ts";
+import type { NodeActivity } from "../../../operations/status/node-metrics.ts";
+import { partitionsByCondition } from "../../../operations/status/partition-health.ts";
+import type { ProbedBroker, ProbedCluster, ProbedTopic } from "../../../operations/status/probed-cluster.ts";
+import { timeOf } from "../../../operations/status/quorum-findings.ts";
 import type { DevBroker } from "../dev-controls.ts";
 
 export interface BrokerFacts {

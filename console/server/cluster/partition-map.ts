@@ -1,6 +1,6 @@
 // core: the data of the partition map: a cell per partition, or counts per topic if those would be too many.
-import { conditionOf } from "../../../client/operations/status/partition-health.ts";
-import type { ProbedTopic } from "../../../client/operations/status/probed-cluster.ts";
+import { conditionOf } from "../../../operations/status/partition-health.ts";
+import type { ProbedTopic } from "../../../operations/status/probed-cluster.ts";
 
 /** Pairs of a broker id and how many partitions it leads, sorted by id. */
 export type LeaderCounts = readonly (readonly [id: number, partitions: number])[];

@@ -1,7 +1,7 @@
 // adapter: the API of the overview, the brokers' pages and the partition map.
 import { Hono } from "hono";
 import type { Admin } from "../../../client/index.ts";
-import { isLost } from "../../../client/operations/status/partition-health.ts";
+import { isLost } from "../../../operations/status/partition-health.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, oneOf, optional, query } from "../input.ts";
 import { TopicOwners } from "../topics/owners.ts";

@@ -1,6 +1,6 @@
 // adapter: samples the cluster's traffic: from the brokers' metrics, or from the growth of the end offsets if
 // a broker has none.
-import { endOffsetsOf } from "../../../client/operations/status/broker-questions.ts";
+import { endOffsetsOf } from "../../../operations/status/broker-questions.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Reading, Source } from "../source.ts";
 import { BrokerLoads, rateSpanMaxMs, sampleMs } from "./broker-loads.ts";

@@ -1,6 +1,6 @@
 // core: presents the findings of `cluster status` at the top of the overview.
-import type { Finding } from "../../../client/operations/status/cluster-report.ts";
-import { longTransactionNotes } from "../../../client/operations/status/node-metrics.ts";
+import type { Finding } from "../../../operations/status/cluster-report.ts";
+import { longTransactionNotes } from "../../../operations/status/node-metrics.ts";
 import type { BrokerRow } from "./overview.ts";
 
 export interface Trouble {

@@ -1,5 +1,5 @@
 // core: the events that the console has read, in bounded memory, and the times from which some are missing.
-import type { NodeEvent } from "../../../client/operations/timeline/events.ts";
+import type { NodeEvent } from "../../../operations/timeline/events.ts";
 
 /** Some events between these times were dropped, by a node or here. */
 export interface Gap {

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { NodeEvent } from "../../../client/operations/timeline/events.ts";
+import type { NodeEvent } from "../../../operations/timeline/events.ts";
 import { History, historyLimits } from "./history.ts";
 import { foldIncidents, type Incident, type Observed } from "./incidents.ts";
 import { notesOf } from "./notes.ts";

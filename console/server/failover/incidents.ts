@@ -1,8 +1,8 @@
 // core: turns each outage into an incident: how many partitions moved, the four phases, and what a producer
 // felt. An incident has counts, never names: the nodes' listeners know nothing of the login's rights.
 
-import type { NodeEvent } from "../../../client/operations/timeline/events.ts";
-import { marksOf, type Phases, phasesOf } from "../../../client/operations/timeline/phases.ts";
+import type { NodeEvent } from "../../../operations/timeline/events.ts";
+import { marksOf, type Phases, phasesOf } from "../../../operations/timeline/phases.ts";
 import { between, type Gap } from "./history.ts";
 import { majorityLosses } from "./majority.ts";
 import { type Cause, findOutages, type Outage, partitionOf, type Reign } from "./outages.ts";

@@ -1,6 +1,6 @@
 // core: finds when a majority of the voters was away. No failover can proceed then, and there may be no node
 // to record anything, so a phase that spans such a time would only measure how long the nodes stayed down.
-import type { NodeEvent } from "../../../client/operations/timeline/events.ts";
+import type { NodeEvent } from "../../../operations/timeline/events.ts";
 import type { Outage } from "./outages.ts";
 
 /** Returns a function that gives the first such moment from `fromMs` on, or infinity. */

@@ -1,6 +1,6 @@
 // core: the events as the lanes show them. Those of many partitions become one note with a count. No note
 // has a topic's name, because the nodes' listeners know nothing of the login's rights.
-import { eventText, type NodeEvent } from "../../../client/operations/timeline/events.ts";
+import { eventText, type NodeEvent } from "../../../operations/timeline/events.ts";
 
 export interface Note {
   readonly node: number;

@@ -2,7 +2,7 @@
 // Each read continues where the last one ended, so a page that opens catches up from the nodes' buffers.
 import { HttpAccessError } from "../../../base/real/http-client.ts";
 import { pause } from "../../../base/real/pause.ts";
-import { TimelineReader } from "../../../client/operations/timeline/timeline-watch.ts";
+import { TimelineReader } from "../../../operations/timeline/timeline-watch.ts";
 import { HttpListeners } from "../cluster/http-listeners.ts";
 import type { ConsoleContext } from "../context.ts";
 import type { DevBroker } from "../dev-controls.ts";

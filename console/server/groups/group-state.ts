@@ -9,8 +9,8 @@ import {
   type TotalLag,
   topicsOf,
   totalLag,
-} from "../../../client/operations/survey/lags.ts";
-import type { Survey, SurveyedGroup } from "../../../client/operations/survey/survey.ts";
+} from "../../../operations/survey/lags.ts";
+import type { Survey, SurveyedGroup } from "../../../operations/survey/survey.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";

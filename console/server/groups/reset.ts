@@ -4,16 +4,16 @@ import { createHash } from "node:crypto";
 import { InputError } from "../../../base/formats/format-error.ts";
 import { timeOf } from "../../../client/core.ts";
 import type { Admin } from "../../../client/index.ts";
-import { parseDuration } from "../../../client/operations/reset/duration.ts";
+import { parseDuration } from "../../../operations/reset/duration.ts";
 import {
   lookUpReset,
   partitionKey,
   ResetRefused,
   type ResetRequest,
   refuseLive,
-} from "../../../client/operations/reset/look-up.ts";
-import { offsetsIn } from "../../../client/operations/reset/offsets-file.ts";
-import type { ResetRow, ResetTarget } from "../../../client/operations/reset/plan.ts";
+} from "../../../operations/reset/look-up.ts";
+import { offsetsIn } from "../../../operations/reset/offsets-file.ts";
+import type { ResetRow, ResetTarget } from "../../../operations/reset/plan.ts";
 import { offsetResetWarning } from "../../../streams/inspect/application.ts";
 import type { ResetChoice } from "../../commands/groups.ts";
 import { digits, refuse } from "../input.ts";

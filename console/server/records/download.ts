@@ -2,7 +2,7 @@
 // transaction was not committed, if it is masked, and why a part that was to be decoded is not.
 import { decodedJson, problemIn } from "../../../base/formats/decoders.ts";
 import { recordLine } from "../../../base/formats/record-line.ts";
-import type { LogRecord } from "../../../client/operations/records/topic-log.ts";
+import type { LogRecord } from "../../../operations/records/topic-log.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import { isMasked } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";

@@ -3,9 +3,9 @@
 
 import { pause } from "../../../base/real/pause.ts";
 import { hasClientCode } from "../../../client/core.ts";
-import { truncated } from "../../../client/operations/records/anchors.ts";
-import type { Marker } from "../../../client/operations/records/log-batches.ts";
-import type { LogAnswer, LogRecord, TopicLog } from "../../../client/operations/records/topic-log.ts";
+import { truncated } from "../../../operations/records/anchors.ts";
+import type { Marker } from "../../../operations/records/log-batches.ts";
+import type { LogAnswer, LogRecord, TopicLog } from "../../../operations/records/topic-log.ts";
 import type { Filter } from "../../../registry/tools/filter.ts";
 import { flag, list, object, optional, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";

@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { readConsumerOptions } from "../../../client/core.ts";
-import { TopicLog } from "../../../client/operations/records/topic-log.ts";
+import { TopicLog } from "../../../operations/records/topic-log.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Decoding, type TopicDecoders } from "./decoding.ts";

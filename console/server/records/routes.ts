@@ -1,7 +1,7 @@
 // adapter: the API of a topic's records: search, follow and read.
 import { Hono } from "hono";
 import { namesKeys } from "../../../base/formats/conditions.ts";
-import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
+import type { TopicLog } from "../../../operations/records/topic-log.ts";
 import { compileBatchFilter } from "../../../registry/tools/batch-filter.ts";
 import { compileFilter } from "../../../registry/tools/filter.ts";
 import { keyPartitions } from "../../../registry/tools/key-partitions.ts";

@@ -1,7 +1,7 @@
 // adapter: fixes the range of a search at its first request. Later requests bring it back as their cursor,
 // so the server keeps nothing, and pages neither skip nor repeat while producers write.
 
-import type { TopicLog } from "../../../client/operations/records/topic-log.ts";
+import type { TopicLog } from "../../../operations/records/topic-log.ts";
 import { flag, list, object, optional, refuse, type Shape, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
 import type { Span } from "./lane.ts";

@@ -2,7 +2,7 @@
 // lane's next match, and sends the matches merged by timestamp, until it reaches a limit.
 
 import { pause } from "../../../base/real/pause.ts";
-import type { LogAnswer, TopicLog } from "../../../client/operations/records/topic-log.ts";
+import type { LogAnswer, TopicLog } from "../../../operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import type { BatchFilter } from "../../../registry/tools/batch-filter.ts";
 import type { Filter } from "../../../registry/tools/filter.ts";

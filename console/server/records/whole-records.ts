@@ -3,7 +3,7 @@ import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/core.ts";
 import { BrokerError, Producer } from "../../../client/index.ts";
-import type { LogRecord, TopicLog } from "../../../client/operations/records/topic-log.ts";
+import type { LogRecord, TopicLog } from "../../../operations/records/topic-log.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { optional, refuse, type Shape, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";

@@ -1,12 +1,8 @@
 // adapter: sample traffic on a dev cluster: `ottla demo traffic` as a child of the console.
 
 import { Hono } from "hono";
-import {
-  findSampleData,
-  findSampleTopics,
-  removeSampleData,
-} from "../../../client/operations/sample-data.ts";
-import { sampleGroups } from "../../../client/operations/sample-names.ts";
+import { findSampleData, findSampleTopics, removeSampleData } from "../../../operations/sample-data.ts";
+import { sampleGroups } from "../../../operations/sample-names.ts";
 import { trafficCommand } from "../../commands/samples.ts";
 import type { ChildCommand } from "../benchmark/runner.ts";
 import { checkDevCluster } from "../cluster/dev-identity.ts";

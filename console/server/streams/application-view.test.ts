@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { GroupDescription, PartitionLag } from "../../../client/index.ts";
 import { readSteps, type Step } from "../../../streams/plan/published-steps.ts";
-import { memberMark } from "../../../streams/runtime/task-note.ts";
+import { memberMark } from "../../../streams/runtime/commit/task-note.ts";
 import { applicationView, libraryOfOffsets } from "./application-view.ts";
 import { graphOf } from "./graph.ts";
 import { Progress } from "./progress.ts";

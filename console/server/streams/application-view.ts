@@ -4,10 +4,10 @@ import { topicPartitionKey } from "../../../client/core.ts";
 import type { GroupDescription, GroupLag, GroupOffset, PartitionLag } from "../../../client/index.ts";
 import { partitionsByTask, type TaskPartitions } from "../../../streams/inspect/application.ts";
 import { readSteps } from "../../../streams/plan/published-steps.ts";
-import { decodeInfo, decodeOrders, type MemberInfo } from "../../../streams/runtime/member-data.ts";
-import { memberMark, noteOf, type TaskNote } from "../../../streams/runtime/task-note.ts";
-import { assignorName } from "../../../streams/runtime/tasks-assignor.ts";
-import { commitMetadataOf } from "../../../streams/runtime/topic-owners.ts";
+import { memberMark, noteOf, type TaskNote } from "../../../streams/runtime/commit/task-note.ts";
+import { decodeInfo, decodeOrders, type MemberInfo } from "../../../streams/runtime/group/member-data.ts";
+import { assignorName } from "../../../streams/runtime/group/tasks-assignor.ts";
+import { commitMetadataOf } from "../../../streams/runtime/topics/topic-owners.ts";
 import { type Graph, graphOf } from "./graph.ts";
 import { type Flow, type FlowOf, sumOf } from "./progress.ts";
 

@@ -1,10 +1,10 @@
 // adapter: the topics that Streams applications read as global tables. They commit no offsets there, so only
 // the topology that the group's leader publishes tells.
 import type { Admin } from "../../../client/index.ts";
-import type { SurveyedGroup } from "../../../client/operations/survey/survey.ts";
+import type { SurveyedGroup } from "../../../operations/survey/survey.ts";
 import { readSteps } from "../../../streams/plan/published-steps.ts";
-import { decodeOrders } from "../../../streams/runtime/member-data.ts";
-import { assignorName } from "../../../streams/runtime/tasks-assignor.ts";
+import { decodeOrders } from "../../../streams/runtime/group/member-data.ts";
+import { assignorName } from "../../../streams/runtime/group/tasks-assignor.ts";
 
 interface Published {
   /** The members at the time. Another topology comes only with another member. */

@@ -6,4 +6,4 @@ export type {
   GroupMember,
   GroupState,
 } from "../../../client/index.ts";
-export type { LagRow, PartitionLog, TotalLag } from "../../../client/operations/survey/lags.ts";
+export type { LagRow, PartitionLog, TotalLag } from "../../../operations/survey/lags.ts";

@@ -1,7 +1,7 @@
 // adapter: the two clients of the topics and groups pages.
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import type { Admin } from "../../../client/index.ts";
-import { Survey } from "../../../client/operations/survey/survey.ts";
+import { Survey } from "../../../operations/survey/survey.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 
 /** The next poll comes soon, so a moving coordinator is followed only briefly. */

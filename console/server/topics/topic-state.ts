@@ -1,8 +1,8 @@
 // adapter: what the pages poll about single topics, and about the topics in view.
 import type { ConfigEntry, ConfigSubject, TopicDescription } from "../../../client/index.ts";
-import { laggingReplicas } from "../../../client/operations/status/partition-health.ts";
-import type { PartitionLog, TopicLogs } from "../../../client/operations/survey/lags.ts";
-import type { Survey } from "../../../client/operations/survey/survey.ts";
+import { laggingReplicas } from "../../../operations/status/partition-health.ts";
+import type { PartitionLog, TopicLogs } from "../../../operations/survey/lags.ts";
+import type { Survey } from "../../../operations/survey/survey.ts";
 import { ClusterState, type WithAdding } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";

@@ -2,7 +2,7 @@
 // ended since the page showed it.
 import { Hono } from "hono";
 import type { Admin, TransactionDescription } from "../../../client/index.ts";
-import { isAbortable, isOpen, openMsOf, openStates } from "../../../client/operations/transactions/open.ts";
+import { isAbortable, isOpen, openMsOf, openStates } from "../../../operations/transactions/open.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";

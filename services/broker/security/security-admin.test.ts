@@ -16,7 +16,7 @@ import {
   quotaEntryOf,
   upsertionOf,
 } from "../../../test/support/controller/security-requests.ts";
-import { ControllerChannel } from "../../controller-channel.ts";
+import { ControllerChannel } from "../../membership/controller-channel.ts";
 import type { BrokerPorts } from "../ports.ts";
 import { handleCreateAcls, handleDeleteAcls } from "./acls.ts";
 import { handleAlterQuotas, handleDescribeQuotas } from "./quotas.ts";

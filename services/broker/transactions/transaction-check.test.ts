@@ -13,7 +13,7 @@ import {
   type Stage,
   stage,
   values,
-} from "../../../test/broker/broker-stage.ts";
+} from "../../../test/broker/broker-fixture.ts";
 import { topicId } from "../../../test/support/replication/virtual-cluster.ts";
 
 const producer = { producerId: 7, producerEpoch: 2 };

@@ -10,7 +10,7 @@ import {
   plainModule,
   requestFrame,
   tokenFrame,
-} from "../../../test/security/login-stage.ts";
+} from "../../../test/security/login-fixture.ts";
 
 const accepted = { errorCode: ErrorCode.NONE };
 const refused = (text: string) => ({

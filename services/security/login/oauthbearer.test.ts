@@ -10,7 +10,7 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
-import { loginStage } from "../../../test/security/login-stage.ts";
+import { loginStage } from "../../../test/security/login-fixture.ts";
 import type { OAuthConfig } from "../../config/login-config.ts";
 import { JwtVerifier } from "./jwt-verifier.ts";
 

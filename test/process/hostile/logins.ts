@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Admin } from "../../../client/index.ts";
-import { requestFrame, tokenFrame } from "../../security/login-stage.ts";
+import { requestFrame, tokenFrame } from "../../security/login-fixture.ts";
 import type { Random } from "../soak/faults.ts";
 import { mutate } from "./mutate.ts";
 

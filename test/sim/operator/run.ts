@@ -8,7 +8,7 @@ import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import type { TraceLine } from "../../../base/virtual/trace.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
-import { ForeignDirectoryError } from "../../../cluster/log/directory-identity.ts";
+import { ForeignDirectoryError } from "../../../cluster/log/directories/directory-identity.ts";
 import { isDirectoryLost, type MetadataImage, type PartitionImage } from "../../../cluster/metadata/image.ts";
 import { CheckCounts, Violation } from "../invariants.ts";
 import { failureOf, type Outcome } from "../outcome.ts";

@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { json, string, topic } from "../../../client/index.ts";
 import { hopping, type StreamGroup, Streams, session, sliding, tumbling } from "../../../streams/index.ts";
 import { planApplicationReset, resetApplication } from "../../../streams/inspect/reset.ts";
-import { findTopicLimits } from "../../../streams/runtime/cluster-topics.ts";
-import { readConfigs } from "../../../streams/runtime/topic-checks.ts";
+import { findTopicLimits } from "../../../streams/runtime/topics/cluster-topics.ts";
+import { readConfigs } from "../../../streams/runtime/topics/topic-checks.ts";
 import { codecs, counter, input, output, setUp } from "./topics-setup.ts";
 
 type Aggregate = (group: StreamGroup<string, number>, name: string) => unknown;

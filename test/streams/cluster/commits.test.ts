@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { retry, stop } from "../../../client/index.ts";
 import { Streams, tumbling } from "../../../streams/index.ts";
-import { guarantees, patience, Stage, type TextTopic } from "./runtime-stage.ts";
+import { guarantees, patience, Stage, type TextTopic } from "./runtime-fixture.ts";
 
 const timeout = 40_000;
 

@@ -4,7 +4,7 @@ import { sleep } from "../../../base/with-timeout.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { string, topic } from "../../../client/index.ts";
 import type { GlobalTable } from "../../../streams/index.ts";
-import { input, output, VirtualStage } from "./virtual-stage.ts";
+import { input, output, VirtualStage } from "./virtual-fixture.ts";
 
 const names = topic("names", { key: string(), value: string() });
 

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { Streams, tumbling } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
-import { patience, Stage } from "./runtime-stage.ts";
+import { patience, Stage } from "./runtime-fixture.ts";
 
 describe("transactions of other producers", { timeout: 40_000 }, () => {
   it.for([

@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { string, topic } from "../../../client/index.ts";
 import { type Stream, type Streams, tumbling } from "../../../streams/index.ts";
-import { input, keys, output, VirtualStage } from "./virtual-stage.ts";
+import { input, keys, output, VirtualStage } from "./virtual-fixture.ts";
 
 const codecs = { key: string(), value: string() };
 const other = topic("other", codecs);

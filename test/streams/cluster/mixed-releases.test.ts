@@ -6,7 +6,7 @@ import * as client from "../../../client/index.ts";
 import * as streams from "../../../streams/index.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { testConsole } from "../../console/api-client.ts";
-import { wordCount } from "../../console/streams-stage.ts";
+import { wordCount } from "../../console/streams-fixture.ts";
 import { skipWhen } from "../../parts/missing.ts";
 import { temporaryFolder } from "../../process/running-cluster.ts";
 import { earlierRelease, isInHistory } from "../../upgrade/earlier-release.ts";

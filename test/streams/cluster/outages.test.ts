@@ -9,7 +9,7 @@ import { Streams } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../../streams/state/memory-disk.ts";
-import { patience, Stage } from "./runtime-stage.ts";
+import { patience, Stage } from "./runtime-fixture.ts";
 
 const timeout = 20_000;
 

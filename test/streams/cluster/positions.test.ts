@@ -15,7 +15,7 @@ import {
   input,
   output,
   VirtualStage,
-} from "./virtual-stage.ts";
+} from "./virtual-fixture.ts";
 
 const positions = positionsName(applicationId);
 const repartition = "app-keys-repartition";

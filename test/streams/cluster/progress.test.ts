@@ -10,7 +10,7 @@ import {
   type Table,
   tumbling,
 } from "../../../streams/index.ts";
-import { type Define, input, keys, output, VirtualStage } from "./virtual-stage.ts";
+import { type Define, input, keys, output, VirtualStage } from "./virtual-fixture.ts";
 
 const customers = topic("customers", { key: string(), value: string() });
 const seconds = tumbling({ sizeMs: 1_000, emit: "final" });

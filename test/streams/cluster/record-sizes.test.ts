@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { deadLetter, string, topic } from "../../../client/index.ts";
 import { Streams } from "../../../streams/index.ts";
-import { guarantees, patience, Stage, type TextTopic } from "./runtime-stage.ts";
+import { guarantees, patience, Stage, type TextTopic } from "./runtime-fixture.ts";
 
 const limit = (bytes: number): Record<string, string> => ({ "max.message.bytes": String(bytes) });
 

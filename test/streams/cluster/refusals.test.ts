@@ -3,7 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { Streams } from "../../../streams/index.ts";
 import { untilEqual } from "../../support/until.ts";
-import { guarantees, Stage } from "./runtime-stage.ts";
+import { guarantees, Stage } from "./runtime-fixture.ts";
 
 describe.concurrent("an output topic that is deleted after it was written", { timeout: 60_000 }, () => {
   it.for(guarantees)("sends its records to onError if a function chose it, %s", async (guarantee) => {

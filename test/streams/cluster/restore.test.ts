@@ -8,7 +8,7 @@ import { Streams, session, sliding, tumbling } from "../../../streams/index.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
 import { decodeJson, encodeJson, progressKey } from "../../../streams/state/state-keys.ts";
 import { untilEqual } from "../../support/until.ts";
-import { applicationId, input, output, Stage } from "./restore-stage.ts";
+import { applicationId, input, output, Stage } from "./restore-fixture.ts";
 
 const changelog = "app-sums-changelog";
 

@@ -4,7 +4,7 @@ import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { json, nullable, string, topic } from "../../../client/index.ts";
 import { Transaction } from "../../../client/producer/transaction.ts";
 import { type Streams, session } from "../../../streams/index.ts";
-import { type InputRecord, input, VirtualStage } from "./virtual-stage.ts";
+import { type InputRecord, input, VirtualStage } from "./virtual-fixture.ts";
 
 const right = topic("right", { key: string(), value: string() });
 const rows = topic("output", { key: string(), value: nullable(json<unknown>()) });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { string, topic } from "../../../client/index.ts";
 import { tumbling } from "../../../streams/index.ts";
-import { type Define, input, keys, output, VirtualStage } from "./virtual-stage.ts";
+import { type Define, input, keys, output, VirtualStage } from "./virtual-fixture.ts";
 
 /** Applies `slow` to each of the input's records, in different places. */
 const topologies: Record<string, (app: Parameters<Define>[0], slow: <T>(value: T) => T) => unknown> = {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { string, topic } from "../../../client/index.ts";
 import { Streams, tumbling } from "../../../streams/index.ts";
 import { planFor } from "../../../streams/plan/plan.ts";
-import { type Define, type Instance, input, keys, output, VirtualStage } from "./virtual-stage.ts";
+import { type Define, type Instance, input, keys, output, VirtualStage } from "./virtual-fixture.ts";
 
 const seconds = tumbling({ sizeMs: 1_000, emit: "final" });
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { retry } from "../../../client/index.ts";
 import type { Table } from "../../../streams/index.ts";
-import { type Define, type Instance, input, keys, output, VirtualStage } from "./virtual-stage.ts";
+import { type Define, type Instance, input, keys, output, VirtualStage } from "./virtual-fixture.ts";
 
 const counting =
   (name: string, onTable: (table: Table<string, number>) => void = () => {}): Define =>

@@ -4,10 +4,10 @@ import { sleep } from "../../../base/with-timeout.ts";
 import { Streams, session, type Table, tumbling } from "../../../streams/index.ts";
 import { planApplicationReset, resetApplication } from "../../../streams/inspect/reset.ts";
 import { planFor } from "../../../streams/plan/plan.ts";
-import { StateFolder } from "../../../streams/runtime/state-folder.ts";
-import { listTopics } from "../../../streams/runtime/topic-owners.ts";
+import { StateFolder } from "../../../streams/runtime/restore/state-folder.ts";
+import { listTopics } from "../../../streams/runtime/topics/topic-owners.ts";
 import type { StateDisk, StateDisks } from "../../../streams/state/state-disk.ts";
-import { type Define, type Instance, input, keys, VirtualStage } from "./virtual-stage.ts";
+import { type Define, type Instance, input, keys, VirtualStage } from "./virtual-fixture.ts";
 
 const minuteMs = 60_000;
 /** Few heartbeats, so that minutes pass quickly. */

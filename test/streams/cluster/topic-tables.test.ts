@@ -8,7 +8,7 @@ import { withTimestamp } from "../../../streams/state/entry.ts";
 import { encodeJson, entriesPrefix, progressKey, withPrefix } from "../../../streams/state/state-keys.ts";
 import { DeposedLeaders } from "../../support/fakes/deposed-leaders.ts";
 import { untilEqual } from "../../support/until.ts";
-import { applicationId, input, output, Stage } from "./restore-stage.ts";
+import { applicationId, input, output, Stage } from "./restore-fixture.ts";
 
 const changelog = "app-table-changelog";
 const guarantees = ["exactlyOnce", "atLeastOnce"] as const;

@@ -25,7 +25,7 @@ import {
 } from "../../../cluster/coordinator/classic/sync.ts";
 import type { ClassicGroupImage } from "../../../cluster/coordinator/state/group-image.ts";
 import { BrokerError, ErrorCode, errorName } from "../../../proto/errors.ts";
-import { bytesOf, stageSettings, textOf } from "./group-stage.ts";
+import { bytesOf, stageSettings, textOf } from "./group-fixture.ts";
 
 interface WaitingRequest {
   readonly client: ClassicClient;

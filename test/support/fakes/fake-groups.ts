@@ -15,7 +15,7 @@ import * as admin from "../../../services/broker/groups/group-admin.ts";
 import * as members from "../../../services/broker/groups/members.ts";
 import * as offsets from "../../../services/broker/groups/offsets.ts";
 import type { BrokerPorts } from "../../../services/broker/ports.ts";
-import { stageSettings } from "../coordinator/group-stage.ts";
+import { stageSettings } from "../coordinator/group-fixture.ts";
 import { MemoryPartition } from "../coordinator/memory-partition.ts";
 import { recordsOfGroup, type StandingGroup } from "./standing-groups.ts";
 

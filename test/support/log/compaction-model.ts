@@ -9,7 +9,7 @@ import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/wor
 import { type CleaningReport, cleanLog } from "../../../cluster/log/cleaning/clean-log.ts";
 import type { CompactionPolicy } from "../../../cluster/log/cleaning/cleanable.ts";
 import { StepwiseExecutor } from "../../../cluster/log/cleaning/cleaning-pass.ts";
-import type { LogDirectory } from "../../../cluster/log/log-directory.ts";
+import type { LogDirectory } from "../../../cluster/log/directories/log-directory.ts";
 import type { PartitionLog } from "../../../cluster/log/partition-log.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import { buildEndTransactionMarker } from "../../../proto/batch/control.ts";

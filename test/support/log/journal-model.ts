@@ -5,8 +5,8 @@
 import type { Env } from "../../../base/ports/env.ts";
 import type { VirtualNode } from "../../../base/virtual/node.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
-import { DiskFullError } from "../../../cluster/log/directory-health.ts";
-import { LogDirectory } from "../../../cluster/log/log-directory.ts";
+import { DiskFullError } from "../../../cluster/log/directories/directory-health.ts";
+import { LogDirectory } from "../../../cluster/log/directories/log-directory.ts";
 import type { PartitionLog } from "../../../cluster/log/partition-log.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import { readBatches } from "../../../proto/batch/read.ts";

@@ -5,7 +5,7 @@ import type { Log } from "../../../base/ports/log.ts";
 import type { VirtualNode as Machine } from "../../../base/virtual/node.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
-import { LogDirectory } from "../../../cluster/log/log-directory.ts";
+import { LogDirectory } from "../../../cluster/log/directories/log-directory.ts";
 import type { PartitionLog } from "../../../cluster/log/partition-log.ts";
 import type { LogConfig } from "../../../cluster/log/replica-log.ts";
 import {
@@ -24,7 +24,7 @@ import type {
   PullData,
   PullPositions,
 } from "../../../proto/peer/peer-api.ts";
-import { BrokerLogs } from "../../../services/replica-logs.ts";
+import { BrokerLogs } from "../../../services/storage/replica-logs.ts";
 import { SwitchedIntake } from "../../broker/switched-intake.ts";
 import { type Acknowledged, CommittedRecords } from "./committed-records.ts";
 import { FakeController } from "./fake-controller.ts";

@@ -20,20 +20,31 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "registry/core": ["registry/formats", "proto", "base"],
   "registry/decisions": ["registry/core", "proto", "base"],
   "registry/http": ["registry/core", "proto", "base"],
-  registry: ["registry", "client", "proto", "base"],
+  registry: ["registry", "client", "operations", "proto", "base"],
   services: ["services", "cluster", "registry/core", "registry/decisions", "registry/http", "proto", "base"],
   client: ["proto", "base"],
-  // For operator tools. The rest of the client may not import it, so programs never load it.
-  "client/operations": ["client", "proto", "base"],
+  // What the command line and the console share.
+  operations: ["client", "proto", "base"],
   streams: ["client", "registry", "proto", "base"],
   connect: ["client", "registry", "proto", "base"],
-  testing: ["services", "client", "base"],
+  testing: ["services", "client", "operations", "base"],
   testcontainers: [],
-  console: ["client", "streams", "connect", "registry", "proto", "base"],
+  console: ["operations", "client", "streams", "connect", "registry", "proto", "base"],
   // From the server they may import only types; test/console/build.test.ts checks that.
   "console/pages": ["console", "base"],
-  cli: ["services", "client", "streams", "connect", "registry", "console", "proto", "base", "bench"],
-  bench: ["services", "client", "streams", "connect", "registry", "testing", "proto", "base"],
+  cli: [
+    "services",
+    "client",
+    "operations",
+    "streams",
+    "connect",
+    "registry",
+    "console",
+    "proto",
+    "base",
+    "bench",
+  ],
+  bench: ["services", "client", "operations", "streams", "connect", "registry", "testing", "proto", "base"],
   scripts: ["services", "cluster", "client", "connect", "registry", "proto", "base", "cli", "bench"],
   test: [
     "base",
@@ -41,6 +52,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "cluster",
     "services",
     "client",
+    "operations",
     "streams",
     "connect",
     "registry",
@@ -58,7 +70,7 @@ export const clientEntries: Readonly<Record<string, readonly string[]>> = {
   streams: ["client/core.ts", "client/shells.ts"],
   // The contract checks for connector authors run real clients.
   connect: ["client/core.ts", "client/shells.ts", "client/index.ts"],
-  console: ["client/core.ts", "client/shells.ts", "client/index.ts", "client/operations/"],
+  console: ["client/core.ts", "client/shells.ts", "client/index.ts"],
 };
 
 /** Files that may use the real environment. */

@@ -1,0 +1,219 @@
+// adapter: `ottla broker join | drain | remove`: adds a broker to a cluster, moves its replicas away, and
+// unregisters it.
+import { setTimeout } from "node:timers/promises";
+import type { Command } from "commander";
+import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
+import type { Admin } from "../../client/index.ts";
+import type { BalancePlan } from "../../operations/balance/plan.ts";
+import { drainRefusal, nodeOf, planDrain, rackWarning } from "../../operations/balance/planning.ts";
+import { type ClusterPicture, pictureOf, registryWarning } from "../../operations/balance/reassignment.ts";
+import { portsOf } from "../launch/ports.ts";
+import { connectionOf } from "../options/connection.ts";
+import {
+  type ConnectionFlags,
+  configSetting,
+  wholeNumber,
+  withAdmin,
+  withCluster,
+} from "../options/options.ts";
+import { ottlaCommand } from "../output/ottla-command.ts";
+import { print, printJson } from "../output/print.ts";
+import { warn } from "../security/acl-changes.ts";
+import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
+
+/**
+ * Brokers can answer from stale metadata, so a drain is verified up to this many times.
+ */
+const checksMax = 25;
+const checkIntervalMs = 200;
+
+interface DrainOptions extends MoveOptions {
+  dryRun?: boolean;
+}
+
+export function addBrokerCommands(program: Command): void {
+  const broker = program.command("broker").description("add brokers to a cluster and remove them");
+  addJoinCommand(broker);
+  withMoves(withCluster(broker.command("drain")))
+    .description("move all replicas off a broker, even if it is down")
+    .argument("<id...>", "node id of the broker; several brokers are drained together", moreIds)
+    .option("--dry-run", "show the plan without moving anything")
+    .action(drain);
+  withCluster(broker.command("remove"))
+    .description("unregister a drained, stopped broker and remove it from the voters")
+    .argument("<id>", "node id of the broker", wholeNumber(0))
+    .action(remove);
+}
+
+function moreIds(text: string, before: readonly number[] = []): number[] {
+  return [...new Set([...before, wholeNumber(0)(text)])];
+}
+
+async function drain(ids: readonly number[], options: DrainOptions): Promise<void> {
+  await withAdmin(options, async (admin) => {
+    const picture = await pictureOf(admin);
+    const refusal = drainRefusal(picture, ids);
+    if (refusal !== null) throw new ClusterFailure(refusal);
+    const plan = planDrain(picture, ids);
+    for (const warning of [await registryWarning(admin, picture, ids), rackWarning(picture, plan)])
+      if (warning !== null) warn(warning);
+    if (options.dryRun && options.json) return printJson(plan);
+    if (!options.json) showPlan(plan);
+    if (options.dryRun) return;
+    const { atOnce, json = false } = options;
+    await runPlan(admin, plan, picture, { atOnce, throttle: options.throttle ?? null, json });
+    await drained(admin, ids, plan);
+    if (!json)
+      for (const id of ids) print(`broker ${id} has no replicas left; ${nextStep(picture, ids, id)}`);
+  });
+}
+
+/** A node stops as a whole, so it must not be stopped for good while another of its brokers has replicas. */
+function nextStep(picture: ClusterPicture, ids: readonly number[], id: number): string {
+  const { node, brokers: ofNode } = nodeOf(picture, id);
+  const remove = `then run: ${ottlaCommand(`broker remove ${id}`)}`;
+  if (ofNode.every((one) => ids.includes(one))) return `stop it, ${remove}`;
+  if (node !== id) return `lower ottla.brokers.per.node and restart node ${node}, ${remove}`;
+  const drainAll = ottlaCommand(`broker drain ${ofNode.join(" ")}`);
+  return `its node has more brokers, so before you remove the node, run: ${drainAll}`;
+}
+
+/** Fails if a broker still holds replicas: stuck ones, or those of topics that were created meanwhile. */
+async function drained(admin: Admin, ids: readonly number[], { stuck }: BalancePlan): Promise<void> {
+  const [first] = stuck;
+  if (first !== undefined) {
+    const command = ottlaCommand(`topic describe ${first.topic}`);
+    const remedy = first.why.startsWith("nobody")
+      ? `restart a broker that has a replica (\`${command}\`), or delete the topic`
+      : "add a broker, or reduce the replication factor";
+    throw new ClusterFailure(
+      `broker ${first.broker} still holds ${first.topic}-${first.partition}: ${first.why}; ${remedy}`,
+    );
+  }
+  const isDrained = (id: number): boolean => ids.includes(id);
+  const held = async (): Promise<ClusterPicture["partitions"][number] | undefined> =>
+    (await pictureOf(admin)).partitions.find(({ replicas }) => replicas.some(isDrained));
+  let left = await held();
+  // The answer can come from metadata that is slightly old.
+  for (let checks = 0; left !== undefined && checks < checksMax; checks++) {
+    await setTimeout(checkIntervalMs);
+    left = await held();
+  }
+  if (left === undefined) return;
+  const id = left.replicas.find(isDrained);
+  throw new ClusterFailure(
+    `broker ${id} holds ${left.topic}-${left.partition}, assigned to it meanwhile; drain it again`,
+  );
+}
+
+async function remove(id: number, options: ConnectionFlags): Promise<void> {
+  await withAdmin(options, async (admin) => {
+    const voters = await admin.describeQuorum().then(({ voters }) => voters.filter((one) => one.id === id));
+    await admin.unregisterBroker(id);
+    for (const voter of voters) await admin.removeVoter(voter);
+    if (options.json) return printJson({ removed: id, wasVoter: voters.length > 0 });
+    print(`broker ${id} was removed from the cluster${voters.length > 0 ? " and from the voters" : ""}`);
+  });
+}
+
+interface JoinOptions extends ConnectionFlags {
+  data: string;
+  host: string;
+  port: number;
+  rack?: string;
+  controller?: boolean;
+  set?: Record<string, string>;
+}
+
+function addJoinCommand(broker: Command): void {
+  withCluster(broker.command("join"))
+    .description("start a broker that joins a running cluster, in the foreground")
+    .argument("<id>", "an unused node id", wholeNumber(0))
+    .requiredOption("--data <dir>", "data folder; reuse it to restart the broker")
+    .option("--host <host>", "address to listen on and to advertise", "127.0.0.1")
+    .option(
+      "--port <port>",
+      "client port; the peer and HTTP listeners use the next two",
+      wholeNumber(1, 65_533),
+      9092,
+    )
+    .option("--rack <name>", "the broker's rack (broker.rack)")
+    .option("--controller", "also run a controller, which `cluster add-voter` can promote to a voter")
+    .option("--set <name=value>", "a broker setting; may be repeated", configSetting)
+    .action(join);
+}
+
+async function join(id: number, options: JoinOptions): Promise<void> {
+  const known = await withAdmin(options, async (admin) => {
+    const settings = await settingsFrom(admin, id);
+    await refuseOpenBroker(admin, options);
+    return settings;
+  });
+  const { host, data, rack } = options;
+  const ports = portsOf(options.port, 1);
+  const { collectForBuffers } = await import("../../base/real/garbage-collection.ts");
+  const { runNode } = await import("../../services/start.ts");
+  collectForBuffers();
+  await runNode({
+    configFile: null,
+    settings: {
+      ...known,
+      "process.roles": options.controller ? "broker,controller" : "broker",
+      "node.id": String(id),
+      listeners: `PLAINTEXT://${host}:${ports.kafka}`,
+      "ottla.peer.listener": `${host}:${ports.peer}`,
+      "ottla.http.listener": `${host}:${ports.http}`,
+      "log.dirs": data,
+      ...(rack === undefined ? {} : { "broker.rack": rack }),
+      ...options.set,
+    },
+    environment: process.env,
+  });
+}
+
+/** Each broker enforces logins and ACLs by its own settings, so one open broker opens the whole cluster. */
+async function refuseOpenBroker(admin: Admin, options: JoinOptions): Promise<void> {
+  const { ssl, sasl } = connectionOf(options);
+  const missing: string[] = [];
+  if ((ssl || sasl) && !options.set?.listeners) missing.push("--set listeners=...");
+  const authorizer = options.set?.["authorizer.class.name"] ?? process.env.KAFKA_AUTHORIZER_CLASS_NAME;
+  if (!authorizer?.trim() && (await hasAuthorizer(admin))) missing.push("--set authorizer.class.name=...");
+  if (missing.length === 0) return;
+  throw new UsageError(
+    "the cluster is secured, but the new broker would let anyone in; give it the security settings of the " +
+      `other brokers, including ${missing.join(" and ")}`,
+  );
+}
+
+async function hasAuthorizer(admin: Admin): Promise<boolean> {
+  try {
+    await admin.describeAcls({ resourceType: "CLUSTER" });
+    return true;
+  } catch (error) {
+    if (hasBrokerCode(error, "SECURITY_DISABLED") || hasClientCode(error, "UNSUPPORTED_BY_BROKER"))
+      return false;
+    throw error;
+  }
+}
+
+/** Cluster id and voters for the new broker's settings. Throws ClusterFailure if the id is taken. */
+async function settingsFrom(admin: Admin, id: number): Promise<Record<string, string>> {
+  const { clusterId, brokers } = await admin.describeCluster();
+  if (brokers.some((one) => one.id === id)) {
+    const ids = brokers.map((one) => one.id).join(", ");
+    throw new ClusterFailure(
+      `broker ${id} is already running in the cluster; choose an id other than ${ids}`,
+    );
+  }
+  const { voters, nodes } = await admin.describeQuorum();
+  const named = voters.map(({ id: voter, directoryId }) => {
+    const node = nodes.find((one) => one.id === voter);
+    if (node === undefined)
+      throw new ClusterFailure(
+        `the cluster does not report the address of controller ${voter}; is it an Ottla cluster?`,
+      );
+    return `${voter}@${node.host}:${node.port}:${directoryId}`;
+  });
+  return { "cluster.id": clusterId, "controller.quorum.voters": named.join(",") };
+}

@@ -1,0 +1,110 @@
+// adapter: `ottla config describe | set | delete`, for topics, one broker, or all brokers.
+
+import type { Command } from "commander";
+import type { ConfigSubject } from "../../client/index.ts";
+import { askCluster } from "../../operations/status/ask-cluster.ts";
+import { silentText } from "../../operations/status/cluster-problems.ts";
+import { connectionOf } from "../options/connection.ts";
+import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "../options/options.ts";
+import { print, printJson, table } from "../output/print.ts";
+import { ClusterFailure, UsageError } from "../usage-error.ts";
+
+interface SubjectOptions extends ConnectionFlags {
+  topic?: string;
+  broker?: number;
+  allBrokers?: boolean;
+}
+
+interface DescribeOptions extends SubjectOptions {
+  all?: boolean;
+}
+
+interface ChangeOptions extends SubjectOptions {
+  validateOnly?: boolean;
+}
+
+function withSubject(command: Command): Command {
+  return withCluster(command)
+    .option("--topic <name>", "settings of this topic")
+    .option("--broker <id>", "settings of this broker", wholeNumber(0))
+    .option("--all-brokers", "settings of all brokers that do not override them");
+}
+
+export function addConfigCommands(program: Command): void {
+  const config = program
+    .command("config")
+    .description("view and change topic and broker settings at run time");
+  withSubject(config.command("describe"))
+    .description("show settings and where their values come from")
+    .option("--all", "include settings that have their default value")
+    .action(describe);
+  withSubject(config.command("set <name=value...>"))
+    .description("change settings")
+    .option("--validate-only", "validate the change without applying it")
+    .action(set);
+  withSubject(config.command("delete <name...>"))
+    .description("remove settings, so that the inherited or default values apply")
+    .option("--validate-only", "validate the change without applying it")
+    .action(remove);
+}
+
+function subjectOf({ topic, broker, allBrokers }: SubjectOptions): ConfigSubject {
+  const given: ConfigSubject[] = [];
+  if (topic !== undefined) given.push({ type: "topic", name: topic });
+  if (broker !== undefined) given.push({ type: "broker", id: broker });
+  if (allBrokers) given.push({ type: "allBrokers" });
+  if (given.length === 1) return given[0]!;
+  throw new UsageError("specify one of --topic NAME, --broker ID or --all-brokers");
+}
+
+async function describe(options: DescribeOptions): Promise<void> {
+  const subject = subjectOf(options);
+  await withReader(options, async (admin) => {
+    if (subject.type === "broker") await checkAnswers(options, subject.id);
+    const [found] = await admin.describeConfigs([subject]);
+    const configs = found!.configs.filter(({ source }) => options.all || source !== "default");
+    if (options.json) return printJson(configs);
+    if (configs.length === 0) return print("nothing is set; --all shows the defaults");
+    const rows = configs.map((one) => [one.name, one.isSensitive ? "(hidden)" : one.value, one.source]);
+    print(table(["setting", "value", "from"], rows));
+  });
+}
+
+/** Only the broker itself knows its settings, so it has to answer. */
+async function checkAnswers(options: ConnectionFlags, id: number): Promise<void> {
+  const { realClientEnv } = await import("../../base/real/client-env.ts");
+  const { brokers, controller } = await askCluster(realClientEnv(), connectionOf(options));
+  const found = brokers.find((broker) => broker.id === id);
+  if (found === undefined) {
+    const known = brokers.map((broker) => broker.id).join(", ");
+    throw new ClusterFailure(`there is no broker ${id}; the brokers are ${known}`);
+  }
+  if (found.noAnswer !== null) throw new ClusterFailure(silentText([found], controller).join());
+}
+
+async function set(pairs: string[], options: ChangeOptions): Promise<void> {
+  const subject = subjectOf(options);
+  const values = Object.fromEntries(
+    pairs.map((pair): [string, string] => {
+      const at = pair.indexOf("=");
+      if (at <= 0) throw new UsageError(`"${pair}" should be name=value`);
+      return [pair.slice(0, at).trim(), pair.slice(at + 1)];
+    }),
+  );
+  const validateOnly = options.validateOnly ?? false;
+  await withAdmin(options, async (admin) => {
+    await admin.alterConfigs([{ subject, set: values }], { validateOnly });
+    if (options.json) printJson({ subject, set: values, validateOnly });
+    else print(validateOnly ? "the change is valid" : `set ${Object.keys(values).join(", ")}`);
+  });
+}
+
+async function remove(names: string[], options: ChangeOptions): Promise<void> {
+  const subject = subjectOf(options);
+  const validateOnly = options.validateOnly ?? false;
+  await withAdmin(options, async (admin) => {
+    await admin.alterConfigs([{ subject, delete: names }], { validateOnly });
+    if (options.json) printJson({ subject, delete: names, validateOnly });
+    else print(validateOnly ? "the change is valid" : `removed ${names.join(", ")}`);
+  });
+}

@@ -1,0 +1,128 @@
+// core: the two files of a directory's sync journal. A file is a sequence of blocks, one for each sync, and
+// is overwritten from its beginning in every other generation.
+//
+//   block   u32 CRC-32C of the rest, u32 length of the block, u8 version, u32 generation, 8 bytes salt,
+//           the entries
+//   entry   u16 length of the label, the label ("topic-partition topicId"),
+//           f64 base offset of the segment, f64 position in it,
+//           the batch before that position: f64 position, f64 end offset, i32 leader epoch, u32 CRC,
+//           u32 length of the batches, the batches
+//
+// A file ends at the first block that is broken, or whose generation or salt differs from the first block's.
+// The salt is random, so that records left over from an earlier generation cannot pose as a block.
+// An entry without batches cancels the earlier entries of its log.
+import type { Codecs } from "../../../base/ports/codecs.ts";
+
+export const journalFileNames: readonly string[] = ["sync-journal.0", "sync-journal.1"];
+export const blockHeaderBytes = 21;
+export const saltBytes = 8;
+const version = 1;
+/** An entry without its label and its batches. */
+const entryHeaderBytes = 46;
+
+/** The end of a batch in a segment, with enough of the batch to recognize it. */
+export interface SegmentPoint {
+  readonly baseOffset: number;
+  readonly position: number;
+  readonly batchPosition: number;
+  /** The offset after the batch. */
+  readonly end: number;
+  readonly epoch: number;
+  readonly crc: number;
+}
+
+export interface EntryToWrite {
+  readonly label: Uint8Array;
+  readonly from: SegmentPoint;
+  readonly length: number;
+  /** Copies the batches into the block. */
+  read(into: Uint8Array): void;
+}
+
+export interface JournalEntry {
+  readonly label: string;
+  readonly from: SegmentPoint;
+  readonly batches: Uint8Array;
+}
+
+export function labelOf(log: { readonly name: string; readonly topicId: string }): string {
+  return `${log.name} ${log.topicId}`;
+}
+
+export function cancelEntry(label: Uint8Array): EntryToWrite {
+  const from = { baseOffset: 0, position: 0, batchPosition: 0, end: 0, epoch: 0, crc: 0 };
+  return { label, from, length: 0, read: () => {} };
+}
+
+export function entryBytes({ label, length }: EntryToWrite): number {
+  return entryHeaderBytes + label.length + length;
+}
+
+/** `block` must have exactly the size of the header and the entries. */
+export function writeBlock(
+  block: Buffer,
+  entries: readonly EntryToWrite[],
+  { generation, salt, codecs }: { generation: number; salt: Uint8Array; codecs: Codecs },
+): void {
+  block.writeUInt32BE(block.length, 4);
+  block.writeUInt8(version, 8);
+  block.writeUInt32BE(generation, 9);
+  block.set(salt, 13);
+  let at = blockHeaderBytes;
+  for (const entry of entries) {
+    const { label, from, length } = entry;
+    at = block.writeUInt16BE(label.length, at);
+    block.set(label, at);
+    at = block.writeDoubleBE(from.baseOffset, at + label.length);
+    at = block.writeDoubleBE(from.position, at);
+    at = block.writeDoubleBE(from.batchPosition, at);
+    at = block.writeDoubleBE(from.end, at);
+    at = block.writeInt32BE(from.epoch, at);
+    at = block.writeUInt32BE(from.crc, at);
+    at = block.writeUInt32BE(length, at);
+    entry.read(block.subarray(at, at + length));
+    at += length;
+  }
+  block.writeUInt32BE(codecs.crc32c(block.subarray(4)), 0);
+}
+
+/** Meaningful only if the block with this header is valid. */
+export function generationOf(header: Buffer): number {
+  return header.readUInt32BE(9);
+}
+
+/** The blocks of a file, in order. A block of a later release has null for its entries. */
+export function* readBlocks(
+  file: Uint8Array,
+  codecs: Codecs,
+): Generator<{ version: number; entries: JournalEntry[] | null }> {
+  const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
+  for (let at = 0; at + blockHeaderBytes <= bytes.length; ) {
+    const length = bytes.readUInt32BE(at + 4);
+    if (length < blockHeaderBytes || at + length > bytes.length) return;
+    const block = bytes.subarray(at, at + length);
+    if (block.readUInt32BE(0) !== codecs.crc32c(block.subarray(4))) return;
+    if (at > 0 && block.compare(bytes, 8, blockHeaderBytes, 8, blockHeaderBytes) !== 0) return;
+    yield { version: block[8]!, entries: block[8] === version ? readEntries(block) : null };
+    at += length;
+  }
+}
+
+function readEntries(block: Buffer): JournalEntry[] {
+  const entries: JournalEntry[] = [];
+  for (let at = blockHeaderBytes; at < block.length; ) {
+    const labelEnd = at + 2 + block.readUInt16BE(at);
+    const from = {
+      baseOffset: block.readDoubleBE(labelEnd),
+      position: block.readDoubleBE(labelEnd + 8),
+      batchPosition: block.readDoubleBE(labelEnd + 16),
+      end: block.readDoubleBE(labelEnd + 24),
+      epoch: block.readInt32BE(labelEnd + 32),
+      crc: block.readUInt32BE(labelEnd + 36),
+    };
+    const batches = block.subarray(labelEnd + 44, labelEnd + 44 + block.readUInt32BE(labelEnd + 40));
+    entries.push({ label: block.toString("utf8", at + 2, labelEnd), from, batches });
+    at = labelEnd + 44 + batches.length;
+  }
+  return entries;
+}

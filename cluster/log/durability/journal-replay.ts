@@ -1,0 +1,252 @@
+// shell: after a crash, restores from the sync journal what the segments lack, and then removes the journal.
+// It runs before any log is opened, and can be interrupted and repeated at any point.
+//
+// Only a log's last unbroken run of entries matters: a run begins where a sync of the log's own files ended.
+// The journal can be older than the segment, because a truncation reaches it late. So a replay never replaces
+// a valid batch. It only continues a segment where the segment ends or is torn, and only after the very batch
+// that the entries followed. At worst it undoes a truncation that was not durable yet, as a power cut can.
+
+import { isDiskFull } from "../../../base/disk-error.ts";
+import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
+import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
+import { batch, batchHeaderBytes, crcCoversFrom } from "../../../proto/batch/header.ts";
+import { ForeignDirectoryError } from "../directories/directory-identity.ts";
+import { undoSegmentDeletions } from "../directories/file-deletion.ts";
+import type { FoundLog } from "../directories/partition-folders.ts";
+import { baseOffsetsOf, folderName, paddedOffset } from "../file-names.ts";
+import type { LogEnv } from "../log-folder.ts";
+import { findHeaderProblem } from "../segments/batch-check.ts";
+import { removeIndexFiles } from "../segments/index-files.ts";
+import { readWholeFile, retryWhileDiskFull } from "./atomic-file.ts";
+import {
+  blockHeaderBytes,
+  generationOf,
+  journalFileNames,
+  labelOf,
+  readBlocks,
+  type SegmentPoint,
+} from "./journal-format.ts";
+
+const logsAtOnce = 32;
+
+/** Adjacent entries of one log. */
+interface Run {
+  readonly from: SegmentPoint;
+  readonly parts: Uint8Array[];
+  endPosition: number;
+}
+
+interface ReplayOptions {
+  readonly env: LogEnv;
+  readonly path: string;
+  readonly logs: readonly FoundLog[];
+  /** After a clean shutdown the segments are complete, and any journal is left over from an earlier crash. */
+  readonly wasClean: boolean;
+  recoveryPointOf(name: string): number;
+  startOffsetOf(name: string): number;
+}
+
+export async function replayJournal(options: ReplayOptions): Promise<void> {
+  const { env, path, logs, wasClean } = options;
+  if (!wasClean) {
+    const runs = await readRuns(env, path);
+    const restored = { logs: 0, bytes: 0 };
+    await forEachAtOnce(logs, logsAtOnce, async (log) => {
+      const name = folderName(log);
+      const run = runs.get(labelOf({ name, topicId: log.topicId }));
+      if (run === undefined) return;
+      const target = { folder: `${path}/${name}`, recoveryPoint: options.recoveryPointOf(name) };
+      // If left to recovery, this could join restored records to segments from after a truncation.
+      undoSegmentDeletions(env.disk, target.folder, options.startOffsetOf(name));
+      const bytes = await waitForSpace(env, target.folder, () => replayLog(env, target, run));
+      restored.bytes += bytes;
+      if (bytes > 0) restored.logs++;
+    });
+    if (restored.logs > 0)
+      env.log.info({ directory: path, ...restored }, "restored records from the sync journal");
+  }
+  await removeJournal(env, path);
+}
+
+/** Returns from which offset on the journal holds a log's last records; undefined if it holds none. */
+export async function journaledFrom(
+  env: LogEnv,
+  path: string,
+): Promise<(log: FoundLog) => number | undefined> {
+  const runs = await readRuns(env, path);
+  return (log) => runs.get(labelOf({ name: folderName(log), topicId: log.topicId }))?.from.end;
+}
+
+/** Only once all logs have synced their own files. */
+export async function removeJournal(env: LogEnv, path: string): Promise<void> {
+  for (const file of filesByAge(env.disk, path)) {
+    env.disk.remove(file);
+    await env.disk.syncDirectory(path);
+  }
+}
+
+/** The oldest first. The order of a file without a valid block does not matter. */
+function filesByAge(disk: Disk, directory: string): string[] {
+  const paths = journalFileNames.map((name) => `${directory}/${name}`).filter((path) => disk.exists(path));
+  const age = (path: string): number => {
+    const header = Buffer.alloc(blockHeaderBytes);
+    const file = disk.open(path, { create: false });
+    try {
+      file.readAt(header, 0);
+    } finally {
+      file.close();
+    }
+    return generationOf(header);
+  };
+  return paths.length < 2 || age(paths[0]!) <= age(paths[1]!) ? paths : paths.reverse();
+}
+
+/** By label. */
+async function readRuns({ disk, codecs, clock }: LogEnv, directory: string): Promise<Map<string, Run>> {
+  const runs = new Map<string, Run>();
+  for (const path of filesByAge(disk, directory)) {
+    const bytes = readWholeFile(disk, path)!;
+    for (const { version, entries } of readBlocks(bytes, codecs)) {
+      if (entries === null) {
+        throw new ForeignDirectoryError(
+          `${path} has format version ${version}, which this Ottla does not know: start the newer Ottla ` +
+            "that wrote it, and stop it cleanly",
+        );
+      }
+      for (const { label, from, batches } of entries) {
+        const run = runs.get(label);
+        const endPosition = from.position + batches.length;
+        if (batches.length === 0) runs.delete(label);
+        else if (run?.from.baseOffset === from.baseOffset && run.endPosition === from.position) {
+          run.parts.push(batches);
+          run.endPosition = endPosition;
+        } else runs.set(label, { from, parts: [batches], endPosition });
+      }
+    }
+    await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+  }
+  return runs;
+}
+
+/** The records were acknowledged, so the directory cannot be used without them. */
+function waitForSpace<T>({ clock, log }: LogEnv, folder: string, write: () => Promise<T>): Promise<T> {
+  let isLogged = false;
+  return retryWhileDiskFull(clock, () =>
+    write().catch((error: unknown) => {
+      if (isDiskFull(error) && !isLogged)
+        log.error(
+          { folder },
+          "the disk is too full to restore records from the sync journal; free some space",
+        );
+      isLogged = true;
+      throw error;
+    }),
+  );
+}
+
+/** Resolves with the number of bytes that the log lacked. */
+async function replayLog(
+  env: LogEnv,
+  { folder, recoveryPoint }: { folder: string; recoveryPoint: number },
+  run: Run,
+): Promise<number> {
+  const { disk } = env;
+  const names = disk.list(folder);
+  const live = `${paddedOffset(run.from.baseOffset)}.log`;
+  const later = baseOffsetsOf(names).filter((base) => base > run.from.baseOffset);
+  const all = Buffer.concat(run.parts);
+  let restored = 0;
+  // A deleted segment can still get its name back until the new log start offset is durable.
+  for (const name of names.filter(
+    (one) => one === live || (one.startsWith(live) && one.endsWith(".deleted")),
+  )) {
+    const isLive = name === live;
+    // A segment that begins within the run was created after a truncation.
+    const { batches, end } = batchesBelow(all, run.from, isLive ? later[0] : undefined);
+    const file = disk.open(`${folder}/${name}`, { create: false });
+    try {
+      if (!hasBatchBefore(file, run.from)) continue;
+      const same = sameBatches(file, batches, run.from);
+      const position = run.from.position + same.bytes;
+      // Below the recovery point, the log was synced after this run. What is broken there is damage.
+      const isTorn =
+        same.bytes < batches.length && end >= recoveryPoint && !hasValidBatch(env, file, position, same.end);
+      if (isTorn) {
+        if (isLive) await removeSegments(disk, folder, later);
+        // What follows a torn write was never durable, and may have been appended after a truncation.
+        file.truncate(position);
+        await file.sync();
+        restored += batches.length - same.bytes;
+      }
+      // Equal bytes are written again, too: after a failed sync they may be in the page cache only.
+      file.writeAt([isTorn ? batches : batches.subarray(0, same.bytes)], run.from.position);
+      await file.sync();
+    } finally {
+      file.close();
+    }
+  }
+  // The journal is about to go, so a name under which the run was not found must not change back.
+  await disk.syncDirectory(folder);
+  return restored;
+}
+
+function batchesBelow(
+  all: Uint8Array,
+  from: SegmentPoint,
+  limit: number = Number.POSITIVE_INFINITY,
+): { batches: Uint8Array; end: number } {
+  let { end } = from;
+  let at = 0;
+  for (; at < all.length && batch.nextOffset(all, at) <= limit; at += batch.byteLength(all, at))
+    end = batch.nextOffset(all, at);
+  return { batches: all.subarray(0, at), end };
+}
+
+/** Logs that have the same offset in the same leader epoch agree up to there. */
+function hasBatchBefore(file: DiskFile, point: SegmentPoint): boolean {
+  const header = new Uint8Array(batchHeaderBytes);
+  if (file.size() < point.position || file.readAt(header, point.batchPosition) < header.length) return false;
+  return (
+    point.batchPosition + batch.byteLength(header, 0) === point.position &&
+    batch.nextOffset(header, 0) === point.end &&
+    batch.leaderEpoch(header, 0) === point.epoch &&
+    batch.crc(header, 0) === point.crc
+  );
+}
+
+/** How many of the batches the file has, in bytes, and the offset after them. */
+function sameBatches(
+  file: DiskFile,
+  batches: Uint8Array,
+  from: SegmentPoint,
+): { bytes: number; end: number } {
+  const buffer = Buffer.allocUnsafe(batches.length);
+  const found = buffer.subarray(0, file.readAt(buffer, from.position));
+  let { end } = from;
+  let at = 0;
+  while (at < batches.length) {
+    const next = at + batch.byteLength(batches, at);
+    if (!found.subarray(at, next).equals(batches.subarray(at, next))) break;
+    end = batch.nextOffset(batches, at);
+    at = next;
+  }
+  return { bytes: at, end };
+}
+
+function hasValidBatch({ codecs }: LogEnv, file: DiskFile, position: number, next: number): boolean {
+  const header = new Uint8Array(batchHeaderBytes);
+  file.readAt(header, position);
+  if (findHeaderProblem(header, 0, { room: file.size() - position, next }) !== null) return false;
+  const bytes = Buffer.allocUnsafe(batch.byteLength(header, 0));
+  file.readAt(bytes, position);
+  return codecs.crc32c(bytes.subarray(crcCoversFrom)) === batch.crc(bytes, 0);
+}
+
+async function removeSegments(disk: Disk, folder: string, baseOffsets: readonly number[]): Promise<void> {
+  for (const baseOffset of baseOffsets) {
+    const stem = `${folder}/${paddedOffset(baseOffset)}`;
+    if (disk.exists(`${stem}.log`)) disk.remove(`${stem}.log`);
+    removeIndexFiles(disk, stem);
+  }
+  await disk.syncDirectory(folder);
+}

@@ -1,0 +1,81 @@
+// test: large changes of the metadata are applied in steps and in order, and published once they are
+// complete.
+import { expect, it } from "vitest";
+import { virtualEnv } from "../../base/virtual/world.ts";
+import { emptyImage, type MetadataDelta } from "../../cluster/metadata/image.ts";
+import { ImageSteps } from "./cluster-metadata.ts";
+
+/** A change of topics with 100 partitions each. */
+function deltaOf(topics: number, brokers: number[] = []): MetadataDelta {
+  const indexes = new Set(Array.from({ length: 100 }, (_, index) => index));
+  return {
+    partitions: new Map(Array.from({ length: topics }, (_, topic) => [`t${topic}`, indexes])),
+    brokers: new Set(brokers),
+    removedTopics: new Map(),
+    configs: new Set(),
+  };
+}
+
+/** `topicsToApply`: how many the broker applies of each image; by default those that changed. */
+function stage(topicsToApply?: number) {
+  const { world, env } = virtualEnv({ seed: 1 });
+  const events: string[] = [];
+  const applied = new Map<number, string[]>();
+  const steps = new ImageSteps({
+    clock: env.clock,
+    deltaToApply: (_, delta) => (topicsToApply === undefined ? delta : deltaOf(topicsToApply)),
+    apply: ({ end }, { partitions, brokers }) => {
+      const found = [...partitions].flatMap(([id, indexes]) => [...indexes].map((index) => `${id}-${index}`));
+      applied.set(end, [...(applied.get(end) ?? []), ...found]);
+      events.push(`${end}: ${found.length} partitions, ${brokers.size} brokers`);
+    },
+    applied: ({ end }, { partitions }) => void events.push(`${end} whole, ${partitions.size} topics`),
+  });
+  const add = (end: number, topics: number, brokers: number[] = []): void =>
+    steps.add({ ...emptyImage, end }, deltaOf(topics, brokers));
+  return { world, events, applied, add };
+}
+
+it("applies a small change at once", () => {
+  const { events, add } = stage();
+  add(1, 1, [7]);
+  add(2, 0);
+  expect(events).toEqual([
+    "1: 100 partitions, 1 brokers",
+    "1 whole, 1 topics",
+    "2: 0 partitions, 0 brokers",
+    "2 whole, 0 topics",
+  ]);
+});
+
+it("applies a large change in steps, and later changes after it", async () => {
+  const { world, events, applied, add } = stage();
+  add(1, 6, [7]);
+  add(2, 1);
+  expect(events).toEqual(["1: 250 partitions, 1 brokers"]);
+  await world.runFor(10);
+  expect(events).toEqual([
+    "1: 250 partitions, 1 brokers",
+    "1: 250 partitions, 0 brokers",
+    "1: 100 partitions, 0 brokers",
+    "1 whole, 6 topics",
+    "2: 100 partitions, 0 brokers",
+    "2 whole, 1 topics",
+  ]);
+  expect(new Set(applied.get(1)).size).toBe(600);
+});
+
+it("applies a small change in steps when the broker has to apply more than that", async () => {
+  const { world, events, add } = stage(4);
+  add(1, 1);
+  expect(events).toEqual(["1: 250 partitions, 0 brokers"]);
+  await world.runFor(10);
+  expect(events.slice(1)).toEqual(["1: 150 partitions, 0 brokers", "1 whole, 1 topics"]);
+});
+
+it("lets at most a hundred images wait", () => {
+  const { events, add } = stage();
+  add(1, 6);
+  for (let end = 2; end <= 150; end++) add(end, 0);
+  expect(events.filter((line) => line.endsWith("topics"))).toHaveLength(50);
+});
