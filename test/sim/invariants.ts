@@ -1,5 +1,5 @@
 // test: the invariants that the simulation checks, and how often each was checked. Reports and
-// docs/internals/invariants.md use these names.
+// test/promises.md use these names.
 
 export const invariants = [
   // Raft, for the metadata log.
