@@ -333,7 +333,7 @@ export function throwFirstProblem(problems: ReadonlyMap<string, string>): void {
 }
 
 /** Like `readOptions`, but throws the first problem as a ConfigError. */
-export function needOptions<T extends OptionTable>(table: T, config: Config): OptionsOf<T> {
+export function requireOptions<T extends OptionTable>(table: T, config: Config): OptionsOf<T> {
   const { values, problems } = readOptions(table, config);
   throwFirstProblem(problems);
   return values;

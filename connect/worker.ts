@@ -26,7 +26,7 @@ import type { ApiRequest, Routes } from "./rest/api-error.ts";
 import { routesOf } from "./rest/routes.ts";
 import { listen, type RestServer, sendRequest } from "./rest/server.ts";
 import { Herder } from "./runtime/herder.ts";
-import { HereHost } from "./runtime/here-host.ts";
+import { InProcessHost } from "./runtime/in-process-host.ts";
 import { LogLines } from "./runtime/log-lines.ts";
 import type { WorkerFacts } from "./runtime/start-task.ts";
 import { observeWorker } from "./runtime/worker-metrics.ts";
@@ -147,7 +147,7 @@ export class ConnectWorker implements AsyncDisposable {
       onLogLevel: setLogLevel,
       host:
         options.tasks === "here"
-          ? new HereHost(env, facts)
+          ? new InProcessHost(env, facts)
           : new ThreadHost({ env, worker: config, connection, stopMs: policy.stopTimeoutMs }),
     });
     observeWorker(env.metrics, herder);

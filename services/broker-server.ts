@@ -7,7 +7,7 @@
 import type { Env } from "../base/ports/env.ts";
 import type { Uuid } from "../base/uuid.ts";
 import type { GroupCoordinator } from "../cluster/coordinator/group-coordinator.ts";
-import type { TransactionCoordinator } from "../cluster/coordinator/transactions/transaction-coordinator.ts";
+import type { TransactionCoordinator } from "../cluster/coordinator/transactions/coordinator.ts";
 import type { CleaningExecutor } from "../cluster/log/cleaning/cleaning-executor.ts";
 import type { MetadataDelta, MetadataImage } from "../cluster/metadata/image.ts";
 import { knownVersions, requiredVersion } from "../cluster/metadata/metadata-version.ts";

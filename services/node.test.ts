@@ -20,7 +20,7 @@ const config = resolveConfig({
 });
 
 /** A log directory as `kill -9` leaves it. */
-async function stage() {
+async function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const machine = world.addNode("n1");
   const env = machine.start();
@@ -34,7 +34,7 @@ async function stage() {
 }
 
 it("takes part in Raft before its logs are recovered", async () => {
-  const { world, env } = await stage();
+  const { world, env } = await fixture();
   const recovered: { log: string; takesPart: boolean }[] = [];
   const host: Host = {
     bootId: env.host.bootId,

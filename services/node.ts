@@ -49,7 +49,7 @@ const transferTimeoutMs = 2_000;
 const noControllerMs = 1_000;
 const controllerCheckMs = 50;
 
-interface NodeParts {
+interface NodeDeps {
   readonly config: NodeConfig;
   readonly env: Env;
   readonly peers: Peers;
@@ -108,7 +108,7 @@ export class RunningNode {
   readonly broker: GatedBroker | null;
   readonly peer: PeerApi;
   readonly problems: NodeProblems;
-  readonly #parts: NodeParts;
+  readonly #parts: NodeDeps;
   readonly #metadata: ClusterMetadata;
   readonly #connections: readonly PeerConnections[];
   readonly #controller: ControllerChannel;
@@ -118,7 +118,7 @@ export class RunningNode {
   #isStopped = false;
   #onReadinessChange: () => void = () => {};
 
-  constructor(parts: NodeParts) {
+  constructor(parts: NodeDeps) {
     const { config, env, peers, directories, executor } = parts;
     const { nodeId } = config;
     this.#parts = parts;
@@ -323,7 +323,7 @@ export class RunningNode {
 }
 
 function createRaft(
-  { config, env, peers, directories, incarnationId }: NodeParts,
+  { config, env, peers, directories, incarnationId }: NodeDeps,
   { events, timeline, image }: { events: MetadataLogEvents; timeline: NodeTimeline; image(): MetadataImage },
 ): RaftNode {
   const { metadata } = directories;

@@ -15,7 +15,7 @@ import { AdminClient } from "../client/shells.ts";
 import { StreamsDefinition } from "./dsl/definition.ts";
 import { type PlanReport, planReport } from "./inspect/plan-report.ts";
 import { draw, type PictureFormat } from "./plan/picture.ts";
-import { queryPorts } from "./runtime/query-ports.ts";
+import { queryDeps } from "./runtime/query-deps.ts";
 import { connectionOf, readStreamsOptions, type StreamsOptions } from "./runtime/run-options.ts";
 import { RunningStreams } from "./runtime/running-streams.ts";
 import { levelDisks } from "./state/level-disk.ts";
@@ -109,7 +109,7 @@ export class Streams extends StreamsDefinition {
   #begin(call: "run" | "start", options: StreamsOptions): RunningStreams {
     const settings = readStreamsOptions(call, options);
     const env = realClientEnv();
-    const running = new RunningStreams(env, levelDisks, this, settings, queryPorts(env, settings));
+    const running = new RunningStreams(env, levelDisks, this, settings, queryDeps(env, settings));
     const close = (): void => void running.close();
     const ignoreSignals = settings.closeOnSignal ? onStopSignal(close) : () => {};
     options.signal?.addEventListener("abort", close, { once: true });

@@ -20,7 +20,7 @@ afterEach(() => {
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
-function stage(calls: Partial<PoolCalls> = {}, max = 8) {
+function fixture(calls: Partial<PoolCalls> = {}, max = 8) {
   const pool = new DescriptorPool({ max, waitMsMax: 20, calls: { openSync, fsyncSync, fsync, ...calls } });
   const disk = realDisk(pool);
   const create = (name: string): DiskFile => {
@@ -42,7 +42,7 @@ function textOf(file: DiskFile): string {
 describe("the descriptor pool", () => {
   it("serves more files than it has descriptors, also when all are written and synced at once", async () => {
     let most = 0;
-    const { pool, disk, createMany } = stage({
+    const { pool, disk, createMany } = fixture({
       openSync: (...args) => {
         most = Math.max(most, pool.size);
         return openSync(...args);
@@ -63,7 +63,7 @@ describe("the descriptor pool", () => {
 
   it("closes files without unsynced writes first, and syncs only the others", async () => {
     let blockingSyncs = 0;
-    const { create, createMany } = stage({ fsyncSync: () => void blockingSyncs++ });
+    const { create, createMany } = fixture({ fsyncSync: () => void blockingSyncs++ });
     create("unsynced");
     for (let n = 0; n < 12; n++) await create(`synced${n}`).sync();
     expect(blockingSyncs).toBe(0);
@@ -73,7 +73,7 @@ describe("the descriptor pool", () => {
 
   it("reports a sync that failed when the file gave up its descriptor", async () => {
     let syncs = 0;
-    const { createMany } = stage({
+    const { createMany } = fixture({
       fsyncSync: () => {
         if (syncs++ === 0) throw failure("EIO");
       },
@@ -86,7 +86,7 @@ describe("the descriptor pool", () => {
 
   it("makes room for a background write without blocking, and reports a sync that failed then", async () => {
     let syncs = 0;
-    const { disk, createMany } = stage({
+    const { disk, createMany } = fixture({
       fsyncSync: () => expect.unreachable("a blocking sync"),
       fsync: (_, done) => setImmediate(done, syncs++ === 0 ? failure("EIO") : null),
     });
@@ -101,7 +101,7 @@ describe("the descriptor pool", () => {
   });
 
   it("finds a file again after it, or its folder, was renamed", () => {
-    const { disk, create, createMany } = stage();
+    const { disk, create, createMany } = fixture();
     disk.makeDirectory(join(root, "a"));
     const file = create("a/one");
     createMany(20);
@@ -112,7 +112,7 @@ describe("the descriptor pool", () => {
   });
 
   it("keeps the content of a file that is replaced or removed while in use", async () => {
-    const { disk, create, createMany } = stage();
+    const { disk, create, createMany } = fixture();
     const files = ["replaced", "removed", "erased"].map(create);
     create("new").close();
     createMany(20);
@@ -124,7 +124,7 @@ describe("the descriptor pool", () => {
   });
 
   it.each(["EMFILE", "ENFILE"])("gives up a descriptor of its own after %s", (code) => {
-    const { pool, createMany } = stage(
+    const { pool, createMany } = fixture(
       {
         openSync: (...args) => {
           if (pool.size >= 5) throw failure(code);
@@ -141,7 +141,7 @@ describe("the descriptor pool", () => {
   });
 
   it("reports errors by the name that the system gives them", () => {
-    const { create } = stage({
+    const { create } = fixture({
       openSync: (...args) => {
         if (args[0].endsWith("scarce")) throw failure("ENFILE");
         return openSync(...args);

@@ -11,7 +11,7 @@ import type { WorldStats } from "./stats.ts";
 
 const nothing: readonly FileHere[] = [];
 
-interface DiskParts {
+interface DiskDeps {
   name: string;
   scheduler: VirtualScheduler;
   random: SeededRandom;
@@ -43,7 +43,7 @@ export class VirtualDisk {
   readonly wallMs: () => number;
   usedBytes = 0;
 
-  constructor(parts: DiskParts) {
+  constructor(parts: DiskDeps) {
     this.name = parts.name;
     this.scheduler = parts.scheduler;
     this.random = parts.random;

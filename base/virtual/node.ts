@@ -17,7 +17,7 @@ import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 import type { WorldStats } from "./stats.ts";
 
-export interface NodeParts {
+export interface NodeDeps {
   scheduler: VirtualScheduler;
   random: SeededRandom;
   stats: WorldStats;
@@ -45,14 +45,14 @@ export class VirtualNode {
   readonly halts: Halt[] = [];
   /** Called when the process dies, by fault or by its own halt. */
   onCrash: (kind: CrashKind) => void = () => {};
-  private readonly parts: NodeParts;
+  private readonly parts: NodeDeps;
   private readonly wall: WallClock;
   private readonly random: SeededRandom;
   private current: { life: Life; env: Env; links: VirtualLinks; metrics: MemoryMetrics } | null = null;
   private starts = 0;
   private boots = 1;
 
-  constructor(name: string, parts: NodeParts) {
+  constructor(name: string, parts: NodeDeps) {
     this.name = name;
     this.parts = parts;
     this.random = parts.random.fork(name);

@@ -7,7 +7,7 @@ import { realCodecs } from "../real/codecs.ts";
 import { blockingHashes } from "../real/hashes.ts";
 import { Fabric } from "./fabric.ts";
 import { LogRing } from "./log.ts";
-import { type NodeParts, VirtualNode } from "./node.ts";
+import { type NodeDeps, VirtualNode } from "./node.ts";
 import { type RunResult, VirtualScheduler } from "./scheduler.ts";
 import { SeededRandom } from "./seeded-random.ts";
 import { noStats } from "./stats.ts";
@@ -36,7 +36,7 @@ export class VirtualWorld {
   readonly fabric: Fabric;
   readonly logs: LogRing;
   readonly nodes = new Map<string, VirtualNode>();
-  private readonly parts: NodeParts;
+  private readonly parts: NodeDeps;
 
   constructor(options: WorldOptions) {
     this.seed = options.seed;

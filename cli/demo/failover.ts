@@ -195,7 +195,7 @@ async function reviveBroker(stage: Stage, broker: number): Promise<number> {
     const [topic] = await admin.describeTopics([demoTopic]);
     if (topic!.partitions.every((partition) => partition.isr.length === 3)) break;
     if (performance.now() > deadline)
-      throw new ClusterFailure(`broker ${broker} is not in every in-sync set after 60 s`);
+      throw new ClusterFailure(`broker ${broker} is not in every ISR after 60 s`);
     await pause(30);
   }
   const took = Math.round(performance.now() - began);

@@ -101,7 +101,7 @@ export interface FailoverRound {
   readonly gapMs: number;
   readonly phases: Phases;
   readonly marks: Marks;
-  /** Time from the broker's restart until all in-sync sets were complete again. */
+  /** Time from the broker's restart until all ISRs were complete again. */
   readonly healedMs: number;
 }
 

@@ -49,7 +49,7 @@ function endWithChannel(): void {
   process.channel?.unref();
 }
 
-const lookMs = 250;
+const pollMs = 250;
 /**
  * Between npm and a command there are a shell and often a program that sets variables or runs several
  * scripts.
@@ -73,7 +73,7 @@ export function endWithParent(environment: NodeJS.ProcessEnv = process.env): voi
     clearInterval(timer);
     process.kill(process.pid, "SIGTERM");
   };
-  const timer = setInterval(look, lookMs).unref();
+  const timer = setInterval(look, pollMs).unref();
 }
 
 /**

@@ -6,7 +6,7 @@ import type { WholeConfig } from "../../client/schemas/registry-answers.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { canonicalFields, jsonOfFields } from "../../registry/core/kept-json.ts";
 import { Refusal } from "../../registry/core/responses.ts";
-import { checkName } from "../../registry/core/scene.ts";
+import { checkName } from "../../registry/core/route-context.ts";
 import { isSameContent, readContent } from "../../registry/core/schema-content.ts";
 import { idKey, placeOf } from "../../registry/core/state.ts";
 import {

@@ -46,7 +46,7 @@ export interface GatherOptions {
 }
 
 const timelineMs = 100;
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 export class Gatherer {
   readonly events: RecentEvents;
@@ -85,7 +85,7 @@ export class Gatherer {
       onEvent: (event) => this.#heard(event),
     });
     for (const http of options.http ?? []) this.#watch(http);
-    this.#timer = setInterval(() => void this.look(), lookMs);
+    this.#timer = setInterval(() => void this.look(), pollMs);
   }
 
   /** Polls all sources once. */

@@ -211,7 +211,7 @@ async function partitionsToBeEnded(
   calls: AdminCalls,
   producerIds: readonly number[],
 ): Promise<ReadonlySet<string>> {
-  await needCoordinators(calls);
+  await requireCoordinators(calls);
   const wanted = [...new Set(producerIds)];
   const ids: string[] = [];
   for (let index = 0; index < wanted.length; index += producerIdsPerRequest) {
@@ -226,7 +226,7 @@ async function partitionsToBeEnded(
 }
 
 /** If a coordinator were missing, all of its transactions would appear to hang. */
-async function needCoordinators(calls: AdminCalls): Promise<void> {
+async function requireCoordinators(calls: AdminCalls): Promise<void> {
   await calls.retry("find the coordinators of all transactions", async () => {
     // If the topic does not exist, no transaction has ever run.
     const [topic] = await fetchDescriptions(calls, [transactionsTopic], { skipMissing: true });

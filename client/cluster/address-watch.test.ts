@@ -35,10 +35,10 @@ function setUp(host: string, port = 9092, bootstrap = "b1:9092") {
   return { cluster, world: cluster.world, reports, options: { bootstrap, onEvent } };
 }
 
-type Stage = ReturnType<typeof setUp>;
+type Fixture = ReturnType<typeof setUp>;
 
 /** Each starts a call that needs broker 1. */
-const clients: Record<string, (stage: Stage) => Promise<unknown>> = {
+const clients: Record<string, (fixture: Fixture) => Promise<unknown>> = {
   producer: ({ cluster, options }) =>
     new ProducerClient(cluster.client, options).send({ topic: "t", value: "v" }),
   consumer: async ({ cluster, options }) => {
@@ -65,11 +65,11 @@ const wrongAddresses = [
 
 describe.each(Object.keys(clients))("a %s", (client) => {
   it.each(wrongAddresses)("warns once, within seconds, of a broker that advertises $what", async (wrong) => {
-    const stage = setUp(wrong.host, wrong.port);
-    const { cluster, world, reports } = stage;
+    const fixture = setUp(wrong.host, wrong.port);
+    const { cluster, world, reports } = fixture;
     let isSettled = false;
     const settle = () => (isSettled = true);
-    clients[client]!(stage).then(settle, settle);
+    clients[client]!(fixture).then(settle, settle);
     await world.runFor(5_000);
     const address = `${wrong.host}:${wrong.port}`;
     expect(reports).toMatchObject([{ broker: 1, address, isMisconfigured: true }]);
@@ -86,16 +86,16 @@ describe.each(Object.keys(clients))("a %s", (client) => {
 
 describe("an advertised address", () => {
   it.each(wrongAddresses)("is named when a call times out: $what", async ({ host, port }) => {
-    const stage = setUp(host, port);
-    await expect(stage.world.run(clients.admin!(stage))).rejects.toMatchObject({
+    const fixture = setUp(host, port);
+    await expect(fixture.world.run(clients.admin!(fixture))).rejects.toMatchObject({
       code: "TIMED_OUT",
       message: expect.stringContaining(setting),
     });
   });
 
   it("is found to be another broker's also if no two brokers share it", async () => {
-    const stage = setUp("b2");
-    const { cluster, world, reports } = stage;
+    const fixture = setUp("b2");
+    const { cluster, world, reports } = fixture;
     const partitions = [{ partitionIndex: 0, leaderId: 1 }];
     const swapped = {
       clusterId: "fake",
@@ -103,7 +103,7 @@ describe("an advertised address", () => {
       topics: [{ name: "t", partitions }],
     };
     cluster.fault = ({ api }) => (api === "Metadata" ? { kind: "answer", body: swapped } : null);
-    clients.producer!(stage).catch(() => {});
+    clients.producer!(fixture).catch(() => {});
     await world.runFor(5_000);
     expect(reports.map(({ error }) => error.message)).toEqual([
       expect.stringContaining("broker 2 answers there"),
@@ -111,10 +111,10 @@ describe("an advertised address", () => {
   });
 
   it("is only suspected while its broker is down, and records arrive once it is back", async () => {
-    const stage = setUp("b1", 9092, "b2:9092");
-    const { cluster, world, reports } = stage;
+    const fixture = setUp("b1", 9092, "b2:9092");
+    const { cluster, world, reports } = fixture;
     cluster.crash(1);
-    const sent = clients.producer!(stage);
+    const sent = clients.producer!(fixture);
     await world.runFor(30_000);
     expect(reports).toMatchObject([{ broker: 1, isMisconfigured: false }]);
     expect(reports[0]!.error.message).toContain("If the broker is running, set");

@@ -18,7 +18,7 @@ const plain = { mechanism: "plain", username: "alice", password: "s3cret" } as c
 const scram = { ...plain, mechanism: "scram-sha-256" } as const;
 
 /** A broker that accepts every login, unless `reply` says otherwise. */
-function stage(sessionLifetimeMs = 0) {
+function fixture(sessionLifetimeMs = 0) {
   const login = { messages: [] as string[], reply: (_: string): object => ({}) };
   const fake = new FakeCluster({
     more: {
@@ -44,7 +44,7 @@ const bytes = (text: string) => ({ authBytes: Buffer.from(text) });
 
 describe("a login is renewed", () => {
   it("between requests, which keep their order, and not before 85% of the session", async () => {
-    const { fake, world, open } = stage(10_000);
+    const { fake, world, open } = fixture(10_000);
     const connection = await open({ sasl: plain });
     await world.runFor(8_400);
     fake.requests.length = 0;
@@ -60,7 +60,7 @@ describe("a login is renewed", () => {
   });
 
   it("or else its held requests fail as retriable and unsent", async () => {
-    const { world, open, login } = stage(10_000);
+    const { world, open, login } = fixture(10_000);
     const connection = await open({ sasl: plain });
     await world.runFor(20_000);
     login.reply = () => ({ errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED });
@@ -71,7 +71,7 @@ describe("a login is renewed", () => {
   it.each(["all", 0] as const)(
     "without losing a record with acks %s, even on a new connection",
     async (acks) => {
-      const { fake, world, bootstrap, login } = stage(1_000);
+      const { fake, world, bootstrap, login } = fixture(1_000);
       let tokens = 0;
       const sasl = {
         mechanism: "oauthbearer",
@@ -110,7 +110,7 @@ describe("the client refuses a SCRAM server", () => {
     ],
     ["without a signature", (one) => (one[0] === "n" ? challenge(one, "i=4096") : {}), "not prove"],
   ])("%s", async (_, reply, message) => {
-    const { open, login } = stage();
+    const { open, login } = fixture();
     login.reply = reply;
     await expect(open({ sasl: scram })).rejects.toMatchObject({
       code: "AUTHENTICATION_FAILED",
@@ -120,7 +120,7 @@ describe("the client refuses a SCRAM server", () => {
 });
 
 it("a broker's explanation is left out if it repeats the password", async () => {
-  const { open, login } = stage();
+  const { open, login } = fixture();
   login.reply = (message) => ({ errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED, errorMessage: message });
   await expect(open({ sasl: plain })).rejects.toThrow("refused the login (SASL_AUTHENTICATION_FAILED)");
 });
@@ -133,13 +133,15 @@ describe("tokens", () => {
     ["returns a header", () => ({ value: "Bearer s3cret" }), '"Bearer" prefix'],
     ["returns a bad extension", () => ({ value: "s3cret", extensions: { auth: "x" } }), "extensions should"],
   ])("a provider that %s fails the login", async (_, oauthBearerProvider, message) => {
-    const failure = stage().open({ sasl: { mechanism: "oauthbearer", oauthBearerProvider } as SaslOptions });
+    const failure = fixture().open({
+      sasl: { mechanism: "oauthbearer", oauthBearerProvider } as SaslOptions,
+    });
     await expect(failure).rejects.toThrow(message);
     await expect(failure).rejects.not.toThrow("s3cret");
   });
 
   it("of an endpoint are reused for most of their lifetime, unless the broker refuses them", async () => {
-    const { fake, world, open, login } = stage();
+    const { fake, world, open, login } = fixture();
     let asked = 0;
     let status = 200;
     const postForm = async () => {
@@ -173,7 +175,7 @@ describe("tokens", () => {
 
 describe("a TLS failure", () => {
   function faulty(kind: TlsError["kind"]) {
-    const { fake, world, bootstrap, nowMs } = stage();
+    const { fake, world, bootstrap, nowMs } = fixture();
     const state = { isBroken: false };
     const { network } = fake.client;
     const connect: typeof network.connect = ({ tls: _, ...target }) =>
@@ -217,7 +219,7 @@ describe("a throttle time", () => {
   const throttled = (throttleTimeMs: number) => ({ kind: "answer", body: { throttleTimeMs } }) as const;
 
   it("holds back any request, for at most the request timeout", async () => {
-    const { fake, world, open, nowMs } = stage();
+    const { fake, world, open, nowMs } = fixture();
     const connection = await open({ requestTimeoutMs: 5_000 });
     for (const [throttleMs, waitMs] of [
       [2_000, 2_000],
@@ -233,7 +235,7 @@ describe("a throttle time", () => {
   });
 
   it("delays a consumer's fetches, and is not taken for a failure", async () => {
-    const { fake, world, bootstrap, nowMs } = stage();
+    const { fake, world, bootstrap, nowMs } = fixture();
     await world.run(new ProducerClient(fake.client, { bootstrap }).send({ topic: "t", value: "x" }));
     fake.fault = ({ api }) => (api === "Fetch" && fake.count("Fetch") <= 30 ? throttled(1_000) : null);
     const warn = vi.spyOn(fake.client.log, "warn");
@@ -246,7 +248,7 @@ describe("a throttle time", () => {
   });
 
   it("does not count toward the timeout of requests that were already sent", async () => {
-    const { fake, world, open } = stage();
+    const { fake, world, open } = fixture();
     const connection = await open({ requestTimeoutMs: 1_000 });
     fake.fault = ({ api }) => (api === "Metadata" ? throttled(4_000) : { kind: "delay", ms: 4_000 });
     await world.run(Promise.all([metadata(connection), connection.request(apis.DescribeCluster, {})]));
@@ -255,7 +257,7 @@ describe("a throttle time", () => {
 });
 
 it("an idle connection is replaced, and a used one is kept", async () => {
-  const { fake, world, bootstrap } = stage();
+  const { fake, world, bootstrap } = fixture();
   const admin = new AdminClient(fake.client, { bootstrap, maxIdleMs: 60_000 });
   for (const [waitMs, connections] of [
     [0, 1],

@@ -204,7 +204,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    */
   async subscribe(given?: SubscriptionInput<T>): Promise<void> {
     if (this.#isClosed) throw closedError();
-    const group = this.#needGroup("subscribe");
+    const group = this.#requireGroup("subscribe");
     const topics = given === undefined ? this.#topics.given : given;
     if (given === undefined && topics === null)
       throw new ClientError(
@@ -221,7 +221,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * effect with the consumer protocol, where the broker assigns partitions. Throws `ClientError` NO_GROUP.
    */
   rejoin(reason: string): void {
-    this.#needGroup("rejoin").rejoin(reason);
+    this.#requireGroup("rejoin").rejoin(reason);
   }
 
   /**
@@ -247,7 +247,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   async commit(offsets?: readonly OffsetCommit[]): Promise<void> {
     // Handlers, loops and `onRevoked` can still commit while the consumer is closing.
     if (this.#isClosed && this.#group?.isLeavingAtClose !== false) throw closedError();
-    const { committer } = this.#needGroup("commit");
+    const { committer } = this.#requireGroup("commit");
     if (this.#runs.commits !== null) return await this.#runs.commits.commit(offsets);
     await (offsets === undefined ? committer.commitHandedOut() : committer.commitOffsets(offsets));
   }
@@ -259,7 +259,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    */
   async committed(partitions?: readonly TopicPartition[]): Promise<(CommittedOffset | null)[]> {
     if (this.#isClosed) throw closedError();
-    return await this.#needGroup("committed").committer.committed(partitions ?? this.assignment());
+    return await this.#requireGroup("committed").committer.committed(partitions ?? this.assignment());
   }
 
   /** Returns how far each assigned partition is behind, as of its last fetch. */
@@ -294,7 +294,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   /** Returns the consumer's member id and generation. Throws `ClientError` NO_GROUP. */
   groupMetadata(): GroupMetadata {
-    return this.#needGroup("groupMetadata").metadata;
+    return this.#requireGroup("groupMetadata").metadata;
   }
 
   /**
@@ -313,7 +313,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * that another member will read them again; INVALID_OPTION if `autoCommit` is on; or NO_GROUP.
    */
   offsetsToCommit(of: "returned" | "processed" = "returned"): GroupOffsets {
-    const { committer } = this.#needGroup("offsetsToCommit");
+    const { committer } = this.#requireGroup("offsetsToCommit");
     return this.#runs.commits?.offsetsToCommit(of) ?? committer.offsetsToCommit(of);
   }
 
@@ -323,7 +323,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * `ClientError` NO_GROUP or INVALID_OPTION.
    */
   withTopicIds(offsets: readonly OffsetCommit[]): OffsetCommit[] {
-    return this.#needGroup("withTopicIds").committer.withTopicIds(offsets, "withTopicIds");
+    return this.#requireGroup("withTopicIds").committer.withTopicIds(offsets, "withTopicIds");
   }
 
   /** True if the topic did not exist in the latest metadata, for example because it was deleted. */
@@ -340,7 +340,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    */
   async seekToCommitted(): Promise<void> {
     if (this.#isClosed) throw closedError();
-    const { committer } = this.#needGroup("seekToCommitted");
+    const { committer } = this.#requireGroup("seekToCommitted");
     const { runner } = this.#runs;
     runner?.rewinds.seekToCommitted(runner.runningCall());
     await committer.seekToCommitted((reader) => !runner?.partitions.find(reader));
@@ -542,7 +542,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#cluster.close();
   }
 
-  #needGroup(call: string): GroupSession {
+  #requireGroup(call: string): GroupSession {
     if (this.#group !== null) return this.#group;
     throw new ClientError("NO_GROUP", `${call}: this consumer was created without a groupId`);
   }

@@ -6,7 +6,7 @@ import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { Offsets } from "../../cluster/coordinator/state/group-image.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { FakeRequest, Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
+import { GroupFixture, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
 import type { AssignorName } from "./assignors/known-assignors.ts";
 
 const partitions = 4;
@@ -25,7 +25,7 @@ const codes = [
 ];
 
 class RandomGroup {
-  readonly stage: GroupStage;
+  readonly fixture: GroupFixture;
   readonly random: SeededRandom;
   readonly assignors: readonly AssignorName[] | null;
   /** The processed offsets of each partition. */
@@ -42,20 +42,20 @@ class RandomGroup {
 
   constructor(protocol: Protocol, seed: number) {
     this.random = new SeededRandom(seed).fork("lives");
-    this.stage = new GroupStage(protocol, { seed, brokers: 3, partitions });
+    this.fixture = new GroupFixture(protocol, { seed, brokers: 3, partitions });
     const choices = [["range"], ["cooperativeSticky"], ["sticky"], null] as const;
     this.assignors = protocol === "classic" ? choices[seed % choices.length]! : null;
     const rate = this.random.float() * 0.15;
-    this.stage.cluster.fault = (request) =>
+    this.fixture.cluster.fault = (request) =>
       this.isFaulty && this.random.float() < rate ? this.#fault(request) : null;
-    this.stage.world.scheduler.afterEvent.push(() => {
+    this.fixture.world.scheduler.afterEvent.push(() => {
       this.#checkCommitted();
       this.#countRemovals();
     });
   }
 
   #checkCommitted(): void {
-    const offsets = this.stage.groups.shard.store.group("g")?.offsets;
+    const offsets = this.fixture.groups.shard.store.group("g")?.offsets;
     if (offsets === this.#offsets) return;
     this.#offsets = offsets;
     for (const [partition, { offset }] of offsets?.get("t") ?? []) {
@@ -67,13 +67,13 @@ class RandomGroup {
   }
 
   #countRemovals(): void {
-    const members = this.stage.groups.members("g");
+    const members = this.fixture.groups.members("g");
     for (const id of this.#members) if (!members.includes(id) && !this.#hasLeft(id)) this.removals++;
     this.#members = members;
   }
 
   #hasLeft(id: string): boolean {
-    const last = this.stage.cluster.requests.findLast(
+    const last = this.fixture.cluster.requests.findLast(
       ({ body }) => (body.members?.[0] ?? body).memberId === id,
     );
     return last?.api === "LeaveGroup" || last?.body.memberEpoch === -1;
@@ -92,7 +92,7 @@ class RandomGroup {
 
   start(): void {
     const id = this.#made++;
-    const { clock } = this.stage.cluster.client;
+    const { clock } = this.fixture.cluster.client;
     const hold = (partitions: readonly { partition: number }[], isHeld: boolean): void => {
       for (const { partition } of partitions) {
         const holders = this.holders.get(partition) ?? new Set();
@@ -103,7 +103,7 @@ class RandomGroup {
           this.violations.push(`${partition} held by ${[...holders].join()}`);
       }
     };
-    const reading = this.stage.read({
+    const reading = this.fixture.read({
       requestTimeoutMs: 1_000,
       assignors: this.assignors,
       onAssigned: (partitions) => hold(partitions, true),
@@ -121,21 +121,21 @@ class RandomGroup {
 
   async act(): Promise<void> {
     const draw = this.random.uint32() % 10;
-    const { stage } = this;
-    if (draw < 5) stage.write("t", this.random.uint32() % partitions, 1 + (this.random.uint32() % 4));
+    const { fixture } = this;
+    if (draw < 5) fixture.write("t", this.random.uint32() % partitions, 1 + (this.random.uint32() % 4));
     else if (draw < 7 && this.alive.length < 4) this.start();
     else if (draw === 7 && this.alive.length > 1) {
       const [gone] = this.alive.splice(this.random.uint32() % this.alive.length, 1);
       const closing = gone!.consumer.close();
-      if (this.random.float() < 0.5) await stage.world.run(closing);
-    } else if (draw === 8) stage.groups.coordinator = 1 + (this.random.uint32() % 3);
-    else if (draw === 9) stage.cluster.cutAll(1 + (this.random.uint32() % 3));
-    await stage.world.runFor(this.random.uint32() % 800);
+      if (this.random.float() < 0.5) await fixture.world.run(closing);
+    } else if (draw === 8) fixture.groups.coordinator = 1 + (this.random.uint32() % 3);
+    else if (draw === 9) fixture.cluster.cutAll(1 + (this.random.uint32() % 3));
+    await fixture.world.runFor(this.random.uint32() % 800);
   }
 
   get isAllProcessed(): boolean {
     return this.processed.every(
-      (offsets, partition) => offsets.size === this.stage.cluster.log("t", partition).endOffset,
+      (offsets, partition) => offsets.size === this.fixture.cluster.log("t", partition).endOffset,
     );
   }
 
@@ -146,17 +146,17 @@ class RandomGroup {
     const failures = this.alive.map(({ ended }) =>
       ended.then((error) => error && this.violations.push(String(error))),
     );
-    await this.stage.until(() => this.isAllProcessed && this.stage.isDivided(this.alive), 60_000);
+    await this.fixture.until(() => this.isAllProcessed && this.fixture.isDivided(this.alive), 60_000);
     // Members whose client never got their ids, since the response was lost, time out first.
-    await this.stage.world.runFor(6_000);
+    await this.fixture.world.runFor(6_000);
     const { removals } = this;
-    await this.stage.world.runFor(6_000);
+    await this.fixture.world.runFor(6_000);
     if (this.removals !== removals) this.violations.push("a member was removed though nothing failed");
-    await this.stage.close();
-    await this.stage.world.run(Promise.all(failures));
+    await this.fixture.close();
+    await this.fixture.world.run(Promise.all(failures));
     for (let partition = 0; partition < partitions; partition++) {
-      const end = this.stage.cluster.log("t", partition).endOffset;
-      const committed = this.stage.groups.committed("g", "t", partition);
+      const end = this.fixture.cluster.log("t", partition).endOffset;
+      const committed = this.fixture.groups.committed("g", "t", partition);
       if (end > 0 && committed !== end)
         this.violations.push(`${partition} is committed to ${committed} of ${end}`);
     }

@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import { zeroUuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
-import { GroupStage } from "../../test/support/fakes/group-fixture.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { GroupFixture } from "../../test/support/fakes/group-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ConsumerClient } from "../consumer/consumer.ts";
 import type { ClientEvent } from "../events.ts";
 
@@ -30,28 +30,28 @@ function freeze(cluster: FakeCluster, lagging: number): void {
 
 /** A paused consumer that has read three records each of "in" and "out", on brokers that ignore topic ids. */
 async function readOldTopics(offsetReset: "earliest" | "error" = "earliest") {
-  const stage = new TransactionStage("newer", { partitions: 1 });
-  stage.cluster.fault = ({ api, body }) => {
+  const fixture = new TransactionFixture("newer", { partitions: 1 });
+  fixture.cluster.fault = ({ api, body }) => {
     if (api.endsWith("OffsetCommit")) for (const topic of body.topics) topic.topicId = zeroUuid;
     return null;
   };
-  for (const topic of ["in", "out"]) stage.write(topic, 0, ["a", "b", "c"]);
+  for (const topic of ["in", "out"]) fixture.write(topic, 0, ["a", "b", "c"]);
   const events: ClientEvent[] = [];
   const onEvent = (event: ClientEvent): void => void events.push(event);
-  const consumer = stage.consumer({ offsetReset, onEvent });
-  await stage.run(() => consumer.assign([{ topic: "in" }, { topic: "out" }]));
-  await stage.run(() => Array.fromAsync(consumer.readToEnd()));
+  const consumer = fixture.consumer({ offsetReset, onEvent });
+  await fixture.run(() => consumer.assign([{ topic: "in" }, { topic: "out" }]));
+  await fixture.run(() => Array.fromAsync(consumer.readToEnd()));
   consumer.pause(consumer.assignment());
-  await stage.world.runFor(2_000);
+  await fixture.world.runFor(2_000);
   const replace = (): void => {
-    recreate(stage.cluster, "in");
-    stage.write("in", 0, ["v", "w", "x", "y", "z"]);
+    recreate(fixture.cluster, "in");
+    fixture.write("in", 0, ["v", "w", "x", "y", "z"]);
   };
   const next = (): Promise<string | undefined> => {
     consumer.resume([partition]);
-    return stage.run(() => firstValue(consumer));
+    return fixture.run(() => firstValue(consumer));
   };
-  return { stage, consumer, events, onEvent, replace, next };
+  return { fixture, consumer, events, onEvent, replace, next };
 }
 
 async function firstValue(consumer: ConsumerClient): Promise<string | undefined> {
@@ -60,14 +60,14 @@ async function firstValue(consumer: ConsumerClient): Promise<string | undefined>
 
 describe.each(["recreated", "deleted"])("a commit that includes a %s topic", (change) => {
   it.each(["plain", "transaction", "transaction with a list"])("stores only the rest: %s", async (kind) => {
-    const { stage, consumer, events, onEvent, replace } = await readOldTopics();
-    if (change === "deleted") stage.cluster.topics.delete("in");
+    const { fixture, consumer, events, onEvent, replace } = await readOldTopics();
+    if (change === "deleted") fixture.cluster.topics.delete("in");
     else replace();
     const offsets = consumer.assignment().map((one) => ({ ...one, offset: 3 }));
     const from = kind === "transaction" ? consumer : { offsets, group: consumer.groupMetadata() };
-    if (kind === "plain") await stage.run(() => consumer.commit());
-    else await stage.run(() => stage.producer({ onEvent }).transaction((tx) => tx.sendOffsets(from)));
-    expect(["in", "out"].map((topic) => stage.groups.committed("g", topic, 0))).toEqual([-1, 3]);
+    if (kind === "plain") await fixture.run(() => consumer.commit());
+    else await fixture.run(() => fixture.producer({ onEvent }).transaction((tx) => tx.sendOffsets(from)));
+    expect(["in", "out"].map((topic) => fixture.groups.committed("g", topic, 0))).toEqual([-1, 3]);
     expect(events.filter(({ kind }) => kind === "offsetDropped")).toMatchObject([
       { ...partition, offset: 3 },
     ]);
@@ -75,100 +75,100 @@ describe.each(["recreated", "deleted"])("a commit that includes a %s topic", (ch
 });
 
 it("still refuses a commit for a topic that the consumer has never read", async () => {
-  const { stage, consumer } = await readOldTopics();
-  const commit = stage.run(() => consumer.commit([{ topic: "typo", partition: 0, offset: 1 }]));
+  const { fixture, consumer } = await readOldTopics();
+  const commit = fixture.run(() => consumer.commit([{ topic: "typo", partition: 0, offset: 1 }]));
   await expect(commit).rejects.toMatchObject({ errorName: "UNKNOWN_TOPIC_OR_PARTITION" });
 });
 
 describe("a seek", () => {
   it("to an offset of the old topic skips nothing of the new one", async () => {
-    const { stage, consumer, replace, next } = await readOldTopics();
+    const { fixture, consumer, replace, next } = await readOldTopics();
     replace();
-    await stage.run(() => consumer.seek(partition, { offset: 2 }));
+    await fixture.run(() => consumer.seek(partition, { offset: 2 }));
     expect(await next()).toBe("v");
   });
 
   it("to such an offset is ignored once the reader has moved on unnoticed", async () => {
-    const { stage, consumer, events, replace, next } = await readOldTopics();
+    const { fixture, consumer, events, replace, next } = await readOldTopics();
     replace();
     consumer.resume([partition]);
-    await stage.until(() => events.some(({ kind }) => kind === "topicRecreated"));
-    await stage.run(() => consumer.seek(partition, { offset: 2 }));
+    await fixture.until(() => events.some(({ kind }) => kind === "topicRecreated"));
+    await fixture.run(() => consumer.seek(partition, { offset: 2 }));
     expect(await next()).toBe("v");
-    await stage.run(() => consumer.seek(partition, { offset: 2 }));
+    await fixture.run(() => consumer.seek(partition, { offset: 2 }));
     expect(await next()).toBe("x");
   });
 
   it("applies to the new topic after TOPIC_REPLACED", async () => {
-    const { stage, consumer, replace, next } = await readOldTopics("error");
+    const { fixture, consumer, replace, next } = await readOldTopics("error");
     replace();
     await expect(next()).rejects.toMatchObject({ code: "TOPIC_REPLACED" });
-    await stage.run(() => consumer.seek(partition, { offset: 2 }));
+    await fixture.run(() => consumer.seek(partition, { offset: 2 }));
     expect(await next()).toBe("x");
   });
 
   it("to the beginning applies to the new topic", async () => {
-    const { stage, consumer, replace, next } = await readOldTopics("error");
+    const { fixture, consumer, replace, next } = await readOldTopics("error");
     replace();
-    await stage.run(() => consumer.seek(partition, "earliest"));
+    await fixture.run(() => consumer.seek(partition, "earliest"));
     expect(await next()).toBe("v");
   });
 });
 
 it("gives up manually assigned partitions that the new topic lacks", async () => {
-  const stage = new TransactionStage("newer", { partitions: 3 });
-  const consumer = stage.consumer();
-  await stage.run(() => consumer.assign([{ topic: "in" }]));
-  recreate(stage.cluster, "in");
-  stage.write("in", 0, ["x"]);
-  await stage.until(() => consumer.assignment().length === 1);
-  expect(await stage.run(() => Array.fromAsync(consumer.readToEnd()))).toHaveLength(1);
+  const fixture = new TransactionFixture("newer", { partitions: 3 });
+  const consumer = fixture.consumer();
+  await fixture.run(() => consumer.assign([{ topic: "in" }]));
+  recreate(fixture.cluster, "in");
+  fixture.write("in", 0, ["x"]);
+  await fixture.until(() => consumer.assignment().length === 1);
+  expect(await fixture.run(() => Array.fromAsync(consumer.readToEnd()))).toHaveLength(1);
 });
 
 describe.each(["classic", "consumer"] as const)("a group (%s protocol)", (protocol) => {
   it("does not apply its offset to a topic that is replaced before the first fetch", async () => {
-    const stage = new GroupStage(protocol, { partitions: 1 });
-    stage.write("t", 0, 2);
-    stage.groups.commit("g", "t", 0, 2);
+    const fixture = new GroupFixture(protocol, { partitions: 1 });
+    fixture.write("t", 0, 2);
+    fixture.groups.commit("g", "t", 0, 2);
     let isReplaced = false;
     const onAssigned = async (): Promise<void> => {
       if (isReplaced) return;
       isReplaced = true;
-      recreate(stage.cluster, "t");
-      stage.write("t", 0, 3);
+      recreate(fixture.cluster, "t");
+      fixture.write("t", 0, 3);
       // Like Apache Kafka, which deletes the offsets with the topic.
-      stage.groups.write([{ kind: "offset", groupId: "g", topic: "t", partition: 0, value: null }]);
+      fixture.groups.write([{ kind: "offset", groupId: "g", topic: "t", partition: 0, value: null }]);
     };
-    const one = stage.read({ onAssigned });
-    await stage.world.runFor(10_000);
+    const one = fixture.read({ onAssigned });
+    await fixture.world.runFor(10_000);
     expect(one.seen).toEqual(["t 0 0", "t 0 1", "t 0 2"]);
-    await stage.close();
+    await fixture.close();
   });
 
   it.each([1, 2, 3, 4])("reads the new topic once although a broker lags (seed %i)", async (seed) => {
-    const stage = new GroupStage(protocol, { partitions: 1, brokers: 3, seed });
+    const fixture = new GroupFixture(protocol, { partitions: 1, brokers: 3, seed });
     const options = { metadataMaxAgeMs: 300 };
-    const early = stage.read(options);
-    await stage.until(() => stage.isDivided([early]));
-    freeze(stage.cluster, 3);
-    recreate(stage.cluster, "t");
-    stage.write("t", 0, 2);
-    const late = stage.read({ ...options, groupId: "late" });
-    await stage.world.runFor(30_000);
+    const early = fixture.read(options);
+    await fixture.until(() => fixture.isDivided([early]));
+    freeze(fixture.cluster, 3);
+    recreate(fixture.cluster, "t");
+    fixture.write("t", 0, 2);
+    const late = fixture.read({ ...options, groupId: "late" });
+    await fixture.world.runFor(30_000);
     expect([early.seen, late.seen]).toEqual([0, 1].map(() => ["t 0 0", "t 0 1"]));
-    expect(["g", "late"].map((group) => stage.groups.committed(group, "t", 0))).toEqual([2, 2]);
-    await stage.close();
+    expect(["g", "late"].map((group) => fixture.groups.committed(group, "t", 0))).toEqual([2, 2]);
+    await fixture.close();
   });
 
   it("commits without a mark if the broker has no room for it", async () => {
-    const stage = new GroupStage(protocol, { partitions: 1 });
-    stage.write("t", 0, 2);
-    stage.cluster.fault = ({ api, body }) =>
+    const fixture = new GroupFixture(protocol, { partitions: 1 });
+    fixture.write("t", 0, 2);
+    fixture.cluster.fault = ({ api, body }) =>
       api === "OffsetCommit" && body.topics[0].partitions[0].committedMetadata !== ""
         ? { kind: "code", code: ErrorCode.OFFSET_METADATA_TOO_LARGE }
         : null;
-    stage.read({ offsetReset: "latest" });
-    await stage.until(() => stage.groups.committed("g", "t", 0) === 2);
-    await stage.close();
+    fixture.read({ offsetReset: "latest" });
+    await fixture.until(() => fixture.groups.committed("g", "t", 0) === 2);
+    await fixture.close();
   });
 });

@@ -1,12 +1,12 @@
 // test: where a group with offsetReset "latest" begins: at the log end of partitions that existed when it
 // started, and at the first record of partitions that were added later.
 import { describe, expect, it } from "vitest";
-import { GroupStage, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
+import { GroupFixture, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
 import type { BrokerPattern } from "./group-options.ts";
 
 const minuteMs = 60_000;
 
-class LatestStage extends GroupStage {
+class LatestStage extends GroupFixture {
   constructor(protocol: Protocol, partitions = 2) {
     super(protocol, { partitions });
     for (let partition = 0; partition < partitions; partition++) this.writeNow("t", partition, 3, -600);
@@ -68,141 +68,141 @@ describe.each(["classic", "consumer"] as const)(
     it.each([true, false])(
       "reads added partitions from their first record (autoCommit %s)",
       async (isAuto) => {
-        const stage = new LatestStage(protocol);
-        const one = stage.begin(["t"], isAuto);
-        await stage.settled([one]);
-        stage.cluster.addPartitions("t", 1);
+        const fixture = new LatestStage(protocol);
+        const one = fixture.begin(["t"], isAuto);
+        await fixture.settled([one]);
+        fixture.cluster.addPartitions("t", 1);
         // The timestamps of records do not show when the partition was created.
-        stage.write("t", 2, 2);
-        await stage.settled([one]);
-        stage.writeNow("t", 0);
-        await stage.seen([one], ["t 0 3", "t 2 0", "t 2 1"]);
-        await stage.close();
+        fixture.write("t", 2, 2);
+        await fixture.settled([one]);
+        fixture.writeNow("t", 0);
+        await fixture.seen([one], ["t 0 3", "t 2 0", "t 2 1"]);
+        await fixture.close();
       },
     );
 
     it("reads a topic that was created after the subscription from its first record", async () => {
-      const stage = new LatestStage(protocol);
-      const one = stage.begin(["t", "later"]);
-      await stage.settled([one]);
-      stage.cluster.addTopic("later", 1);
-      stage.write("later", 0, 2);
-      await stage.seen([one], ["later 0 0", "later 0 1"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      const one = fixture.begin(["t", "later"]);
+      await fixture.settled([one]);
+      fixture.cluster.addTopic("later", 1);
+      fixture.write("later", 0, 2);
+      await fixture.seen([one], ["later 0 0", "later 0 1"]);
+      await fixture.close();
     });
 
     it("reads new topics of a pattern from their first record, and old ones from the end", async () => {
       const patterns = [/^t/, ...(protocol === "consumer" ? [{ re2: "t.*" }] : [])];
       for (const pattern of patterns) {
-        const stage = new LatestStage(protocol);
-        const one = stage.begin(pattern);
-        await stage.settled([one]);
-        stage.cluster.addTopic("t-new", 1);
-        stage.write("t-new", 0, 2);
-        await stage.seen([one], ["t-new 0 0", "t-new 0 1"]);
-        await stage.close();
+        const fixture = new LatestStage(protocol);
+        const one = fixture.begin(pattern);
+        await fixture.settled([one]);
+        fixture.cluster.addTopic("t-new", 1);
+        fixture.write("t-new", 0, 2);
+        await fixture.seen([one], ["t-new 0 0", "t-new 0 1"]);
+        await fixture.close();
       }
     });
 
     it("reads a topic that was deleted and created again from its first record", async () => {
-      const stage = new LatestStage(protocol);
-      const one = stage.begin();
-      await stage.settled([one]);
-      stage.cluster.topics.delete("t");
-      await stage.until(() => one.consumer.assignment().length === 0);
-      stage.cluster.addTopic("t", 2);
-      stage.write("t", 0, 2);
-      await stage.seen([one], ["t 0 0", "t 0 1"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      const one = fixture.begin();
+      await fixture.settled([one]);
+      fixture.cluster.topics.delete("t");
+      await fixture.until(() => one.consumer.assignment().length === 0);
+      fixture.cluster.addTopic("t", 2);
+      fixture.write("t", 0, 2);
+      await fixture.seen([one], ["t 0 0", "t 0 1"]);
+      await fixture.close();
     });
 
     it("reads partitions that were added during its restart from their first record", async () => {
-      const stage = new LatestStage(protocol);
-      const before = stage.begin();
-      await stage.settled([before]);
-      stage.cluster.addPartitions("t", 1);
-      stage.writeNow("t", 2, 2);
+      const fixture = new LatestStage(protocol);
+      const before = fixture.begin();
+      await fixture.settled([before]);
+      fixture.cluster.addPartitions("t", 1);
+      fixture.writeNow("t", 2, 2);
       // The group goes on reading the other partitions, past the time of the new records.
-      stage.writeNow("t", 0);
-      await stage.until(() => before.seen.includes("t 0 3"));
-      if (!before.seen.includes("t 2 0")) await stage.world.run(before.consumer.close());
-      const after = stage.begin();
-      await stage.seen([before, after], ["t 0 3", "t 2 0", "t 2 1"]);
-      await stage.close();
+      fixture.writeNow("t", 0);
+      await fixture.until(() => before.seen.includes("t 0 3"));
+      if (!before.seen.includes("t 2 0")) await fixture.world.run(before.consumer.close());
+      const after = fixture.begin();
+      await fixture.seen([before, after], ["t 0 3", "t 2 0", "t 2 1"]);
+      await fixture.close();
     });
 
     it("reads partitions that were added in hours of downtime from their first record", async () => {
-      const stage = new LatestStage(protocol);
-      const before = stage.begin();
-      await stage.settled([before]);
-      stage.writeNow("t", 0, 1, -300);
-      await stage.until(() => before.seen.length === 1);
-      await stage.world.run(before.consumer.close());
-      stage.cluster.addPartitions("t", 2);
-      stage.writeNow("t", 2, 1, -200);
-      stage.writeNow("t", 3, 1, -100);
-      stage.writeNow("t", 1, 1, -50);
-      const after = stage.begin();
-      await stage.seen([before, after], ["t 0 3", "t 1 3", "t 2 0", "t 3 0"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      const before = fixture.begin();
+      await fixture.settled([before]);
+      fixture.writeNow("t", 0, 1, -300);
+      await fixture.until(() => before.seen.length === 1);
+      await fixture.world.run(before.consumer.close());
+      fixture.cluster.addPartitions("t", 2);
+      fixture.writeNow("t", 2, 1, -200);
+      fixture.writeNow("t", 3, 1, -100);
+      fixture.writeNow("t", 1, 1, -50);
+      const after = fixture.begin();
+      await fixture.seen([before, after], ["t 0 3", "t 1 3", "t 2 0", "t 3 0"]);
+      await fixture.close();
     });
 
     it("reads partitions that were added while a member joined from their first record", async () => {
-      const stage = new LatestStage(protocol);
-      const one = stage.begin();
-      await stage.settled([one]);
-      stage.cluster.addPartitions("t", 2);
-      stage.writeNow("t", 2, 1);
-      stage.writeNow("t", 3, 1);
-      const two = stage.begin();
-      await stage.settled([one, two]);
-      await stage.seen([one, two], ["t 2 0", "t 3 0"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      const one = fixture.begin();
+      await fixture.settled([one]);
+      fixture.cluster.addPartitions("t", 2);
+      fixture.writeNow("t", 2, 1);
+      fixture.writeNow("t", 3, 1);
+      const two = fixture.begin();
+      await fixture.settled([one, two]);
+      await fixture.seen([one, two], ["t 2 0", "t 3 0"]);
+      await fixture.close();
     });
 
     it("starts at the end of a new topic that existed when its members started together", async () => {
-      const stage = new LatestStage(protocol);
-      stage.cluster.addTopic("new", 4);
-      for (const partition of [0, 1, 2, 3]) stage.writeNow("new", partition, 2);
+      const fixture = new LatestStage(protocol);
+      fixture.cluster.addTopic("new", 4);
+      for (const partition of [0, 1, 2, 3]) fixture.writeNow("new", partition, 2);
       // The second member looks up its log ends after the first has committed its own.
       let asked = 0;
-      stage.cluster.fault = ({ api }) =>
+      fixture.cluster.fault = ({ api }) =>
         api === "ListOffsets" && ++asked === 2 ? { kind: "delay", ms: 500 } : null;
-      const members = [stage.begin(["new"]), stage.begin(["new"])];
-      await stage.settled(members, "new");
-      for (const partition of [0, 3]) stage.writeNow("new", partition);
-      await stage.seen(members, ["new 0 2", "new 3 2"]);
-      await stage.close();
+      const members = [fixture.begin(["new"]), fixture.begin(["new"])];
+      await fixture.settled(members, "new");
+      for (const partition of [0, 3]) fixture.writeNow("new", partition);
+      await fixture.seen(members, ["new 0 2", "new 3 2"]);
+      await fixture.close();
     });
 
     it("starts at the end of an old partition that the group never committed", async () => {
-      const stage = new LatestStage(protocol);
-      const before = stage.begin(["t"], false);
-      await stage.settled([before]);
-      await stage.world.run(before.consumer.commit([{ topic: "t", partition: 0, offset: 3 }]));
-      await stage.world.run(before.consumer.close());
-      stage.writeNow("t", 1);
-      const one = stage.begin();
-      await stage.settled([one]);
-      stage.writeNow("t", 1);
-      await stage.seen([one], ["t 1 4"]);
-      expect(stage.warnings()).toMatchObject([expect.stringContaining("skipping existing records")]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      const before = fixture.begin(["t"], false);
+      await fixture.settled([before]);
+      await fixture.world.run(before.consumer.commit([{ topic: "t", partition: 0, offset: 3 }]));
+      await fixture.world.run(before.consumer.close());
+      fixture.writeNow("t", 1);
+      const one = fixture.begin();
+      await fixture.settled([one]);
+      fixture.writeNow("t", 1);
+      await fixture.seen([one], ["t 1 4"]);
+      expect(fixture.warnings()).toMatchObject([expect.stringContaining("skipping existing records")]);
+      await fixture.close();
     });
 
     it("takes the highest committed partition for the last old one if another client committed", async () => {
-      const stage = new LatestStage(protocol, 3);
-      stage.groups.commit("g", "t", 1, 3);
-      await stage.seen([stage.begin()], ["t 2 0", "t 2 1", "t 2 2"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol, 3);
+      fixture.groups.commit("g", "t", 1, 3);
+      await fixture.seen([fixture.begin()], ["t 2 0", "t 2 1", "t 2 2"]);
+      await fixture.close();
     });
 
     it("reads a topic that matches the pattern and has no offsets if another client committed", async () => {
-      const stage = new LatestStage(protocol, 1);
-      stage.groups.commit("g", "t", 0, 3);
-      stage.create("t-new");
-      await stage.seen([stage.begin(/^t/)], ["t-new 0 0"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol, 1);
+      fixture.groups.commit("g", "t", 0, 3);
+      fixture.create("t-new");
+      await fixture.seen([fixture.begin(/^t/)], ["t-new 0 0"]);
+      await fixture.close();
     });
 
     const subscriptions = [
@@ -213,119 +213,119 @@ describe.each(["classic", "consumer"] as const)(
     it.each(subscriptions.map((one) => [one]))(
       "reads all that came into being while it was stopped: %o",
       async (subscription) => {
-        const stage = new LatestStage(protocol);
-        stage.create("t-again");
-        await stage.runOnce(subscription);
-        stage.cluster.addPartitions("t", 1);
-        stage.write("t", 2);
-        stage.create("t-new");
-        stage.create("t-again");
-        await stage.world.runFor(20 * minuteMs);
-        await stage.seen([stage.begin(subscription)], ["t 2 0", "t-again 0 0", "t-new 0 0"]);
-        expect(stage.warnings()).toEqual([]);
-        await stage.close();
+        const fixture = new LatestStage(protocol);
+        fixture.create("t-again");
+        await fixture.runOnce(subscription);
+        fixture.cluster.addPartitions("t", 1);
+        fixture.write("t", 2);
+        fixture.create("t-new");
+        fixture.create("t-again");
+        await fixture.world.runFor(20 * minuteMs);
+        await fixture.seen([fixture.begin(subscription)], ["t 2 0", "t-again 0 0", "t-new 0 0"]);
+        expect(fixture.warnings()).toEqual([]);
+        await fixture.close();
       },
     );
 
     it.each([[["t", "u"]], [/^[tu]/]])("skips an old topic that %o adds, with one warning", async (wider) => {
-      const stage = new LatestStage(protocol);
-      stage.cluster.addTopic("u", 3);
-      await stage.runOnce(/^t/);
-      for (const partition of [0, 1, 2]) stage.writeNow("u", partition, 2);
-      const one = stage.begin(wider);
-      await stage.settled([one], "u");
-      await stage.seen([one], []);
-      expect(stage.warnings()).toMatchObject([expect.stringMatching(/skipping existing.*records\W+6/)]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      fixture.cluster.addTopic("u", 3);
+      await fixture.runOnce(/^t/);
+      for (const partition of [0, 1, 2]) fixture.writeNow("u", partition, 2);
+      const one = fixture.begin(wider);
+      await fixture.settled([one], "u");
+      await fixture.seen([one], []);
+      expect(fixture.warnings()).toMatchObject([expect.stringMatching(/skipping existing.*records\W+6/)]);
+      await fixture.close();
     });
 
     it("remembers a change of the subscription although no offset has moved", async () => {
-      const stage = new LatestStage(protocol);
-      await stage.runOnce(["t"]);
-      await stage.runOnce(["t", "later"]);
-      stage.create("later");
-      await stage.seen([stage.begin(["t", "later"])], ["later 0 0"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      await fixture.runOnce(["t"]);
+      await fixture.runOnce(["t", "later"]);
+      fixture.create("later");
+      await fixture.seen([fixture.begin(["t", "later"])], ["later 0 0"]);
+      await fixture.close();
     });
 
     it("tells new topics from old ones if a mark has no room for all", async () => {
-      const stage = new LatestStage(protocol);
-      for (let n = 0; n < 60; n++) stage.create(`t${n}`);
-      await stage.runOnce(/^t/);
-      stage.create("t-new");
-      stage.create("t30");
-      await stage.seen([stage.begin(/^t/)], ["t-new 0 0", "t30 0 0"]);
-      expect(stage.storedMetadata().length).toBeLessThan(600);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      for (let n = 0; n < 60; n++) fixture.create(`t${n}`);
+      await fixture.runOnce(/^t/);
+      fixture.create("t-new");
+      fixture.create("t30");
+      await fixture.seen([fixture.begin(/^t/)], ["t-new 0 0", "t30 0 0"]);
+      expect(fixture.storedMetadata().length).toBeLessThan(600);
+      await fixture.close();
     });
 
     it("reports that it skips a recreated topic that took all its offsets with it", async () => {
-      const stage = new LatestStage(protocol);
-      await stage.runOnce(["t"]);
-      stage.create("t");
-      const one = stage.begin();
-      await stage.seen([one], []);
+      const fixture = new LatestStage(protocol);
+      await fixture.runOnce(["t"]);
+      fixture.create("t");
+      const one = fixture.begin();
+      await fixture.seen([one], []);
       expect(one.events.filter(({ kind }) => kind === "startedAtEnd")).toMatchObject([
         { partitions: [{ topic: "t", partition: 0, offset: 1, skipped: 1 }] },
       ]);
-      await stage.close();
+      await fixture.close();
     });
 
     it("warns about skipped records if offsetReset was not set", async () => {
-      const stage = new LatestStage(protocol);
-      await stage.settled([stage.read({ offsetReset: undefined as never })]);
-      await stage.world.runFor(100);
-      expect(stage.warnings()).toHaveLength(1);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      await fixture.settled([fixture.read({ offsetReset: undefined as never })]);
+      await fixture.world.runFor(100);
+      expect(fixture.warnings()).toHaveLength(1);
+      await fixture.close();
     });
 
     it("does not use an offset whose mark names an earlier topic, unless it was mirrored", async () => {
       for (const isMirrored of [false, true]) {
-        const stage = new LatestStage(protocol, 1);
-        await stage.runOnce(["t"]);
-        const mark = stage.storedMetadata();
-        stage.create("t");
-        stage.write("t", 0, 3);
-        stage.groups.commit("g", "t", 0, 3, isMirrored ? mark.replace(/ \w+/, " other") : mark);
-        await stage.seen([stage.begin()], isMirrored ? ["t 0 3"] : ["t 0 0", "t 0 1", "t 0 2", "t 0 3"]);
-        await stage.close();
+        const fixture = new LatestStage(protocol, 1);
+        await fixture.runOnce(["t"]);
+        const mark = fixture.storedMetadata();
+        fixture.create("t");
+        fixture.write("t", 0, 3);
+        fixture.groups.commit("g", "t", 0, 3, isMirrored ? mark.replace(/ \w+/, " other") : mark);
+        await fixture.seen([fixture.begin()], isMirrored ? ["t 0 3"] : ["t 0 0", "t 0 1", "t 0 2", "t 0 3"]);
+        await fixture.close();
       }
     });
 
     it("hides its marks, keeps the application's metadata, and commits nothing unasked", async () => {
-      const stage = new LatestStage(protocol, 1);
-      const { consumer } = stage.begin(["t"], false);
-      await stage.world.runFor(5_000);
-      expect(stage.cluster.count("OffsetCommit")).toBe(0);
-      await stage.world.run(consumer.commit());
-      expect(stage.storedMetadata()).not.toBe("");
-      expect(await stage.world.run(consumer.committed())).toMatchObject([{ offset: 3, metadata: "" }]);
-      await stage.world.run(consumer.commit([{ topic: "t", partition: 0, offset: 3, metadata: "mine" }]));
-      await stage.world.run(consumer.close());
-      await stage.runOnce(["t"]);
-      expect(stage.storedMetadata()).toBe("mine");
+      const fixture = new LatestStage(protocol, 1);
+      const { consumer } = fixture.begin(["t"], false);
+      await fixture.world.runFor(5_000);
+      expect(fixture.cluster.count("OffsetCommit")).toBe(0);
+      await fixture.world.run(consumer.commit());
+      expect(fixture.storedMetadata()).not.toBe("");
+      expect(await fixture.world.run(consumer.committed())).toMatchObject([{ offset: 3, metadata: "" }]);
+      await fixture.world.run(consumer.commit([{ topic: "t", partition: 0, offset: 3, metadata: "mine" }]));
+      await fixture.world.run(consumer.close());
+      await fixture.runOnce(["t"]);
+      expect(fixture.storedMetadata()).toBe("mine");
     });
 
     it("starts at the end of a topic that it subscribes to later", async () => {
-      const stage = new LatestStage(protocol);
-      stage.cluster.addTopic("u", 1);
-      stage.writeNow("u", 0, 2, -400);
-      const one = stage.begin();
-      await stage.settled([one]);
-      await stage.world.run(one.consumer.subscribe(["t", "u"]));
-      await stage.settled([one], "u");
-      stage.writeNow("u", 0);
-      await stage.seen([one], ["u 0 2"]);
-      await stage.close();
+      const fixture = new LatestStage(protocol);
+      fixture.cluster.addTopic("u", 1);
+      fixture.writeNow("u", 0, 2, -400);
+      const one = fixture.begin();
+      await fixture.settled([one]);
+      await fixture.world.run(one.consumer.subscribe(["t", "u"]));
+      await fixture.settled([one], "u");
+      fixture.writeNow("u", 0);
+      await fixture.seen([one], ["u 0 2"]);
+      await fixture.close();
     });
 
     it("commits its start offset at once", async () => {
-      const stage = new LatestStage(protocol, 1);
-      const one = stage.begin();
-      await stage.settled([one]);
-      await stage.until(() => stage.groups.committed("g", "t", 0) === 3);
-      expect(stage.cluster.count("OffsetCommit")).toBe(1);
-      await stage.close();
+      const fixture = new LatestStage(protocol, 1);
+      const one = fixture.begin();
+      await fixture.settled([one]);
+      await fixture.until(() => fixture.groups.committed("g", "t", 0) === 3);
+      expect(fixture.cluster.count("OffsetCommit")).toBe(1);
+      await fixture.close();
     });
   },
 );

@@ -2,7 +2,7 @@
 // partitions away, or a transaction is aborted.
 import { describe, expect, it } from "vitest";
 import type { ApiName } from "../../proto/kafka/apis.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ConsumerClient } from "../consumer/consumer.ts";
 import type { ClientError } from "../errors.ts";
 
@@ -25,8 +25,8 @@ async function take(consumer: ConsumerClient, count: number): Promise<string[]> 
 }
 
 /** The offsets in the last request of that kind, as "partition offset". */
-function lastOffsets(stage: TransactionStage, api: ApiName = "TxnOffsetCommit"): string[] {
-  const { body } = stage.cluster.requests.findLast((request) => request.api === api)!;
+function lastOffsets(fixture: TransactionFixture, api: ApiName = "TxnOffsetCommit"): string[] {
+  const { body } = fixture.cluster.requests.findLast((request) => request.api === api)!;
   return body.topics.flatMap(
     ({ partitions }: { partitions: { partitionIndex: number; committedOffset: number }[] }) =>
       partitions.map((one) => `${one.partitionIndex} ${one.committedOffset}`),
@@ -35,42 +35,42 @@ function lastOffsets(stage: TransactionStage, api: ApiName = "TxnOffsetCommit"):
 
 describe.each(["classic", "consumer"] as const)("offsets in transactions (%s group)", (groupProtocol) => {
   const open = async () => {
-    const stage = new TransactionStage("newer", { groupProtocol });
-    stage.write("in", 0, ["a", "b", "c"]);
-    stage.write("in", 1, ["d"]);
-    const consumer = stage.consumer();
-    await stage.run(() => consumer.subscribe(["in"]));
-    return { stage, consumer, producer: stage.producer() };
+    const fixture = new TransactionFixture("newer", { groupProtocol });
+    fixture.write("in", 0, ["a", "b", "c"]);
+    fixture.write("in", 1, ["d"]);
+    const consumer = fixture.consumer();
+    await fixture.run(() => consumer.subscribe(["in"]));
+    return { fixture, consumer, producer: fixture.producer() };
   };
 
   it("are those after the records that the program got, until they are committed", async () => {
-    const { stage, consumer, producer } = await open();
-    await stage.run(async () => {
+    const { fixture, consumer, producer } = await open();
+    await fixture.run(async () => {
       expect((await take(consumer, 4)).sort()).toEqual(["a", "b", "c", "d"]);
       const aborted = producer.beginTransaction();
       await aborted.sendOffsets(consumer);
       await aborted.abort();
       // The program still has the records, and tries again with them.
       await producer.transaction((tx) => tx.sendOffsets(consumer));
-      expect(lastOffsets(stage)).toEqual(["0 3", "1 1"]);
-      stage.write("in", 1, ["e"]);
+      expect(lastOffsets(fixture)).toEqual(["0 3", "1 1"]);
+      fixture.write("in", 1, ["e"]);
       expect(await take(consumer, 1)).toEqual(["e"]);
       await producer.transaction((tx) => tx.sendOffsets(consumer));
-      expect(lastOffsets(stage)).toEqual(["1 2"]);
+      expect(lastOffsets(fixture)).toEqual(["1 2"]);
       expect(consumer.offsetsToCommit().offsets).toEqual([]);
       await Promise.all([consumer.close(), producer.close()]);
     });
-    expect(stage.groups.committed("g", "in", 0)).toBe(3);
+    expect(fixture.groups.committed("g", "in", 0)).toBe(3);
   });
 
   it("are read again after an aborted transaction, from the committed offset or the start", async () => {
-    const { stage, consumer, producer } = await open();
-    await stage.run(async () => {
+    const { fixture, consumer, producer } = await open();
+    await fixture.run(async () => {
       const first = await take(consumer, 4);
       await consumer.seekToCommitted();
       expect((await take(consumer, 4)).sort()).toEqual(first.sort());
       await producer.transaction((tx) => tx.sendOffsets(consumer));
-      stage.write("in", 0, ["f", "g"]);
+      fixture.write("in", 0, ["f", "g"]);
       expect(await take(consumer, 2)).toEqual(["f", "g"]);
       await consumer.seekToCommitted();
       expect(await take(consumer, 2)).toEqual(["f", "g"]);
@@ -79,20 +79,20 @@ describe.each(["classic", "consumer"] as const)("offsets in transactions (%s gro
   });
 
   it("are refused once, when the group has taken a partition away before", async () => {
-    const { stage, consumer, producer } = await open();
-    await stage.run(() => take(consumer, 4));
-    const other = stage.consumer();
-    await stage.run(() => other.subscribe(["in"]));
-    const reading = stage.run(() => take(other, 1));
+    const { fixture, consumer, producer } = await open();
+    await fixture.run(() => take(consumer, 4));
+    const other = fixture.consumer();
+    await fixture.run(() => other.subscribe(["in"]));
+    const reading = fixture.run(() => take(other, 1));
     // It is asked for records again, so that it takes part in the rebalance.
     const stop = new AbortController();
     const waiting = (async () => {
       for await (const _ of consumer.records({ signal: stop.signal })) expect.fail("nothing is left to read");
     })();
-    await stage.until(() => consumer.assignment().length === 1 && other.assignment().length === 1);
+    await fixture.until(() => consumer.assignment().length === 1 && other.assignment().length === 1);
     stop.abort();
     await reading;
-    await stage.run(async () => {
+    await fixture.run(async () => {
       await waiting;
       const error = await failure(producer.transaction((tx) => tx.sendOffsets(consumer)));
       expect(error).toMatchObject({ code: "COMMIT_FENCED" });
@@ -104,13 +104,13 @@ describe.each(["classic", "consumer"] as const)("offsets in transactions (%s gro
   });
 
   it("are refused of a consumer that has left, or commits by itself", async () => {
-    const { stage, consumer, producer } = await open();
-    await stage.run(async () => {
+    const { fixture, consumer, producer } = await open();
+    await fixture.run(async () => {
       await take(consumer, 4);
       await consumer.close();
       const left = await failure(producer.transaction((tx) => tx.sendOffsets(consumer)));
       expect(left).toMatchObject({ code: "COMMIT_FENCED" });
-      const automatic = stage.consumer({ autoCommit: true });
+      const automatic = fixture.consumer({ autoCommit: true });
       const wrong = await failure(producer.transaction((tx) => tx.sendOffsets(automatic)));
       expect(wrong).toMatchObject({ code: "TRANSACTION_ABORTED", cause: { code: "INVALID_OPTION" } });
       const invalid = {

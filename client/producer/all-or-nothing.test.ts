@@ -6,7 +6,7 @@ import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { ClientError } from "../errors.ts";
 
 const partitions = 3;
@@ -43,10 +43,10 @@ function isCommittedAfter(error: unknown): boolean | null {
   return false;
 }
 
-async function writeWithFaults(seed: number): Promise<{ stage: TransactionStage; outcomes: Outcome[] }> {
+async function writeWithFaults(seed: number): Promise<{ fixture: TransactionFixture; outcomes: Outcome[] }> {
   const random = new SeededRandom(seed).fork("test");
-  const stage = new TransactionStage(random.float() < 0.5 ? "newer" : "older", { seed, partitions });
-  const { cluster, transactions } = stage;
+  const fixture = new TransactionFixture(random.float() < 0.5 ? "newer" : "older", { seed, partitions });
+  const { cluster, transactions } = fixture;
   const { clock } = cluster.client;
   transactions.markerDelayMs = random.uint32() % 50;
   transactions.fencesLate = random.float() < 0.2;
@@ -60,7 +60,7 @@ async function writeWithFaults(seed: number): Promise<{ stage: TransactionStage;
     return fault?.kind === "code" && api !== "Produce" ? null : fault;
   };
   const make = () =>
-    stage.producer({
+    fixture.producer({
       requestTimeoutMs: 600,
       connectTimeoutMs: 600,
       maxBlockMs: 1_500,
@@ -100,14 +100,14 @@ async function writeWithFaults(seed: number): Promise<{ stage: TransactionStage;
     await producer.initTransactions();
     await producer.close();
   };
-  await stage.world.run(write(), { withinMs: 3_600_000 });
-  await stage.world.runFor(5_000);
-  return { stage, outcomes };
+  await fixture.world.run(write(), { withinMs: 3_600_000 });
+  await fixture.world.runFor(5_000);
+  return { fixture, outcomes };
 }
 
-function check({ stage, outcomes }: { stage: TransactionStage; outcomes: readonly Outcome[] }): void {
-  expect(stage.isOpen()).toBe(false);
-  const visible = stage.committed();
+function check({ fixture, outcomes }: { fixture: TransactionFixture; outcomes: readonly Outcome[] }): void {
+  expect(fixture.isOpen()).toBe(false);
+  const visible = fixture.committed();
   expect(new Set(visible).size, "no record is visible twice").toBe(visible.length);
   for (const { values, isCommitted } of outcomes) {
     const count = values.filter((value) => visible.includes(value)).length;

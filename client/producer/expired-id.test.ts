@@ -2,7 +2,7 @@
 // Ottla and as Apache Kafka do, and the renewal that keeps an idle producer's id.
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import type { ProducerClient } from "./producer.ts";
 
 const write = (producer: ProducerClient, value: string): Promise<void> =>
@@ -16,79 +16,79 @@ describe.each([
   ["newer", "Apache Kafka"],
   ["older", "Apache Kafka"],
 ] as const)("an expired transactional id, in the %s protocol of %s", (protocol, brokers) => {
-  const start = (): TransactionStage => {
-    const stage = new TransactionStage(protocol);
-    stage.transactions.revivesExpired = brokers === "Apache Kafka";
-    return stage;
+  const start = (): TransactionFixture => {
+    const fixture = new TransactionFixture(protocol);
+    fixture.transactions.revivesExpired = brokers === "Apache Kafka";
+    return fixture;
   };
 
   it("leaves a fenced producer fenced, and a new one can take over", async () => {
-    const stage = start();
-    const older = stage.producer();
-    const newer = stage.producer();
-    const newest = stage.producer();
-    await stage.run(async () => {
+    const fixture = start();
+    const older = fixture.producer();
+    const newer = fixture.producer();
+    const newest = fixture.producer();
+    await fixture.run(async () => {
       await write(older, "a");
       await write(newer, "b");
-      stage.transactions.ids.clear();
+      fixture.transactions.ids.clear();
       await expect(write(older, "zombie")).rejects.toMatchObject(fenced);
       await expect(write(older, "zombie")).rejects.toMatchObject(fenced);
-      expect(stage.transactions.ids.size).toBe(0);
+      expect(fixture.transactions.ids.size).toBe(0);
       await write(newest, "c");
       await expect(write(newer, "zombie")).rejects.toMatchObject(fenced);
       await write(newest, "d");
       await Promise.all([older.close(), newer.close(), newest.close()]);
     });
-    expect(stage.committed()).toEqual(["a", "b", "c", "d"]);
+    expect(fixture.committed()).toEqual(["a", "b", "c", "d"]);
   });
 
   it("is not revived by a renewal", async () => {
-    const stage = start();
-    const producer = stage.producer({ transactionalIdRenewalMs: renewalMs });
-    await stage.run(async () => {
+    const fixture = start();
+    const producer = fixture.producer({ transactionalIdRenewalMs: renewalMs });
+    await fixture.run(async () => {
       await write(producer, "a");
-      stage.transactions.ids.clear();
-      await sleep(stage.cluster.client.clock, 1.5 * renewalMs);
+      fixture.transactions.ids.clear();
+      await sleep(fixture.cluster.client.clock, 1.5 * renewalMs);
       await expect(write(producer, "zombie")).rejects.toMatchObject(fenced);
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["a"]);
+    expect(fixture.committed()).toEqual(["a"]);
   });
 
   it("leaves the outcome open of a commit whose response was lost", async () => {
-    const stage = start();
+    const fixture = start();
     let ends = 0;
-    stage.cluster.fault = ({ api }) =>
+    fixture.cluster.fault = ({ api }) =>
       api === "EndTxn" && ++ends === 1 ? { kind: "silence", carriedOut: true } : null;
-    const producer = stage.producer({ requestTimeoutMs: 500 });
-    await stage.run(async () => {
+    const producer = fixture.producer({ requestTimeoutMs: 500 });
+    await fixture.run(async () => {
       const committing = write(producer, "a").catch((error: unknown) => error);
-      await sleep(stage.cluster.client.clock, 300);
-      stage.transactions.ids.clear();
+      await sleep(fixture.cluster.client.clock, 300);
+      fixture.transactions.ids.clear();
       expect(await committing).toMatchObject({ ...fenced, mayHaveBeenWritten: true });
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["a"]);
+    expect(fixture.committed()).toEqual(["a"]);
   });
 
   it("does not happen to an idle producer, whose renewals do not undo a takeover", async () => {
-    const stage = start();
-    const { clock } = stage.cluster.client;
-    const older = stage.producer({ transactionalIdRenewalMs: renewalMs });
-    const newer = stage.producer({ transactionalIdRenewalMs: renewalMs });
-    await stage.run(async () => {
+    const fixture = start();
+    const { clock } = fixture.cluster.client;
+    const older = fixture.producer({ transactionalIdRenewalMs: renewalMs });
+    const newer = fixture.producer({ transactionalIdRenewalMs: renewalMs });
+    await fixture.run(async () => {
       await write(older, "a");
       await write(newer, "b");
       const open = newer.beginTransaction();
       for (let round = 0; round < 3; round++) {
         await sleep(clock, 1.1 * renewalMs);
-        expect(clock.wallMs() - stage.transactions.ids.get("tx")!.updatedAtMs).toBeLessThan(renewalMs);
+        expect(clock.wallMs() - fixture.transactions.ids.get("tx")!.updatedAtMs).toBeLessThan(renewalMs);
       }
       void open.send({ topic: "out", partition: 0, value: "c" });
       await open.commit();
       await expect(write(older, "zombie")).rejects.toMatchObject({ code: "PRODUCER_FENCED" });
       await Promise.all([older.close(), newer.close()]);
     });
-    expect(stage.committed()).toEqual(["a", "b", "c"]);
+    expect(fixture.committed()).toEqual(["a", "b", "c"]);
   });
 });

@@ -129,7 +129,7 @@ export class ProducerClient implements AsyncDisposable {
    * });
    */
   async transaction<Result>(run: (transaction: Transaction) => Result | Promise<Result>): Promise<Result> {
-    return await this.#needTransactions("transaction").run(run);
+    return await this.#requireTransactions("transaction").run(run);
   }
 
   /**
@@ -138,7 +138,7 @@ export class ProducerClient implements AsyncDisposable {
    * transaction is already open or `transactionalId` is not set.
    */
   beginTransaction(): Transaction {
-    return this.#needTransactions("beginTransaction").begin();
+    return this.#requireTransactions("beginTransaction").begin();
   }
 
   /**
@@ -150,7 +150,7 @@ export class ProducerClient implements AsyncDisposable {
    * option `transactionalId`, and with a `BrokerError` that names what was refused.
    */
   async initTransactions(): Promise<void> {
-    await this.#needTransactions("initTransactions").init();
+    await this.#requireTransactions("initTransactions").init();
   }
 
   /** @internal Why the request of `initTransactions` is being retried; null if it is not. */
@@ -164,7 +164,7 @@ export class ProducerClient implements AsyncDisposable {
     await this.#sender.idle();
   }
 
-  #needTransactions(call: string): ProducerTransactions {
+  #requireTransactions(call: string): ProducerTransactions {
     if (this.#transactions !== null) return this.#transactions;
     const text = `${call}: the producer was created without a transactionalId`;
     throw new ClientError("WRONG_TRANSACTION_STATE", text);

@@ -1,6 +1,6 @@
 // test: a record has the bytes that its buffers held during the call, however long it waits afterwards.
 import { expect, it } from "vitest";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { runPipeline } from "../run/pipeline.ts";
 import { ProducerClient } from "./producer.ts";
 import type { ProducerRecord } from "./record.ts";
@@ -16,7 +16,7 @@ function sendFromOneBuffer(send: (record: ProducerRecord) => unknown): void {
   buffer.write("x");
 }
 
-function stored({ cluster }: TransactionStage): string[] {
+function stored({ cluster }: TransactionFixture): string[] {
   const records = cluster.log("out", 0).records();
   return records.map(
     ({ key, value, headers }) => `${Buffer.concat([key!, value!, headers[0]?.value ?? key!])}`,
@@ -29,35 +29,35 @@ it.each([
   ["waits for space in the buffer", true, 1_024],
 ])("a reused buffer does not change a record that %s", async (_, isTopicKnown, bufferBytes) => {
   for (const call of ["enqueue", "enqueueAll"]) {
-    const stage = new TransactionStage("newer");
-    const { client, bootstrap } = stage.cluster;
+    const fixture = new TransactionFixture("newer");
+    const { client, bootstrap } = fixture.cluster;
     const producer = new ProducerClient(client, { bootstrap, bufferBytes });
     const large = { topic: "out", partition: 1, value: Buffer.alloc(2_000) };
     if (isTopicKnown) {
-      await stage.run(() => producer.send(large));
+      await fixture.run(() => producer.send(large));
       producer.enqueue(large);
     }
     sendFromOneBuffer((record) =>
       call === "enqueue" ? producer.enqueue(record) : producer.enqueueAll("out", [record]),
     );
-    await stage.run(() => producer.close());
-    expect(stored(stage)).toEqual(expected);
+    await fixture.run(() => producer.close());
+    expect(stored(fixture)).toEqual(expected);
   }
 });
 
 it("a reused buffer does not change the results of a pipeline", async () => {
-  const stage = new TransactionStage("newer");
-  stage.write("in", 0, ["a"]);
+  const fixture = new TransactionFixture("newer");
+  fixture.write("in", 0, ["a"]);
   const stopping = new AbortController();
-  const ended = runPipeline(stage.cluster.client, {
-    bootstrap: stage.cluster.bootstrap,
+  const ended = runPipeline(fixture.cluster.client, {
+    bootstrap: fixture.cluster.bootstrap,
     groupId: "g",
     from: ["in"],
     signal: stopping.signal,
     each: (_, output) => sendFromOneBuffer((record) => output.send(record)),
   });
-  await stage.until(() => stage.committed().length === 3);
+  await fixture.until(() => fixture.committed().length === 3);
   stopping.abort();
-  await stage.world.run(ended);
-  expect(stored(stage).slice(0, 3)).toEqual(expected);
+  await fixture.world.run(ended);
+  expect(stored(fixture).slice(0, 3)).toEqual(expected);
 });

@@ -5,7 +5,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ApiName } from "../../proto/kafka/apis.ts";
 import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { type ClientError, hasBrokerCode } from "../errors.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -20,30 +20,30 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
   const isNewer = protocol === "newer";
 
   it("commits records and offsets together", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer();
+    await fixture.run(async () => {
       const transaction = producer.beginTransaction();
       const delivered = await transaction.send(record("a"));
       expect(delivered).toMatchObject({ topic: "out", partition: 0, offset: 0 });
       await transaction.send(record("b", 1));
       const group = { groupId: "g", generationOrMemberEpoch: -1, memberId: "", groupInstanceId: null };
       await transaction.sendOffsets({ offsets: [{ topic: "in", partition: 0, offset: 7 }], group });
-      expect(stage.committed()).toEqual([]);
-      expect(stage.groups.committed("g", "in", 0)).toBe(-1);
+      expect(fixture.committed()).toEqual([]);
+      expect(fixture.groups.committed("g", "in", 0)).toBe(-1);
       await transaction.commit();
     });
-    expect(stage.committed()).toEqual(["a", "b"]);
-    expect(stage.groups.committed("g", "in", 0)).toBe(7);
-    const added = stage.cluster.count("AddPartitionsToTxn") + stage.cluster.count("AddOffsetsToTxn");
+    expect(fixture.committed()).toEqual(["a", "b"]);
+    expect(fixture.groups.committed("g", "in", 0)).toBe(7);
+    const added = fixture.cluster.count("AddPartitionsToTxn") + fixture.cluster.count("AddOffsetsToTxn");
     expect(added).toBe(isNewer ? 0 : 3);
-    await stage.run(() => producer.close());
+    await fixture.run(() => producer.close());
   });
 
   it("goes on with the next transaction, also after an abort and an empty one", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer();
+    await fixture.run(async () => {
       for (let number = 0; number < 3; number++) {
         await producer.transaction((tx) => {
           tx.send(record(`${number} a`));
@@ -60,8 +60,8 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       }
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["0 a", "0 b", "1 a", "1 b", "2 a", "2 b"]);
-    expect(stage.isOpen()).toBe(false);
+    expect(fixture.committed()).toEqual(["0 a", "0 b", "1 a", "1 b", "2 a", "2 b"]);
+    expect(fixture.isOpen()).toBe(false);
   });
 
   const faults: readonly Fault[] = [
@@ -80,12 +80,12 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
   ];
   it.each(steps)("is committed once when the response to %s is lost", async (api) => {
     for (const fault of faults) {
-      const stage = new TransactionStage(protocol);
+      const fixture = new TransactionFixture(protocol);
       let hits = 0;
-      stage.cluster.fault = (request) => (request.api === api && hits++ < 2 ? fault : null);
-      const producer = stage.producer({ requestTimeoutMs: 500 });
+      fixture.cluster.fault = (request) => (request.api === api && hits++ < 2 ? fault : null);
+      const producer = fixture.producer({ requestTimeoutMs: 500 });
       const group = { groupId: "g", generationOrMemberEpoch: -1, memberId: "", groupInstanceId: null };
-      await stage.run(async () => {
+      await fixture.run(async () => {
         for (const value of ["a", "b"]) {
           await producer.transaction((tx) => {
             tx.send(record(value));
@@ -95,75 +95,75 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
         await producer.close();
       });
       expect(hits).toBeGreaterThan(2);
-      expect(stage.committed(), JSON.stringify(fault)).toEqual(["a", "b"]);
-      expect(stage.groups.committed("g", "in", 0)).toBe(3);
+      expect(fixture.committed(), JSON.stringify(fault)).toEqual(["a", "b"]);
+      expect(fixture.groups.committed("g", "in", 0)).toBe(3);
     }
   });
 
   it("finds another coordinator while the last one does not respond", async () => {
-    const stage = new TransactionStage(protocol);
-    stage.cluster.fault = ({ api, broker }) => {
+    const fixture = new TransactionFixture(protocol);
+    fixture.cluster.fault = ({ api, broker }) => {
       if (api !== "EndTxn" || broker !== 1) return null;
-      stage.transactions.coordinator = 2;
+      fixture.transactions.coordinator = 2;
       return { kind: "silence", carriedOut: true };
     };
-    const producer = stage.producer();
-    const beganMs = stage.cluster.client.clock.monotonicMs();
-    await stage.run(() => producer.transaction((tx) => void tx.send(record("a"))));
-    expect(stage.cluster.client.clock.monotonicMs() - beganMs).toBeLessThan(3_000);
-    expect(stage.committed()).toEqual(["a"]);
+    const producer = fixture.producer();
+    const beganMs = fixture.cluster.client.clock.monotonicMs();
+    await fixture.run(() => producer.transaction((tx) => void tx.send(record("a"))));
+    expect(fixture.cluster.client.clock.monotonicMs() - beganMs).toBeLessThan(3_000);
+    expect(fixture.committed()).toEqual(["a"]);
   });
 
   it.each([true, false])("tells that an outcome is unknown (committed: %s)", async (carriedOut) => {
-    const stage = new TransactionStage(protocol);
+    const fixture = new TransactionFixture(protocol);
     let isSilent = true;
-    stage.cluster.fault = ({ api }) =>
+    fixture.cluster.fault = ({ api }) =>
       api === "EndTxn" && isSilent ? { kind: "silence", carriedOut } : null;
-    const producer = stage.producer({ requestTimeoutMs: 500, maxBlockMs: 2_000 });
-    await stage.run(async () => {
+    const producer = fixture.producer({ requestTimeoutMs: 500, maxBlockMs: 2_000 });
+    await fixture.run(async () => {
       const transaction = producer.beginTransaction();
       transaction.send(record("a"));
       const error = await failure(transaction.commit());
       expect(error).toMatchObject({ code: "COMMIT_UNCERTAIN", retriable: false, mayHaveBeenWritten: true });
       isSilent = false;
       await transaction.commit();
-      expect(stage.committed()).toEqual(["a"]);
+      expect(fixture.committed()).toEqual(["a"]);
       isSilent = true;
       await failure(producer.transaction((tx) => void tx.send(record("b"))));
       isSilent = false;
       await producer.transaction((tx) => void tx.send(record("c")));
       await producer.close();
     });
-    expect(stage.committed()).toEqual(carriedOut ? ["a", "b", "c"] : ["a", "c"]);
-    expect(stage.isOpen()).toBe(false);
+    expect(fixture.committed()).toEqual(carriedOut ? ["a", "b", "c"] : ["a", "c"]);
+    expect(fixture.isOpen()).toBe(false);
   });
 
   it("is not reported as aborted if a repeated commit is denied", async () => {
-    const stage = new TransactionStage(protocol);
+    const fixture = new TransactionFixture(protocol);
     const denial = { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED };
     let attempts = 0;
-    stage.cluster.fault = ({ api }) => {
+    fixture.cluster.fault = ({ api }) => {
       if (api !== "EndTxn") return null;
       return attempts++ === 0 ? { kind: "silence", carriedOut: true } : { kind: "answer", body: denial };
     };
-    const producer = stage.producer({ requestTimeoutMs: 500 });
-    await stage.run(async () => {
+    const producer = fixture.producer({ requestTimeoutMs: 500 });
+    await fixture.run(async () => {
       const transaction = producer.beginTransaction();
       transaction.send(record("a"));
       const error = await failure(transaction.commit());
-      expect(stage.committed()).toEqual(["a"]);
+      expect(fixture.committed()).toEqual(["a"]);
       expect(error).toMatchObject({ code: "COMMIT_UNCERTAIN", mayHaveBeenWritten: true });
-      stage.cluster.fault = () => null;
+      fixture.cluster.fault = () => null;
       await transaction.commit();
     });
-    expect(stage.committed()).toEqual(["a"]);
+    expect(fixture.committed()).toEqual(["a"]);
   });
 
   it("can be run again after the coordinator has aborted it for its timeout", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer({ transactionTimeoutMs: 1_000 });
-    const { clock } = stage.cluster.client;
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer({ transactionTimeoutMs: 1_000 });
+    const { clock } = fixture.cluster.client;
+    await fixture.run(async () => {
       for (const isWriting of [true, false]) {
         const error = await failure(
           producer.transaction(async (tx) => {
@@ -178,36 +178,36 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       }
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["then true", "then false"]);
+    expect(fixture.committed()).toEqual(["then true", "then false"]);
   });
 
   it("cannot go on after its timeout where the brokers fence the producer", async () => {
-    const stage = new TransactionStage(protocol);
-    stage.transactions.fencesLate = true;
-    const producer = stage.producer({ transactionTimeoutMs: 1_000 });
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    fixture.transactions.fencesLate = true;
+    const producer = fixture.producer({ transactionTimeoutMs: 1_000 });
+    await fixture.run(async () => {
       const late = producer.transaction(async (tx) => {
         await tx.send(record("late"));
-        await sleep(stage.cluster.client.clock, 1_500);
+        await sleep(fixture.cluster.client.clock, 1_500);
       });
       const error = await failure(late);
       expect(error).toMatchObject({ code: "PRODUCER_FENCED", retriable: false });
       expect(error.message).toMatch(/took 15\d\d ms and was aborted/);
       await producer.close();
     });
-    expect(stage.committed()).toEqual([]);
+    expect(fixture.committed()).toEqual([]);
   });
 
   it("is fenced by a newer producer with the same id", async () => {
-    const stage = new TransactionStage(protocol);
-    const older = stage.producer();
-    const newer = stage.producer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    const older = fixture.producer();
+    const newer = fixture.producer();
+    await fixture.run(async () => {
       await older.transaction((tx) => void tx.send(record("a")));
       const transaction = older.beginTransaction();
       await transaction.send(record("zombie"));
       await newer.initTransactions();
-      expect(stage.isOpen()).toBe(false);
+      expect(fixture.isOpen()).toBe(false);
       await newer.transaction((tx) => void tx.send(record("b")));
       void transaction.send(record("zombie"));
       expect((await failure(transaction.commit())).code).toBe("PRODUCER_FENCED");
@@ -217,34 +217,34 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       await newer.transaction((tx) => void tx.send(record("c")));
       await Promise.all([older.close(), newer.close()]);
     });
-    expect(stage.committed()).toEqual(["a", "b", "c"]);
+    expect(fixture.committed()).toEqual(["a", "b", "c"]);
   });
 
   it("may be committed if a newer producer takes over before the response comes", async () => {
-    const stage = new TransactionStage(protocol);
+    const fixture = new TransactionFixture(protocol);
     let ends = 0;
     // The second request finds the newer producer. All later ones have no response, either.
-    stage.cluster.fault = ({ api }) =>
+    fixture.cluster.fault = ({ api }) =>
       api === "EndTxn" && ++ends !== 2 ? { kind: "silence", carriedOut: true } : null;
-    const older = stage.producer({ requestTimeoutMs: 500, maxBlockMs: 2_000 });
-    const newer = stage.producer();
-    await stage.run(async () => {
+    const older = fixture.producer({ requestTimeoutMs: 500, maxBlockMs: 2_000 });
+    const newer = fixture.producer();
+    await fixture.run(async () => {
       const transaction = older.beginTransaction();
       await transaction.send(record("a"));
       const committing = failure(transaction.commit());
-      await sleep(stage.cluster.client.clock, 200);
+      await sleep(fixture.cluster.client.clock, 200);
       await newer.initTransactions();
       expect(await committing).toMatchObject({ code: "PRODUCER_FENCED", mayHaveBeenWritten: true });
       await Promise.all([older.close(), newer.close()]);
     });
-    expect(stage.committed()).toEqual(["a"]);
+    expect(fixture.committed()).toEqual(["a"]);
   });
 
   it("is aborted when a record fails, and says whether to run it again", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer();
-    stage.cluster.log("out", 1).batchBytesMax = 200;
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer();
+    fixture.cluster.log("out", 1).batchBytesMax = 200;
+    await fixture.run(async () => {
       const refused = await failure(
         producer.transaction((tx) => {
           tx.send(record("x".repeat(300), 1));
@@ -264,35 +264,35 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       await producer.transaction((tx) => void tx.send(record("fine")));
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["fine"]);
+    expect(fixture.committed()).toEqual(["fine"]);
   });
 
   it("is aborted for good when one of its topics is deleted", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer({ unknownTopicMs: 1_000 });
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer({ unknownTopicMs: 1_000 });
     const deleted = { topic: "in", partition: 0, value: "x" };
-    await stage.run(async () => {
+    await fixture.run(async () => {
       const transaction = producer.beginTransaction();
       await Promise.all([transaction.send(record("a")), transaction.send(deleted)]);
-      stage.cluster.topics.delete("in");
+      fixture.cluster.topics.delete("in");
       void transaction.send(deleted);
       const error = await failure(transaction.commit());
       expect(error).toMatchObject({ code: "TRANSACTION_ABORTED", retriable: false });
       expect(error.cause).toMatchObject({ code: "UNKNOWN_TOPIC" });
-      expect(stage.isOpen()).toBe(false);
+      expect(fixture.isOpen()).toBe(false);
       await producer.transaction((tx) => void tx.send(record("b")));
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["b"]);
+    expect(fixture.committed()).toEqual(["b"]);
   });
 
   it("splits batches that are too large, and follows a new leader", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer();
-    const log = stage.cluster.log("out");
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer();
+    const log = fixture.cluster.log("out");
     log.batchBytesMax = 400;
     const values = Array.from({ length: 40 }, (_, index) => `value ${index}`);
-    await stage.run(async () => {
+    await fixture.run(async () => {
       await producer.transaction(async (tx) => {
         for (const value of values.slice(0, 20)) tx.send(record(value));
         await producer.flush();
@@ -301,16 +301,16 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       });
       await producer.close();
     });
-    expect(stage.committed()).toEqual(values);
+    expect(fixture.committed()).toEqual(values);
   });
 
   it("leaves nothing for the next one when a record is not delivered in time", async () => {
-    const stage = new TransactionStage(protocol);
+    const fixture = new TransactionFixture(protocol);
     let isSilent = true;
-    stage.cluster.fault = ({ api }) =>
+    fixture.cluster.fault = ({ api }) =>
       api === "Produce" && isSilent ? { kind: "silence", carriedOut: true } : null;
-    const producer = stage.producer({ requestTimeoutMs: 1_000, deliveryTimeoutMs: 1_500 });
-    await stage.run(async () => {
+    const producer = fixture.producer({ requestTimeoutMs: 1_000, deliveryTimeoutMs: 1_500 });
+    await fixture.run(async () => {
       const error = await failure(producer.transaction((tx) => void tx.send(record("lost"))));
       expect(error).toMatchObject({ code: "TRANSACTION_ABORTED", retriable: true });
       isSilent = false;
@@ -318,15 +318,15 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       await producer.transaction((tx) => void tx.send(record("next")));
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["next", "other"]);
-    expect(stage.isOpen()).toBe(false);
+    expect(fixture.committed()).toEqual(["next", "other"]);
+    expect(fixture.isOpen()).toBe(false);
   });
 
   it("drops records that wait for space or metadata, or are in flight, when it is aborted", async () => {
-    const stage = new TransactionStage(protocol);
-    stage.cluster.fault = ({ api }) => (api === "Produce" ? { kind: "delay", ms: 50 } : null);
-    const producer = stage.producer({ bufferBytes: 1_000, batchBytes: 200 });
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    fixture.cluster.fault = ({ api }) => (api === "Produce" ? { kind: "delay", ms: 50 } : null);
+    const producer = fixture.producer({ bufferBytes: 1_000, batchBytes: 200 });
+    await fixture.run(async () => {
       for (const isWarm of [false, true]) {
         const transaction = producer.beginTransaction();
         const results: (string | null)[] = [];
@@ -336,22 +336,22 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
           );
           accepted?.catch((error: ClientError) => results.push(error.code));
         }
-        if (isWarm) await sleep(stage.cluster.client.clock, 20);
+        if (isWarm) await sleep(fixture.cluster.client.clock, 20);
         await transaction.abort();
         expect(results).toEqual(Array.from({ length: 50 }, () => "TRANSACTION_ABORTED"));
         await producer.transaction((tx) => void tx.send(record(`new ${isWarm}`)));
       }
       await producer.close();
     });
-    expect(stage.committed()).toEqual(["new false", "new true"]);
+    expect(fixture.committed()).toEqual(["new false", "new true"]);
   });
 
   it("is fenced by the group, which is not the same as by a producer", async () => {
-    const stage = new TransactionStage(protocol);
-    const producer = stage.producer();
-    stage.write("in", 0, ["a"]);
-    const consumer = stage.consumer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture(protocol);
+    const producer = fixture.producer();
+    fixture.write("in", 0, ["a"]);
+    const consumer = fixture.consumer();
+    await fixture.run(async () => {
       await consumer.subscribe(["in"]);
       for await (const _ of consumer) break;
       const group = { ...consumer.groupMetadata(), generationOrMemberEpoch: 99 };
@@ -368,16 +368,16 @@ describe.each(["newer", "older"] as const)("a transaction in the %s protocol", (
       });
       await Promise.all([consumer.close(), producer.close()]);
     });
-    expect(stage.committed()).toEqual(["b"]);
-    expect(stage.groups.committed("g", "in", 0)).toBe(1);
+    expect(fixture.committed()).toEqual(["b"]);
+    expect(fixture.groups.committed("g", "in", 0)).toBe(1);
   });
 });
 
 describe("a producer with transactions", () => {
   it("runs concurrent calls one after the other", async () => {
-    const stage = new TransactionStage("newer");
-    const producer = stage.producer({ maxBlockMs: 5_000 });
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    const producer = fixture.producer({ maxBlockMs: 5_000 });
+    await fixture.run(async () => {
       const values = ["a", "b", "c", "d"];
       const run = (value: string) =>
         producer.transaction(async (tx) => {
@@ -392,14 +392,14 @@ describe("a producer with transactions", () => {
       expect(await run("after")).toBe("after");
       await producer.close();
     });
-    expect(stage.committed().length).toBe(10);
+    expect(fixture.committed().length).toBe(10);
   });
 
   it("refuses records outside of a transaction, and calls after its end", async () => {
-    const stage = new TransactionStage("newer");
-    const producer = stage.producer();
-    const plain = stage.producer({ transactionalId: null });
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    const producer = fixture.producer();
+    const plain = fixture.producer({ transactionalId: null });
+    await fixture.run(async () => {
       const wrong = { code: "WRONG_TRANSACTION_STATE" };
       await expect(producer.send(record("a"))).rejects.toMatchObject(wrong);
       await expect(plain.transaction(() => {})).rejects.toMatchObject(wrong);
@@ -422,9 +422,9 @@ describe("a producer with transactions", () => {
   });
 
   it("has the same error, whether the program waits for the record or not", async () => {
-    const stage = new TransactionStage("newer");
-    const producer = stage.producer({ unknownTopicMs: 100 });
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    const producer = fixture.producer({ unknownTopicMs: 100 });
+    await fixture.run(async () => {
       const unknown = { topic: "missing", value: "x" };
       const works: ((tx: Transaction) => unknown)[] = [
         (tx) => void tx.send(unknown),
@@ -441,11 +441,11 @@ describe("a producer with transactions", () => {
   });
 
   it("finishes calls of `transaction` when it is closed, and aborts what is left open", async () => {
-    const stage = new TransactionStage("newer");
-    const { clock } = stage.cluster.client;
-    const producer = stage.producer();
-    const other = stage.producer({ transactionalId: "other" });
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    const { clock } = fixture.cluster.client;
+    const producer = fixture.producer();
+    const other = fixture.producer({ transactionalId: "other" });
+    await fixture.run(async () => {
       const first = producer.transaction(async (tx) => {
         await sleep(clock, 500);
         await tx.send(record("a"));
@@ -458,21 +458,21 @@ describe("a producer with transactions", () => {
       const transaction = other.beginTransaction();
       await transaction.send(record("never"));
       await other.close();
-      expect(stage.isOpen()).toBe(false);
+      expect(fixture.isOpen()).toBe(false);
       await expect(transaction.send(record("never"))).rejects.toMatchObject({ code: "CLOSED" });
     });
-    expect(stage.committed()).toEqual(["a", "b"]);
+    expect(fixture.committed()).toEqual(["a", "b"]);
   });
 
   it("closes in time, whatever the program and the brokers do", async () => {
-    const stage = new TransactionStage("newer");
-    const { clock } = stage.cluster.client;
-    const producer = stage.producer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    const { clock } = fixture.cluster.client;
+    const producer = fixture.producer();
+    await fixture.run(async () => {
       await producer.initTransactions();
       const hanging = failure(producer.transaction(() => new Promise(() => {})));
       void hanging;
-      stage.cluster.fault = () => ({ kind: "silence", carriedOut: false });
+      fixture.cluster.fault = () => ({ kind: "silence", carriedOut: false });
       const beganMs = clock.monotonicMs();
       await producer.close({ timeoutMs: 3_000 });
       expect(clock.monotonicMs() - beganMs).toBeLessThan(3_100);
@@ -480,41 +480,41 @@ describe("a producer with transactions", () => {
   });
 
   it("waits for a commit that is under way when it is closed", async () => {
-    const stage = new TransactionStage("newer");
-    stage.cluster.fault = ({ api }) => (api === "EndTxn" ? { kind: "delay", ms: 300 } : null);
-    const producer = stage.producer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    fixture.cluster.fault = ({ api }) => (api === "EndTxn" ? { kind: "delay", ms: 300 } : null);
+    const producer = fixture.producer();
+    await fixture.run(async () => {
       const transaction = producer.beginTransaction();
       transaction.send(record("a"));
       await Promise.all([transaction.commit(), producer.close()]);
     });
-    expect(stage.committed()).toEqual(["a"]);
+    expect(fixture.committed()).toEqual(["a"]);
   });
 
   it("ends what a crashed producer has left open", async () => {
-    const stage = new TransactionStage("newer");
-    stage.transactions.markerDelayMs = 100;
-    const crashed = stage.producer();
-    const next = stage.producer();
-    await stage.run(async () => {
+    const fixture = new TransactionFixture("newer");
+    fixture.transactions.markerDelayMs = 100;
+    const crashed = fixture.producer();
+    const next = fixture.producer();
+    await fixture.run(async () => {
       await crashed.beginTransaction().send(record("never"));
-      expect(stage.isOpen()).toBe(true);
+      expect(fixture.isOpen()).toBe(true);
       await next.initTransactions();
-      expect(stage.isOpen()).toBe(false);
+      expect(fixture.isOpen()).toBe(false);
       await next.close();
       await crashed.close();
     });
   });
 
   it("reports what a broker refuses for good", async () => {
-    const stage = new TransactionStage("newer");
-    const producer = stage.producer();
+    const fixture = new TransactionFixture("newer");
+    const producer = fixture.producer();
     const errorCode = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    stage.cluster.fault = ({ api }) =>
+    fixture.cluster.fault = ({ api }) =>
       api === "InitProducerId"
         ? { kind: "answer", body: { errorCode, producerId: -1, producerEpoch: -1 } }
         : null;
-    await stage.run(async () => {
+    await fixture.run(async () => {
       const error = await failure(producer.transaction((tx) => void tx.send(record("a"))));
       expect(error).toMatchObject({ code: "TRANSACTION_ABORTED", retriable: false });
       expect(hasBrokerCode(error.cause, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED")).toBe(true);

@@ -102,7 +102,7 @@ describe("a failure policy", () => {
       "a function that returns a name",
     );
     expect(() => deadLetter({ topic: "x" as never })).toThrow("a function that returns a name");
-    expect(policyRule.problem({ stages: [] })).toContain("made with retry(...)");
+    expect(policyRule.problem({ fixtures: [] })).toContain("made with retry(...)");
     expect(policyRule.problem(skip())).toBe(null);
   });
 

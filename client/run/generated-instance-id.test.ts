@@ -1,13 +1,13 @@
 // test: the instance id that a pipeline generates costs it nothing that a dynamic member has.
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { runPipeline } from "./pipeline.ts";
 import type { PipelineOptions } from "./pipeline-options.ts";
 
-function start(stage: TransactionStage, options: Partial<PipelineOptions>): Promise<Error | null> {
-  return runPipeline(stage.cluster.client, {
-    bootstrap: stage.cluster.bootstrap,
+function start(fixture: TransactionFixture, options: Partial<PipelineOptions>): Promise<Error | null> {
+  return runPipeline(fixture.cluster.client, {
+    bootstrap: fixture.cluster.bootstrap,
     groupId: "g",
     from: ["in"],
     transactionalId: "a",
@@ -24,10 +24,10 @@ describe("a pipeline with a fixed transactional id", () => {
   it.each(["classic", "consumer"] as const)(
     "gives up its partitions when it exceeds maxPollIntervalMs: %s protocol",
     async (groupProtocol) => {
-      const stage = new TransactionStage("newer", { groupProtocol, partitions: 1 });
-      stage.write("in", 0, ["v"]);
+      const fixture = new TransactionFixture("newer", { groupProtocol, partitions: 1 });
+      fixture.write("in", 0, ["v"]);
       const epochs = new Set<unknown>();
-      stage.cluster.fault = ({ api, body }) => {
+      fixture.cluster.fault = ({ api, body }) => {
         if (api === "ConsumerGroupHeartbeat") epochs.add(Reflect.get(body as object, "memberEpoch"));
         return null;
       };
@@ -36,12 +36,12 @@ describe("a pipeline with a fixed transactional id", () => {
         isStuck = true;
         return new Promise(() => {});
       };
-      void start(stage, { each: hang, consumer: { maxPollIntervalMs: 1_500, rebalanceTimeoutMs: 60_000 } });
-      await stage.until(() => isStuck);
-      await stage.world.runUntil(() => false, { withinMs: 2_500 });
-      void start(stage, { transactionalId: "b" });
-      await stage.until(() => stage.committed().length === 1, 5_000);
-      expect(stage.committed()).toEqual(["v"]);
+      void start(fixture, { each: hang, consumer: { maxPollIntervalMs: 1_500, rebalanceTimeoutMs: 60_000 } });
+      await fixture.until(() => isStuck);
+      await fixture.world.runUntil(() => false, { withinMs: 2_500 });
+      void start(fixture, { transactionalId: "b" });
+      await fixture.until(() => fixture.committed().length === 1, 5_000);
+      expect(fixture.committed()).toEqual(["v"]);
       expect(epochs, "the epoch of a static member that will come back").not.toContain(-2);
     },
   );
@@ -49,19 +49,19 @@ describe("a pipeline with a fixed transactional id", () => {
   it.each(["JoinGroup", "SyncGroup", "Heartbeat"] as const)(
     "joins again when a late join of its own has fenced its %s",
     async (api) => {
-      const stage = new TransactionStage("newer");
+      const fixture = new TransactionFixture("newer");
       let isFenced = false;
-      stage.cluster.fault = (request) => {
+      fixture.cluster.fault = (request) => {
         if (isFenced || request.api !== api) return null;
         isFenced = true;
         return { kind: "answer", body: { errorCode: ErrorCode.FENCED_INSTANCE_ID } };
       };
-      void start(stage, {});
-      await stage.until(() => isFenced);
-      await stage.world.runUntil(() => false, { withinMs: 1_000 });
-      stage.write("in", 0, ["v"]);
-      await stage.until(() => stage.committed().length === 1);
-      expect(stage.committed()).toEqual(["v"]);
+      void start(fixture, {});
+      await fixture.until(() => isFenced);
+      await fixture.world.runUntil(() => false, { withinMs: 1_000 });
+      fixture.write("in", 0, ["v"]);
+      await fixture.until(() => fixture.committed().length === 1);
+      expect(fixture.committed()).toEqual(["v"]);
     },
   );
 });

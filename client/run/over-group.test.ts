@@ -1,7 +1,7 @@
 // test: runs of two members of a group, from the first record to the dead-letter topic: the second one joins,
 // the first one leaves, and every record is processed or moved, and committed.
 import { describe, expect, it } from "vitest";
-import { GroupStage, type Protocol } from "../../test/support/fakes/group-fixture.ts";
+import { GroupFixture, type Protocol } from "../../test/support/fakes/group-fixture.ts";
 import { deadLetter, retry, retryTopics } from "./failure-policy.ts";
 
 const partitions = [0, 1, 2, 3];
@@ -9,20 +9,20 @@ const protocols: Protocol[] = ["classic", "consumer"];
 
 describe.each(protocols)("a run in a group of the %s protocol", (protocol) => {
   it("processes or moves every record while members join and leave", { timeout: 60_000 }, async () => {
-    const stage = new GroupStage(protocol, { partitions: partitions.length });
-    const { clock } = stage.cluster.client;
+    const fixture = new GroupFixture(protocol, { partitions: partitions.length });
+    const { clock } = fixture.cluster.client;
     const seen: string[] = [];
     const letters = (): number => {
-      const { topics } = stage.cluster;
-      return topics.has("t-dlq") ? stage.cluster.log("t-dlq", 2).records().length : 0;
+      const { topics } = fixture.cluster;
+      return topics.has("t-dlq") ? fixture.cluster.log("t-dlq", 2).records().length : 0;
     };
     const committed = (topic: string): number[] =>
-      partitions.map((partition) => stage.groups.committed("g", topic, partition));
+      partitions.map((partition) => fixture.groups.committed("g", topic, partition));
     const write = (count: number): void => {
-      for (const partition of partitions) stage.write("t", partition, count);
+      for (const partition of partitions) fixture.write("t", partition, count);
     };
     const start = (id: string) => {
-      const consumer = stage.make();
+      const consumer = fixture.make();
       const running = consumer.subscribe(["t"]).then(() =>
         consumer.run({
           order: "key",
@@ -44,32 +44,32 @@ describe.each(protocols)("a run in a group of the %s protocol", (protocol) => {
 
     write(5);
     const one = start("one");
-    await stage.until(() => letters() === 5);
-    await stage.until(() => committed("t").join() === "5,5,5,5");
-    await stage.until(() => committed("t-retry-1").slice(1, 3).join() === "5,5");
+    await fixture.until(() => letters() === 5);
+    await fixture.until(() => committed("t").join() === "5,5,5,5");
+    await fixture.until(() => committed("t-retry-1").slice(1, 3).join() === "5,5");
     const two = start("two");
-    await stage.until(() => [one, two].every(({ consumer }) => consumer.assignment().length === 4));
+    await fixture.until(() => [one, two].every(({ consumer }) => consumer.assignment().length === 4));
     write(5);
-    await stage.until(() => letters() === 10 && committed("t").join() === "10,10,10,10");
+    await fixture.until(() => letters() === 10 && committed("t").join() === "10,10,10,10");
     expect(seen.some((one) => one.startsWith("two"))).toBe(true);
-    await stage.world.run(one.consumer.close());
-    await stage.world.run(one.running);
+    await fixture.world.run(one.consumer.close());
+    await fixture.world.run(one.running);
     write(2);
-    await stage.until(() => letters() === 12 && committed("t").join() === "12,12,12,12");
+    await fixture.until(() => letters() === 12 && committed("t").join() === "12,12,12,12");
     // Only handlers failed, so no call was repeated.
     expect(new Set(seen.map((one) => one.slice(4))).size).toBe(seen.length);
-    await stage.world.run(two.consumer.close());
-    await stage.world.run(two.running);
-    await stage.close();
+    await fixture.world.run(two.consumer.close());
+    await fixture.world.run(two.running);
+    await fixture.close();
   });
 
   it("leaves unprocessed records to the next reader when it is stopped", async () => {
-    const stage = new GroupStage(protocol, { partitions: 1 });
-    const consumer = stage.make();
+    const fixture = new GroupFixture(protocol, { partitions: 1 });
+    const consumer = fixture.make();
     const stop = new AbortController();
     const handled: number[] = [];
-    await stage.world.run(consumer.subscribe(["t"]));
-    stage.write("t", 0, 6);
+    await fixture.world.run(consumer.subscribe(["t"]));
+    fixture.write("t", 0, 6);
     const running = consumer.run({
       signal: stop.signal,
       graceMs: 50,
@@ -79,20 +79,20 @@ describe.each(protocols)("a run in a group of the %s protocol", (protocol) => {
         handled.push(offset);
       },
     });
-    await stage.until(() => handled.length === 3);
+    await fixture.until(() => handled.length === 3);
     stop.abort();
-    await stage.world.run(running);
+    await fixture.world.run(running);
     const again: number[] = [];
     const reading = (async () => {
       for await (const { offset } of consumer) again.push(offset);
     })();
-    await stage.until(() => again.length === 3);
+    await fixture.until(() => again.length === 3);
     expect([handled, again]).toEqual([
       [0, 1, 2],
       [3, 4, 5],
     ]);
-    await stage.world.run(consumer.close());
-    await stage.world.run(reading);
-    await stage.close();
+    await fixture.world.run(consumer.close());
+    await fixture.world.run(reading);
+    await fixture.close();
   });
 });

@@ -7,7 +7,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
 import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
-import { TransactionStage } from "../../test/support/fakes/transaction-fixture.ts";
+import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { HandlerError } from "../errors.ts";
 import type { ClientEvent } from "../events.ts";
 import { json, string } from "../topics/codecs.ts";
@@ -26,7 +26,7 @@ const copy = ({ value, partition }: { value: string; partition: number }, output
   output.send({ topic: "out", partition, value });
 
 function start<T extends AnyTopic = typeof words>(
-  stage: TransactionStage,
+  stage: TransactionFixture,
   options: Partial<PipelineOptions<T>> = {},
 ): Started {
   const stopping = new AbortController();
@@ -55,7 +55,7 @@ const numbers = (count: number, name = "v"): string[] =>
 
 describe("a pipeline", () => {
   it("writes the result of each record, and continues where the last one ended", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     for (let round = 0; round < 3; round++) {
       stage.write("in", 0, numbers(10, `${round} a`));
       stage.write("in", 1, numbers(10, `${round} b`));
@@ -72,7 +72,7 @@ describe("a pipeline", () => {
 
   it("passes every connection option to all of its clients", async () => {
     using probe = probeConnections();
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, numbers(2));
     const pipeline = start(stage, {
       ...probe.option,
@@ -94,7 +94,7 @@ describe("a pipeline", () => {
   });
 
   it("ends with a handler that fails for good, and reads its record again the next time", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, numbers(5));
     const failing = start(stage, {
       each: (record, output) => {
@@ -115,7 +115,7 @@ describe("a pipeline", () => {
   });
 
   it("retries, and then writes a dead letter in the same transaction", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, numbers(4));
     stage.write("in", 1, numbers(4, "w"));
     const calls: string[] = [];
@@ -151,7 +151,7 @@ describe("a pipeline", () => {
     { consumer: false, expected: ["pipeline"] },
     { consumer: true, expected: ["consumer"] },
   ])("reports a failed record to onEvent (overridden by the consumer: $consumer)", async (row) => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, numbers(2));
     const heardBy: string[] = [];
     const listener = (name: string) => (event: ClientEvent) => {
@@ -173,7 +173,7 @@ describe("a pipeline", () => {
   });
 
   it("skips what does not fit its types, and says which records do not", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     const orders = topic("in", { value: json<{ id: number }>() });
     stage.write("in", 0, ['{"id":1}', "no json", '{"id":2}']);
     const each = ({ value }: { value: { id: number } }, output: PipelineOutput): void =>
@@ -188,7 +188,7 @@ describe("a pipeline", () => {
   });
 
   it("commits what is done while a handler is slow", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, ["fast", "slow", "last"]);
     const { clock } = stage.cluster.client;
     const pipeline = start(stage, {
@@ -209,7 +209,7 @@ describe("a pipeline", () => {
   });
 
   it("commits only offsets that have changed", async () => {
-    const stage = new TransactionStage("newer", { partitions: 50 });
+    const stage = new TransactionFixture("newer", { partitions: 50 });
     stage.write("in", 7, ["a"]);
     const pipeline = start(stage);
     await stage.until(() => stage.committed().length === 1);
@@ -225,7 +225,7 @@ describe("a pipeline", () => {
   });
 
   it("waits for topics that do not exist yet, and ends if a result has no topic", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     const later = topic("later", { value: string() });
     const pipeline = start<typeof later>(stage, { from: [later] });
     await stage.world.runFor(3_000);
@@ -245,7 +245,7 @@ describe("a pipeline", () => {
   });
 
   it("stops at once, also while no broker responds", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, numbers(100));
     const { clock } = stage.cluster.client;
     const pipeline = start(stage, { each: () => sleep(clock, 100) });
@@ -258,7 +258,7 @@ describe("a pipeline", () => {
   });
 
   it("leaves a record to the next start if its handler does not end", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, ["a", "b"]);
     const hanging = start(stage, {
       each: (record, output) => (record.value === "b" ? new Promise(() => {}) : copy(record, output)),
@@ -274,7 +274,7 @@ describe("a pipeline", () => {
   });
 
   it("goes on after the group has removed it", async () => {
-    const stage = new TransactionStage("newer", { groupProtocol: "consumer" });
+    const stage = new TransactionFixture("newer", { groupProtocol: "consumer" });
     stage.write("in", 0, numbers(40));
     const { clock } = stage.cluster.client;
     const pipeline = start(stage, {
@@ -292,7 +292,7 @@ describe("a pipeline", () => {
   });
 
   it("ends when another instance has its transactional id, unless the id was made for it", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     const named = start(stage, { transactionalId: "tx" });
     stage.write("in", 0, ["a"]);
     await stage.until(() => stage.committed().length === 1);
@@ -319,7 +319,7 @@ describe("a pipeline", () => {
   });
 
   it("refuses results of a handler that has ended, and wrong options", async () => {
-    const stage = new TransactionStage("newer");
+    const stage = new TransactionFixture("newer");
     stage.write("in", 0, ["a"]);
     let late: unknown = null;
     const pipeline = start(stage, {
@@ -366,7 +366,7 @@ function pickFault(random: SeededRandom): Fault {
 }
 
 /** As if the session of a member had ended. */
-function removeMember({ groups }: TransactionStage, random: SeededRandom): void {
+function removeMember({ groups }: TransactionFixture, random: SeededRandom): void {
   const ids = groups.members("g");
   const id = ids[random.uint32() % Math.max(1, ids.length)];
   if (id !== undefined) groups.expire("g", id);
@@ -377,7 +377,7 @@ async function copyWithFaults(seed: number): Promise<void> {
   const random = new SeededRandom(seed).fork("test");
   const groupProtocol = random.float() < 0.5 ? "classic" : "consumer";
   const protocol = random.float() < 0.5 ? "newer" : "older";
-  const stage = new TransactionStage(protocol, { seed, partitions, groupProtocol });
+  const stage = new TransactionFixture(protocol, { seed, partitions, groupProtocol });
   const { cluster, transactions } = stage;
   const { clock } = cluster.client;
   transactions.markerDelayMs = random.uint32() % 30;

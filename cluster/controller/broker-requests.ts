@@ -1,7 +1,7 @@
-// core: requests that brokers send on their own behalf: AlterPartition (a leader proposes an in-sync set),
+// core: requests that brokers send on their own behalf: AlterPartition (a leader proposes an ISR),
 // AssignReplicasToDirs (the log directories of replicas) and AllocateProducerIds.
 //
-// A request must carry the broker's current epoch. A replica can join an in-sync set only through
+// A request must carry the broker's current epoch. A replica can join an ISR only through
 // AlterPartition, and only if its broker still has the epoch that the leader saw.
 //
 // Sources: KIP-497, KIP-730, KIP-841 (ineligible replicas), KIP-858, KIP-903 (broker epochs); Kafka,

@@ -1,7 +1,7 @@
 // core: registration and removal of brokers. A broker registers fenced, and the offset of its record becomes
 // its epoch. The same batch ends the leader epochs of all partitions that it led, so a leader epoch never
 // spans two processes. If the broker's log of a partition may have lost records, the batch also removes it
-// from the in-sync set and the ELR, before the broker can be unfenced.
+// from the ISR and the ELR, before the broker can be unfenced.
 //
 // Sources: KIP-500, KIP-631 (registration, incarnations), KIP-966 (unclean shutdown);
 // https://kafka.apache.org/protocol#The_Messages_UnregisterBroker
@@ -260,7 +260,7 @@ function registeredLogs(
 
 /**
  * Refuses to remove a running broker, which would register again at once, or a broker with replicas, which
- * may be the only copies. Kafka instead removes such replicas from the in-sync sets and leaves them assigned.
+ * may be the only copies. Kafka instead removes such replicas from the ISRs and leaves them assigned.
  */
 export function decideUnregisterBroker(
   image: MetadataImage,

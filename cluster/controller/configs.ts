@@ -1,6 +1,6 @@
 // core: IncrementalAlterConfigs and AlterConfigs, and the configs that a new active controller writes. The
 // changes of one resource succeed or fail together. When a change concerns elections, the same batch updates
-// the in-sync sets and the ELRs.
+// the ISRs and the ELRs.
 //
 // While fewer than min.insync.replicas are in sync, the leader does not move the high watermark, and the
 // controller keeps an ELR. If the two used different values, an election could lose committed records. So the

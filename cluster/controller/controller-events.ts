@@ -146,7 +146,7 @@ export function uncleanElections(image: MetadataImage, records: readonly NewReco
     const leader = record.leader!;
     if (topic === undefined || before === undefined) continue;
     if (before.isr.includes(leader) || before.elr.includes(leader)) continue;
-    // The record completes a reassignment, and the leader joined the in-sync set with it.
+    // The record completes a reassignment, and the leader joined the ISR with it.
     if (record.replicas !== undefined && record.replicas !== null) continue;
     elections.push({ topic: topic.name, partition: before.partition, leader });
   }

@@ -13,10 +13,10 @@ function setUp(brokers: number[], configs: Record<string, string> = {}): Decisio
   return harness;
 }
 
-/** Leader, in-sync set, ELR and last known ELR. */
+/** Leader, ISR, ELR and last known ELR. */
 const setsOf = ({ leader, isr, elr, lastKnownElr }: PartitionImage) => [leader, isr, elr, lastKnownElr];
 
-describe("leaders and in-sync sets", () => {
+describe("leaders and ISRs", () => {
   it("the next in-sync replica replaces a fenced leader, in a new leader epoch", () => {
     const harness = setUp([1, 2, 3]);
     expect(setsOf(harness.partition("t"))).toEqual([1, [1, 2, 3], [], []]);
@@ -94,7 +94,7 @@ describe("leaders and in-sync sets", () => {
     expect(harness.partition("t").elr).toEqual(elr);
   });
 
-  it("a replica outside the in-sync set and the ELR leads only if the topic allows it", () => {
+  it("a replica outside the ISR and the ELR leads only if the topic allows it", () => {
     const harness = setUp([1, 2, 3], { "unclean.leader.election.enable": "true" });
     harness.fence(1);
     harness.fence(2, 3);
@@ -103,7 +103,7 @@ describe("leaders and in-sync sets", () => {
     expect(harness.uncleanElections).toBe(1);
   });
 
-  it("a broker that shuts down leads nothing and leaves the in-sync sets", () => {
+  it("a broker that shuts down leads nothing and leaves the ISRs", () => {
     const harness = setUp([1, 2, 3]);
     harness.createTopic("alone", [[1]]);
     harness.heartbeat(1, { wantShutdown: true });

@@ -1,6 +1,6 @@
 // core: leader elections. They run when a broker registers, returns, is fenced or shuts down, on request
 // (ElectLeaders), and to move leadership back to preferred replicas. Offline replicas lead nothing and are in
-// no in-sync set.
+// no ISR.
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_ElectLeaders, KIP-460; Kafka,
 // ReplicationControlManager (generateLeaderAndIsrUpdates, electLeaders, maybeBalancePartitionLeaders)
@@ -74,7 +74,7 @@ export function withBrokers(image: MetadataImage, ...changed: readonly BrokerIma
 }
 
 /**
- * Brokers `ids` were fenced, shut down or lost a log directory, so they leave in-sync sets and stop leading.
+ * Brokers `ids` were fenced, shut down or lost a log directory, so they leave ISRs and stop leading.
  */
 export function inactiveBrokerRecords(
   image: MetadataImage,
@@ -117,7 +117,7 @@ export interface RegisteredLogs {
 }
 
 /**
- * A broker registered and is fenced: it leaves the in-sync sets, and the ELRs where its log is unclean. If no
+ * A broker registered and is fenced: it leaves the ISRs, and the ELRs where its log is unclean. If no
  * other replica can lead, one whose directory is missing stays eligible, because the directory may return.
  */
 export function registeredBrokerRecords(
@@ -255,7 +255,7 @@ function electPreferred(image: MetadataImage, partition: PartitionImage | undefi
   if (partition.leader === preferred)
     return { error: "ELECTION_NOT_NEEDED", text: `broker ${preferred} already leads the partition` };
   if (canPreferredLead(image, partition)) return preferredLeaderRecord(partition);
-  const text = `broker ${preferred} is offline or not in the in-sync set [${partition.isr}]`;
+  const text = `broker ${preferred} is offline or not in the ISR [${partition.isr}]`;
   return { error: "PREFERRED_LEADER_NOT_AVAILABLE", text };
 }
 

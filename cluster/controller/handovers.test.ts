@@ -8,7 +8,7 @@ const strained = (id: number): Trouble => ({ ...none, strainedDirectoryIds: [uui
 const stalled = (id: number): Trouble => ({ ...strained(id), stalledDirectoryIds: [uuid(100 + id)] });
 const cutFrom = (...unreachableBrokerIds: number[]): Trouble => ({ ...none, unreachableBrokerIds });
 
-function stage(isr = [1, 2, 3], minIsr = "2"): DecisionHarness {
+function fixture(isr = [1, 2, 3], minIsr = "2"): DecisionHarness {
   const harness = DecisionHarness.withBrokers(1, 2, 3, 4);
   harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": minIsr });
   if (isr.length < 3) harness.proposeIsr(harness.partition("t"), isr);
@@ -40,11 +40,11 @@ describe("a handover", () => {
     ["a second broker that reaches nobody", { 2: cutFrom(1), 4: cutFrom(1, 2, 3) }, 3],
     ["replicas that all are unreachable", { 1: cutFrom(2, 3), 2: cutFrom(1) }, 3],
   ])("with %s", (_, troubles, leader) => {
-    expect(leaderAfter(stage(), troubles)).toBe(leader);
+    expect(leaderAfter(fixture(), troubles)).toBe(leader);
   });
 
   it("spares a leader that can commit, rather than go to a follower that lacks its acks=1 records", () => {
-    expect(leaderAfter(stage(), { 2: cutFrom(1), 4: cutFrom(3) })).toBe(1);
+    expect(leaderAfter(fixture(), { 2: cutFrom(1), 4: cutFrom(3) })).toBe(1);
   });
 
   it.each<[string, number[], string, Record<number, Trouble>, number]>([
@@ -59,7 +59,7 @@ describe("a handover", () => {
   });
 
   it("goes to a broker that reaches nobody only if no other leader has enough followers", () => {
-    expect(leaderAfter(stage([1, 2, 3], "3"), { 3: cutFrom(1, 2) })).toBe(3);
+    expect(leaderAfter(fixture([1, 2, 3], "3"), { 3: cutFrom(1, 2) })).toBe(3);
   });
 
   it("never goes to a replica that may lack committed records, even if unclean elections are allowed", () => {
@@ -72,8 +72,8 @@ describe("a handover", () => {
     expect(leaderAfter(harness, { 1: stalled(1), 2: cutFrom(1) })).toBe(1);
   });
 
-  it("goes to an eligible replica only if too few can rejoin the in-sync set", () => {
-    const harness = stage([1]);
+  it("goes to an eligible replica only if too few can rejoin the ISR", () => {
+    const harness = fixture([1]);
     expect(leaderAfter(harness, { 1: stalled(1) })).toBe(1);
     expect(leaderAfter(harness, { 3: cutFrom(1) })).toBe(1);
     expect(leaderAfter(harness, { 2: cutFrom(1), 3: cutFrom(1) })).toBe(2);
@@ -83,7 +83,7 @@ describe("a handover", () => {
 
 describe("the troubles of brokers", () => {
   function watch() {
-    const { image } = stage();
+    const { image } = fixture();
     const troubles = new BrokerTroubles({ stuck: 3, probation: 10, probing: 2 });
     const beat = (nodeId: number, trouble: Trouble, metadataEnd = image.end): void => {
       const brokerEpoch = image.brokers.get(nodeId)!.epoch;

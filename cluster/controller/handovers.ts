@@ -228,7 +228,7 @@ class Ranking {
     const isCutOff = (id: number): boolean => this.#cutOff.get(leader)?.has(id) === true;
     // A replica that is cut off lacks the latest records, which were acknowledged with acks=1.
     const acceptsCutOff = current > costs.blamed || this.#isIsolated(partition);
-    // The leader may have shrunk the in-sync set to itself already. Those who can reach it will rejoin.
+    // The leader may have shrunk the ISR to itself already. Those who can reach it will rejoin.
     const better = [...replicas.filter((id) => isr.includes(id)), ...elr.filter(isCutOff)].filter(
       (id) =>
         costOf(id) < current &&

@@ -1,7 +1,7 @@
-// core: builds the record that changes a partition: its replicas, its in-sync set, its leader and its ELR.
-// All elections and changes of in-sync sets go through here.
+// core: builds the record that changes a partition: its replicas, its ISR, its leader and its ELR.
+// All elections and changes of ISRs go through here.
 //
-//   wanted in-sync set
+//   wanted ISR
 //     | The reassignment completes if all added replicas are in sync; the removed ones then leave.
 //     v
 //     | Members that leave below min.insync.replicas stay in the ELR: the high watermark has not moved
@@ -9,7 +9,7 @@
 //     v
 //   leader: the current one if it can continue; else the first replica in assignment order that is online and
 //   in sync; else the first online one in the ELR; else, if the topic allows unclean elections, the first
-//   online one, which may lack committed records; else none (-1). The in-sync set is then empty.
+//   online one, which may lack committed records; else none (-1). The ISR is then empty.
 //
 // A reassignment from [1 2 3] to [4 2 3]:
 //
@@ -64,7 +64,7 @@ interface Reassignment {
   directoryOf(id: number): Uuid;
 }
 
-/** Null if nothing changes. A different order of the in-sync set is a change. */
+/** Null if nothing changes. A different order of the ISR is a change. */
 export function changePartition(partition: PartitionImage, target: PartitionTarget): NewRecord | null {
   const reassigned = withoutReplacedSiblings(withReassignment(partition, target), target);
   const isr = target.isr.filter((id) => reassigned.replicas.includes(id));
@@ -200,7 +200,7 @@ function withoutReplacedSiblings(partition: PartitionImage, target: PartitionTar
 
 /**
  * The partition after its reassignment; null if that cannot complete. All added replicas must be in sync, and
- * enough of the in-sync set must remain without the removed ones.
+ * enough of the ISR must remain without the removed ones.
  */
 function completedReassignment(
   partition: PartitionImage,

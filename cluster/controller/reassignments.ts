@@ -131,7 +131,7 @@ function reassignmentRecord(
   const reassignment = reassignmentTo(partition, wanted, (id) => onlyDirectoryOf(image, id));
   const { replicas } = reassignment;
   const isr = partition.isr.filter((id) => replicas.includes(id));
-  // Cancelling drops the added replicas, which may be the only ones with all records. If the in-sync set is
+  // Cancelling drops the added replicas, which may be the only ones with all records. If the ISR is
   // empty, the complete replicas are in the ELR.
   const complete = partition.isr.length > 0 ? partition.isr : partition.elr;
   if (complete.length > 0 && !complete.some((id) => replicas.includes(id))) {

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import { joinOf } from "../../test/support/coordinator/consumer-group.ts";
-import { GroupStage, settle } from "../../test/support/coordinator/group-fixture.ts";
+import { GroupFixture, settle } from "../../test/support/coordinator/group-fixture.ts";
 import { heartbeatIntervalFor } from "./coordinator-settings.ts";
 
 const settings = { consumerHeartbeatIntervalMs: 500, consumerSessionTimeoutMs: 45_000 };
@@ -27,25 +27,25 @@ describe("heartbeatIntervalFor", () => {
   });
 });
 
-let stage: GroupStage;
+let fixture: GroupFixture;
 
 const sender = { clientId: "client", clientHost: "/127.0.0.1", apiVersion: 1, newMemberId: "new" };
 
 async function intervalFor(group: number): Promise<number> {
   const request = { ...joinOf("m"), groupId: `g${group}` };
-  return (await stage.shard().consumer.heartbeat(request, sender)).heartbeatIntervalMs;
+  return (await fixture.shard().consumer.heartbeat(request, sender)).heartbeatIntervalMs;
 }
 
 describe("the heartbeat interval", () => {
-  afterEach(() => stage.stop());
+  afterEach(() => fixture.stop());
 
   it("depends on the members of all groups", async () => {
-    stage = await GroupStage.start({ consumerHeartbeatIntervalMs: 500 });
+    fixture = await GroupFixture.start({ consumerHeartbeatIntervalMs: 500 });
     expect(await intervalFor(0)).toBe(500);
     for (let group = 1; group < 200; group++) await intervalFor(group);
     expect(await intervalFor(0)).toBe(2_000);
     for (let group = 50; group < 200; group++)
-      await stage
+      await fixture
         .shard()
         .consumer.heartbeat({ ...joinOf("m", ["t"], { memberEpoch: -1 }), groupId: `g${group}` }, sender);
     expect(await intervalFor(0)).toBe(500);
@@ -53,32 +53,32 @@ describe("the heartbeat interval", () => {
 });
 
 describe("sessions", () => {
-  afterEach(() => stage.stop());
+  afterEach(() => fixture.stop());
 
-  const ticking = (): number => stage.clock.timers.filter(({ cancelled }) => !cancelled).length;
+  const ticking = (): number => fixture.clock.timers.filter(({ cancelled }) => !cancelled).length;
 
   it("do not time out while the process is paused", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable(1, { sessionMs: 6_000 });
-    stage.clock.now += 600_000;
-    await stage.pass(100);
-    expect(stage.heartbeat(member!)).toBe(ErrorCode.NONE);
-    await stage.pass(5_900);
-    expect(stage.heartbeat(member!)).toBe(ErrorCode.NONE);
-    await stage.pass(6_100);
-    expect(stage.state()).toBe("Empty");
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable(1, { sessionMs: 6_000 });
+    fixture.clock.now += 600_000;
+    await fixture.pass(100);
+    expect(fixture.heartbeat(member!)).toBe(ErrorCode.NONE);
+    await fixture.pass(5_900);
+    expect(fixture.heartbeat(member!)).toBe(ErrorCode.NONE);
+    await fixture.pass(6_100);
+    expect(fixture.state()).toBe("Empty");
   });
 
   it("need no timer on a broker without members", async () => {
-    stage = await GroupStage.start();
+    fixture = await GroupFixture.start();
     // The timer of the expiry checks.
     expect(ticking()).toBe(1);
-    await stage.commit({}, 5);
+    await fixture.commit({}, 5);
     expect(ticking()).toBe(1);
-    const [member] = await stage.stable();
+    const [member] = await fixture.stable();
     expect(ticking()).toBe(2);
-    stage.leave(member!.memberId);
-    await stage.pass(60_000);
+    fixture.leave(member!.memberId);
+    await fixture.pass(60_000);
     await settle();
     expect(ticking()).toBe(1);
   });

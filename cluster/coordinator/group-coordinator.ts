@@ -18,7 +18,7 @@ import type { GroupImage } from "./state/group-image.ts";
 /** The members of all classic groups are counted at most this often. */
 const countIntervalMs = 1_000;
 
-interface CoordinatorPorts {
+interface CoordinatorDeps {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly codecs: Codecs;
@@ -43,23 +43,23 @@ export class GroupCoordinator {
   #expiryTimer: Timer | null = null;
   #isStopped = false;
 
-  constructor(ports: CoordinatorPorts) {
-    const { nodeId, clock, codecs, log, settings, halt } = ports;
+  constructor(deps: CoordinatorDeps) {
+    const { nodeId, clock, codecs, log, settings, halt } = deps;
     this.#clock = clock;
     this.#log = log;
     this.#settings = settings;
-    this.#metrics = new GroupMetrics(ports.metrics, {
+    this.#metrics = new GroupMetrics(deps.metrics, {
       groups: () => this.#committedGroups(),
       states: () => this.#groupStates(),
-      readableOffsets: (topic, partition) => ports.readableOffsets(topic, partition),
+      readableOffsets: (topic, partition) => deps.readableOffsets(topic, partition),
     });
     this.#shards = new LedShards({
       nodeId,
       clock,
       topic: offsetsTopic,
       keyName: "group",
-      image: () => ports.image(),
-      ledLog: (topicId, partition) => ports.ledLog(topicId, partition),
+      image: () => deps.image(),
+      ledLog: (topicId, partition) => deps.ledLog(topicId, partition),
       // Called after this constructor, when `context` exists.
       createShard: (partition, ledLog) => this.#createShard(partition, ledLog, context),
     });
@@ -72,7 +72,7 @@ export class GroupCoordinator {
       metrics: this.#metrics,
       pacedClock: this.#shards.pacedClock,
       heartbeatIntervalMs: () => this.heartbeatIntervalMs(),
-      image: () => ports.image(),
+      image: () => deps.image(),
     };
     this.#scheduleExpiry();
   }

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import {
   bytesOf,
-  GroupStage,
+  GroupFixture,
   isSettled,
   outcome,
   settle,
@@ -14,8 +14,8 @@ import {
 import { unpackRecord } from "./shard/coordinator-topic.ts";
 import { encodeGroupRecord } from "./state/record-codec.ts";
 
-let stage: GroupStage;
-afterEach(() => stage.stop());
+let fixture: GroupFixture;
+afterEach(() => fixture.stop());
 
 function offsetRecord(offset: number) {
   const value = { offset, leaderEpoch: -1, metadata: "", committedAtMs: 1, expiresAtMs: -1, topicId: null };
@@ -25,48 +25,48 @@ function offsetRecord(offset: number) {
 
 describe("a shard", () => {
   it("answers NOT_COORDINATOR if the topic does not exist or another broker leads", async () => {
-    stage = new GroupStage();
-    expect(await outcome(() => stage.shard())).toBe("NOT_COORDINATOR");
-    stage.lead();
-    stage.resign();
-    expect(await outcome(() => stage.shard())).toBe("NOT_COORDINATOR");
-    expect(stage.coordinator.isLoading).toBe(false);
+    fixture = new GroupFixture();
+    expect(await outcome(() => fixture.shard())).toBe("NOT_COORDINATOR");
+    fixture.lead();
+    fixture.resign();
+    expect(await outcome(() => fixture.shard())).toBe("NOT_COORDINATOR");
+    expect(fixture.coordinator.isLoading).toBe(false);
   });
 
   it("answers COORDINATOR_LOAD_IN_PROGRESS until all records of the log are committed and read", async () => {
-    stage = new GroupStage();
-    stage.partition.put({ records: [offsetRecord(5)] });
-    stage.partition.commitsAtOnce = false;
-    stage.partition.put({ records: [offsetRecord(6)] });
-    stage.partition.highWatermark = 1;
-    stage.lead();
+    fixture = new GroupFixture();
+    fixture.partition.put({ records: [offsetRecord(5)] });
+    fixture.partition.commitsAtOnce = false;
+    fixture.partition.put({ records: [offsetRecord(6)] });
+    fixture.partition.highWatermark = 1;
+    fixture.lead();
     await settle();
-    expect(stage.coordinator.isLoading).toBe(true);
-    for (const ask of [() => stage.shard(), () => stage.join(), () => stage.commit({}, 9)])
+    expect(fixture.coordinator.isLoading).toBe(true);
+    for (const ask of [() => fixture.shard(), () => fixture.join(), () => fixture.commit({}, 9)])
       expect(await outcome(ask)).toBe("COORDINATOR_LOAD_IN_PROGRESS");
-    expect([...stage.coordinator.loadedShards()]).toEqual([]);
-    stage.partition.commit();
+    expect([...fixture.coordinator.loadedShards()]).toEqual([]);
+    fixture.partition.commit();
     await settle();
-    expect(stage.committed()).toBe(6);
-    expect(stage.logged.find(({ text }) => text === "groups were loaded")?.fields).toMatchObject({
+    expect(fixture.committed()).toBe(6);
+    expect(fixture.logged.find(({ text }) => text === "groups were loaded")?.fields).toMatchObject({
       records: 2,
     });
   });
 
   it("starts a new session for each loaded member", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable(1, { sessionMs: 6_000 });
-    await stage.pass(5_000);
-    await stage.failOver();
-    await stage.pass(5_800);
-    expect(stage.heartbeat(member!)).toBe(ErrorCode.NONE);
-    await stage.failOver();
-    await stage.pass(6_200);
-    expect(await outcome(() => stage.heartbeat(member!))).toBe("UNKNOWN_MEMBER_ID");
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable(1, { sessionMs: 6_000 });
+    await fixture.pass(5_000);
+    await fixture.failOver();
+    await fixture.pass(5_800);
+    expect(fixture.heartbeat(member!)).toBe(ErrorCode.NONE);
+    await fixture.failOver();
+    await fixture.pass(6_200);
+    expect(await outcome(() => fixture.heartbeat(member!))).toBe("UNKNOWN_MEMBER_ID");
   });
 
   it("skips records of other programs, of newer releases and with damage", async () => {
-    stage = new GroupStage();
+    fixture = new GroupFixture();
     const key = (...bytes: number[]) => new Uint8Array(bytes);
     const good = offsetRecord(5);
     const newer = { ...good, value: new Uint8Array([0, 99, 1, 2, 3]), timestamp: 1 };
@@ -80,144 +80,144 @@ describe("a shard", () => {
       { ...good, value: key(0, 3, 0) },
       newer,
     ];
-    stage.partition.put({ records: [good, ...strange] });
-    stage.lead();
+    fixture.partition.put({ records: [good, ...strange] });
+    fixture.lead();
     await settle();
-    expect(stage.committed()).toBe(5);
-    expect(stage.halts).toEqual([]);
-    expect(stage.logged.some(({ text }) => text === "could not read a group record")).toBe(true);
+    expect(fixture.committed()).toBe(5);
+    expect(fixture.halts).toEqual([]);
+    expect(fixture.logged.some(({ text }) => text === "could not read a group record")).toBe(true);
   });
 });
 
 describe("the end of a leadership", () => {
   it("all waiting requests get NOT_COORDINATOR", async () => {
-    stage = await GroupStage.start();
-    const [leader, follower] = await stage.stable(2);
-    const newcomer = stage.joinTwice();
+    fixture = await GroupFixture.start();
+    const [leader, follower] = await fixture.stable(2);
+    const newcomer = fixture.joinTwice();
     await settle();
-    const back = [leader!, follower!].map(({ memberId }) => stage.join({ memberId }));
+    const back = [leader!, follower!].map(({ memberId }) => fixture.join({ memberId }));
     const replies = await Promise.all([newcomer, ...back]);
-    const syncing = stage.sync({ memberId: replies[2]!.memberId, generation: 2 });
-    stage.partition.commitsAtOnce = false;
-    const committing = stage.commit({ group: "h" }, 5);
-    const joining = stage.joinTwice({ group: "h" });
+    const syncing = fixture.sync({ memberId: replies[2]!.memberId, generation: 2 });
+    fixture.partition.commitsAtOnce = false;
+    const committing = fixture.commit({ group: "h" }, 5);
+    const joining = fixture.joinTwice({ group: "h" });
     await settle();
-    stage.resign();
+    fixture.resign();
     for (const waiting of [syncing, committing, joining])
       expect(await outcome(() => waiting)).toBe("NOT_COORDINATOR");
   });
 
   it("the next coordinator has uncommitted records only if the log has them", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({}, 5);
+    fixture = await GroupFixture.start();
+    await fixture.commit({}, 5);
     for (const survives of [false, true]) {
-      stage.partition.commitsAtOnce = false;
-      const lost = stage.commit({}, 6);
+      fixture.partition.commitsAtOnce = false;
+      const lost = fixture.commit({}, 6);
       await settle();
-      stage.resign();
+      fixture.resign();
       expect(await outcome(() => lost)).toBe("NOT_COORDINATOR");
-      if (survives) stage.partition.commit();
-      else stage.partition.loseUncommitted();
-      stage.partition.commitsAtOnce = true;
-      stage.lead();
+      if (survives) fixture.partition.commit();
+      else fixture.partition.loseUncommitted();
+      fixture.partition.commitsAtOnce = true;
+      fixture.lead();
       await settle();
-      expect(stage.committed()).toBe(survives ? 6 : 5);
+      expect(fixture.committed()).toBe(survives ? 6 : 5);
     }
   });
 
   it("a group continues with its last stable generation", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable();
-    stage.partition.commitsAtOnce = false;
-    const back = stage.join({ memberId: member!.memberId });
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable();
+    fixture.partition.commitsAtOnce = false;
+    const back = fixture.join({ memberId: member!.memberId });
     expect(await back).toMatchObject({ generationId: 2 });
-    const syncing = stage.sync({ memberId: member!.memberId, generation: 2 });
+    const syncing = fixture.sync({ memberId: member!.memberId, generation: 2 });
     await settle();
-    await stage.failOver();
-    stage.partition.commitsAtOnce = true;
+    await fixture.failOver();
+    fixture.partition.commitsAtOnce = true;
     expect(await outcome(() => syncing)).toBe("NOT_COORDINATOR");
     const ahead = { memberId: member!.memberId, generation: 2 };
-    expect(await outcome(() => stage.heartbeat(ahead))).toBe("ILLEGAL_GENERATION");
-    expect(stage.heartbeat(member!)).toBe(ErrorCode.NONE);
+    expect(await outcome(() => fixture.heartbeat(ahead))).toBe("ILLEGAL_GENERATION");
+    expect(fixture.heartbeat(member!)).toBe(ErrorCode.NONE);
   });
 
   it("leaves no timer", async () => {
-    stage = await GroupStage.start();
-    await stage.stable(2);
-    stage.stop();
+    fixture = await GroupFixture.start();
+    await fixture.stable(2);
+    fixture.stop();
     await settle();
-    stage.clock.advance(10_000_000);
-    expect(stage.clock.timers.filter(({ cancelled }) => !cancelled)).toEqual([]);
-    expect(stage.partition.watchers).toBe(0);
+    fixture.clock.advance(10_000_000);
+    expect(fixture.clock.timers.filter(({ cancelled }) => !cancelled)).toEqual([]);
+    expect(fixture.partition.watchers).toBe(0);
   });
 });
 
 describe("a failing log", () => {
   it("NOT_ENOUGH_REPLICAS changes nothing, and clients get COORDINATOR_NOT_AVAILABLE", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({}, 5);
-    stage.partition.appendError = "NOT_ENOUGH_REPLICAS";
-    expect(await outcome(() => stage.commit({}, 6))).toBe("COORDINATOR_NOT_AVAILABLE");
-    expect(await outcome(() => stage.commit({ group: "h" }, 6))).toBe("COORDINATOR_NOT_AVAILABLE");
-    stage.partition.appendError = null;
-    expect([stage.committed(), stage.shard("h").store.group("h")]).toEqual([5, null]);
-    await stage.commit({}, 7);
-    expect(stage.committed()).toBe(7);
+    fixture = await GroupFixture.start();
+    await fixture.commit({}, 5);
+    fixture.partition.appendError = "NOT_ENOUGH_REPLICAS";
+    expect(await outcome(() => fixture.commit({}, 6))).toBe("COORDINATOR_NOT_AVAILABLE");
+    expect(await outcome(() => fixture.commit({ group: "h" }, 6))).toBe("COORDINATOR_NOT_AVAILABLE");
+    fixture.partition.appendError = null;
+    expect([fixture.committed(), fixture.shard("h").store.group("h")]).toEqual([5, null]);
+    await fixture.commit({}, 7);
+    expect(fixture.committed()).toBe(7);
   });
 
   it("if a disk fails, clients get NOT_COORDINATOR", async () => {
-    stage = await GroupStage.start();
-    stage.partition.appendError = "KAFKA_STORAGE_ERROR";
-    expect(await outcome(() => stage.commit({}, 6))).toBe("NOT_COORDINATOR");
+    fixture = await GroupFixture.start();
+    fixture.partition.appendError = "KAFKA_STORAGE_ERROR";
+    expect(await outcome(() => fixture.commit({}, 6))).toBe("NOT_COORDINATOR");
   });
 
   it("a commit times out after offsets.commit.timeout.ms, and may be committed later", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({}, 5);
-    stage.partition.commitsAtOnce = false;
-    const late = stage.commit({}, 6);
-    await stage.pass(4_900);
+    fixture = await GroupFixture.start();
+    await fixture.commit({}, 5);
+    fixture.partition.commitsAtOnce = false;
+    const late = fixture.commit({}, 6);
+    await fixture.pass(4_900);
     expect(await isSettled(late)).toBe(false);
-    await stage.pass(200);
+    await fixture.pass(200);
     expect(await outcome(() => late)).toBe("COORDINATOR_NOT_AVAILABLE");
-    expect(stage.committed()).toBe(5);
-    stage.partition.commit();
+    expect(fixture.committed()).toBe(5);
+    fixture.partition.commit();
     await settle();
-    expect(stage.committed()).toBe(6);
+    expect(fixture.committed()).toBe(6);
   });
 
   it("a log that could not be read is loaded again later", async () => {
-    stage = new GroupStage();
-    stage.partition.put({ records: [offsetRecord(5)] });
-    stage.partition.readError = "KAFKA_STORAGE_ERROR";
-    stage.lead();
+    fixture = new GroupFixture();
+    fixture.partition.put({ records: [offsetRecord(5)] });
+    fixture.partition.readError = "KAFKA_STORAGE_ERROR";
+    fixture.lead();
     await settle();
-    expect(await outcome(() => stage.shard())).toBe("NOT_COORDINATOR");
-    stage.partition.readError = null;
-    await stage.pass(1_100);
-    expect(stage.committed()).toBe(5);
+    expect(await outcome(() => fixture.shard())).toBe("NOT_COORDINATOR");
+    fixture.partition.readError = null;
+    await fixture.pass(1_100);
+    expect(fixture.committed()).toBe(5);
   });
 
   it("a refused record of an empty group is written again", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable();
-    stage.partition.appendError = "NOT_ENOUGH_REPLICAS";
-    expect(stage.leave(member!.memberId)).toEqual([ErrorCode.NONE]);
-    await stage.pass(3_000);
-    expect(stage.state()).toBe("Empty");
-    expect(await outcome(() => stage.heartbeat(member!))).toBe("UNKNOWN_MEMBER_ID");
-    stage.partition.appendError = null;
-    await stage.pass(1_100);
-    expect(stage.shard().store.group("g")?.classic).toMatchObject({ generation: 2, members: [] });
-    expect([...stage.shard().classic.activeGroups()]).toEqual([]);
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable();
+    fixture.partition.appendError = "NOT_ENOUGH_REPLICAS";
+    expect(fixture.leave(member!.memberId)).toEqual([ErrorCode.NONE]);
+    await fixture.pass(3_000);
+    expect(fixture.state()).toBe("Empty");
+    expect(await outcome(() => fixture.heartbeat(member!))).toBe("UNKNOWN_MEMBER_ID");
+    fixture.partition.appendError = null;
+    await fixture.pass(1_100);
+    expect(fixture.shard().store.group("g")?.classic).toMatchObject({ generation: 2, members: [] });
+    expect([...fixture.shard().classic.activeGroups()]).toEqual([]);
   });
 });
 
-const deleteGroup = (groupId = "g") => stage.shard().deleteGroup(groupId);
-const describeGroup = (groupId = "g") => stage.shard().describeClassicGroup(groupId);
-const listGroups = () => stage.shard().listGroups();
+const deleteGroup = (groupId = "g") => fixture.shard().deleteGroup(groupId);
+const describeGroup = (groupId = "g") => fixture.shard().describeClassicGroup(groupId);
+const listGroups = () => fixture.shard().listGroups();
 const deleteOffset = async (topic: string) => {
-  const results = await stage
+  const results = await fixture
     .shard()
     .offsets.delete("g", [{ name: topic, partitions: [{ partitionIndex: 0 }] }]);
   return results[0]!.partitions[0]!;
@@ -225,72 +225,72 @@ const deleteOffset = async (topic: string) => {
 
 describe("deleting groups", () => {
   it("NON_EMPTY_GROUP with members, GROUP_ID_NOT_FOUND for an unknown group", async () => {
-    stage = await GroupStage.start();
+    fixture = await GroupFixture.start();
     expect(await outcome(() => deleteGroup())).toBe("GROUP_ID_NOT_FOUND");
-    const joining = stage.joinTwice();
+    const joining = fixture.joinTwice();
     await settle();
     expect(await outcome(() => deleteGroup())).toBe("NON_EMPTY_GROUP");
-    await stage.pass(600);
+    await fixture.pass(600);
     const { memberId } = await joining;
     expect(await outcome(() => deleteGroup())).toBe("NON_EMPTY_GROUP");
-    await stage.sync({ memberId, generation: 1 });
+    await fixture.sync({ memberId, generation: 1 });
     expect(await outcome(() => deleteGroup())).toBe("NON_EMPTY_GROUP");
   });
 
   it("an empty group is deleted with its offsets", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable();
-    await stage.commit(member!, 5);
-    stage.leave(member!.memberId);
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable();
+    await fixture.commit(member!, 5);
+    fixture.leave(member!.memberId);
     // The record of the empty group may not be committed yet.
     expect(await outcome(() => deleteGroup())).toBe("NONE");
-    expect([stage.committed(), describeGroup().groupState, listGroups()]).toEqual([-1, "Dead", []]);
+    expect([fixture.committed(), describeGroup().groupState, listGroups()]).toEqual([-1, "Dead", []]);
     expect(await outcome(() => deleteGroup())).toBe("GROUP_ID_NOT_FOUND");
-    await stage.failOver();
-    expect([stage.committed(), describeGroup().groupState, listGroups()]).toEqual([-1, "Dead", []]);
+    await fixture.failOver();
+    expect([fixture.committed(), describeGroup().groupState, listGroups()]).toEqual([-1, "Dead", []]);
   });
 
   it("a group that has only offsets is deleted", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({}, 5);
+    fixture = await GroupFixture.start();
+    await fixture.commit({}, 5);
     await deleteGroup();
-    expect(stage.shard().store.group("g")).toBeNull();
+    expect(fixture.shard().store.group("g")).toBeNull();
   });
 
   it("a new group with the same id starts with generation 1 and without offsets", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable();
-    await stage.commit(member!, 5);
-    stage.leave(member!.memberId);
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable();
+    await fixture.commit(member!, 5);
+    fixture.leave(member!.memberId);
     await deleteGroup();
-    const [again] = await stage.stable();
+    const [again] = await fixture.stable();
     expect(again!.generation).toBe(1);
-    expect(stage.committed()).toBe(-1);
-    await stage.commit(again!, 9);
-    await stage.failOver();
-    expect([stage.committed(), stage.state()]).toEqual([9, "Stable"]);
+    expect(fixture.committed()).toBe(-1);
+    await fixture.commit(again!, 9);
+    await fixture.failOver();
+    expect([fixture.committed(), fixture.state()]).toEqual([9, "Stable"]);
   });
 
   it("a member id that no client has joined with is deleted with the group", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({}, 5);
-    const { memberId } = await stage.join();
+    fixture = await GroupFixture.start();
+    await fixture.commit({}, 5);
+    const { memberId } = await fixture.join();
     await deleteGroup();
-    expect(await outcome(() => stage.join({ memberId }))).toBe("UNKNOWN_MEMBER_ID");
-    await stage.stable();
-    expect(stage.state()).toBe("Stable");
+    expect(await outcome(() => fixture.join({ memberId }))).toBe("UNKNOWN_MEMBER_ID");
+    await fixture.stable();
+    expect(fixture.state()).toBe("Stable");
   });
 
   it("nothing is deleted if the log refuses it", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable();
-    await stage.commit(member!, 5);
-    stage.leave(member!.memberId);
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable();
+    await fixture.commit(member!, 5);
+    fixture.leave(member!.memberId);
     await settle();
-    stage.partition.appendError = "NOT_ENOUGH_REPLICAS";
+    fixture.partition.appendError = "NOT_ENOUGH_REPLICAS";
     expect(await outcome(() => deleteGroup())).toBe("COORDINATOR_NOT_AVAILABLE");
-    stage.partition.appendError = null;
-    expect([stage.committed(), describeGroup().groupState]).toEqual([5, "Empty"]);
+    fixture.partition.appendError = null;
+    expect([fixture.committed(), describeGroup().groupState]).toEqual([5, "Empty"]);
     await deleteGroup();
     expect(describeGroup().groupState).toBe("Dead");
   });
@@ -298,59 +298,59 @@ describe("deleting groups", () => {
 
 describe("deleting offsets", () => {
   it("GROUP_SUBSCRIBED_TO_TOPIC for subscribed topics; others are deleted", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable(1, { protocols: { range: subscription("t") } });
-    await stage.commit(member!, 5);
-    await stage.commit(member!, 6, { topic: "left" });
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable(1, { protocols: { range: subscription("t") } });
+    await fixture.commit(member!, 5);
+    await fixture.commit(member!, 6, { topic: "left" });
     expect(await deleteOffset("t")).toEqual({ partitionIndex: 0, errorCode: 86 });
     expect(await deleteOffset("left")).toEqual({ partitionIndex: 0, errorCode: 0 });
-    expect([stage.committed(), stage.committed("g", "left")]).toEqual([5, -1]);
+    expect([fixture.committed(), fixture.committed("g", "left")]).toEqual([5, -1]);
   });
 
   it("all topics count as subscribed during a rebalance", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({}, 5);
-    void stage.joinTwice();
+    fixture = await GroupFixture.start();
+    await fixture.commit({}, 5);
+    void fixture.joinTwice();
     await settle();
     expect(await deleteOffset("t")).toEqual({ partitionIndex: 0, errorCode: 86 });
-    expect(stage.committed()).toBe(5);
+    expect(fixture.committed()).toBe(5);
   });
 
   it("NON_EMPTY_GROUP while there are members that are no consumers", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable(1, { protocolType: "connect", protocols: { p: "x" } });
-    await stage.commit(member!, 5);
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable(1, { protocolType: "connect", protocols: { p: "x" } });
+    await fixture.commit(member!, 5);
     expect(await outcome(() => deleteOffset("t"))).toBe("NON_EMPTY_GROUP");
-    stage.leave(member!.memberId);
+    fixture.leave(member!.memberId);
     expect(await deleteOffset("t")).toEqual({ partitionIndex: 0, errorCode: 0 });
-    expect(stage.committed()).toBe(-1);
+    expect(fixture.committed()).toBe(-1);
   });
 
   it("GROUP_ID_NOT_FOUND for an unknown group", async () => {
-    stage = await GroupStage.start();
+    fixture = await GroupFixture.start();
     expect(await outcome(() => deleteOffset("t"))).toBe("GROUP_ID_NOT_FOUND");
   });
 });
 
 describe("describing and listing", () => {
   it("an unknown group is Dead, without an error", async () => {
-    stage = await GroupStage.start();
+    fixture = await GroupFixture.start();
     const nothing = { protocolType: "", protocolData: "", members: [] };
     expect(describeGroup("none")).toEqual({ groupId: "none", groupState: "Dead", ...nothing });
-    await stage.commit({}, 5);
+    await fixture.commit({}, 5);
     expect(describeGroup()).toEqual({ groupId: "g", groupState: "Empty", ...nothing });
   });
 
   it("a group has its state, and the metadata of its members only while it is stable", async () => {
-    stage = await GroupStage.start();
-    const joining = stage.joinTwice({ protocols: { range: "me" } });
+    fixture = await GroupFixture.start();
+    const joining = fixture.joinTwice({ protocols: { range: "me" } });
     await settle();
     expect(describeGroup()).toMatchObject({ groupState: "PreparingRebalance", protocolData: "" });
-    await stage.pass(600);
+    await fixture.pass(600);
     const { memberId } = await joining;
     expect(describeGroup()).toMatchObject({ groupState: "CompletingRebalance", protocolType: "consumer" });
     expect(describeGroup().members[0]!.memberMetadata).toHaveLength(0);
-    await stage.sync({ memberId, generation: 1 }, { [memberId]: "mine" });
+    await fixture.sync({ memberId, generation: 1 }, { [memberId]: "mine" });
     const stable = describeGroup();
     expect(stable).toMatchObject({ groupState: "Stable", protocolData: "range" });
     const [member] = stable.members;
@@ -358,18 +358,18 @@ describe("describing and listing", () => {
     const { clientId, clientHost } = { clientId: "client", clientHost: "/127.0.0.1" };
     expect(facts).toEqual({ memberId, groupInstanceId: null, clientId, clientHost });
     expect([textOf(memberMetadata), textOf(memberAssignment)]).toEqual(["me", "mine"]);
-    stage.leave(memberId);
+    fixture.leave(memberId);
     await settle();
     expect(describeGroup()).toMatchObject({ groupState: "Empty", protocolType: "consumer", members: [] });
   });
 
   it("the list has each group once, with its state", async () => {
-    stage = await GroupStage.start();
-    await stage.commit({ group: "offsets" }, 5);
-    const [member] = await stage.stable(1, { group: "empty" });
-    stage.leave(member!.memberId, { group: "empty" });
-    await stage.stable(1, { group: "stable" });
-    void stage.joinTwice({ group: "new" });
+    fixture = await GroupFixture.start();
+    await fixture.commit({ group: "offsets" }, 5);
+    const [member] = await fixture.stable(1, { group: "empty" });
+    fixture.leave(member!.memberId, { group: "empty" });
+    await fixture.stable(1, { group: "stable" });
+    void fixture.joinTwice({ group: "new" });
     await settle();
     const listed = listGroups().map(({ groupId, groupState, protocolType, groupType }) =>
       [groupId, groupState, protocolType, groupType].join(" "),
@@ -383,12 +383,12 @@ describe("describing and listing", () => {
   });
 
   it("empty groups do not stay in memory after they were described", async () => {
-    stage = await GroupStage.start();
-    const [member] = await stage.stable();
-    stage.leave(member!.memberId);
+    fixture = await GroupFixture.start();
+    const [member] = await fixture.stable();
+    fixture.leave(member!.memberId);
     await settle();
     describeGroup();
-    await stage.shard().offsets.expire();
-    expect([...stage.shard().classic.activeGroups()]).toEqual([]);
+    await fixture.shard().offsets.expire();
+    expect([...fixture.shard().classic.activeGroups()]).toEqual([]);
   });
 });

@@ -12,7 +12,7 @@ import { LogNotReadyError } from "./directories/directory-health.ts";
 const config = { ...logConfig, isCreatedLazily: true };
 const folder = "/data/flights-0";
 
-function stage() {
+function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const open = async (env?: ReturnType<VirtualNode["start"]>) => {
@@ -37,7 +37,7 @@ function stage() {
 
 describe("a log that is created with its first write", () => {
   it("leaves nothing on the disk before its first write, and survives a power cut after it", async () => {
-    const { open, names, power } = stage();
+    const { open, names, power } = fixture();
     const first = await open();
     first.log.assignEpoch(1, 0);
     first.log.truncateTo(0);
@@ -54,7 +54,7 @@ describe("a log that is created with its first write", () => {
   });
 
   it("stops cleanly without a folder, and can begin at another offset than 0", async () => {
-    const { world, open, names, power } = stage();
+    const { world, open, names, power } = fixture();
     const first = await open();
     await world.run(first.directory.close(), { withinMs: 5_000 });
     expect(names().filter((path) => path.startsWith(folder))).toEqual([]);
@@ -70,7 +70,7 @@ describe("a log that is created with its first write", () => {
   });
 
   it("can be deleted before it has a folder, and does not come back", async () => {
-    const { open, power } = stage();
+    const { open, power } = fixture();
     const first = await open();
     first.directory.deleteLog(key);
     const fresh = first.directory.openLog(key, "AAAAAAAAAAAAAAAAAAAAAg", config);
@@ -82,7 +82,7 @@ describe("a log that is created with its first write", () => {
   it.each(["at once", "after its removal", "after its first write"])(
     "can return after its partition has left, and is not mistaken for damaged: power cut %s",
     async (when) => {
-      const { world, open, power } = stage();
+      const { world, open, power } = fixture();
       const first = await open();
       first.append(1);
       await first.settle();
@@ -105,7 +105,7 @@ describe("a log that is created with its first write", () => {
   );
 
   it("shares no folder with a log whose name differs by case alone", async () => {
-    const { node, open } = stage();
+    const { node, open } = fixture();
     const real = node.start();
     const { directory } = await open({ ...real, disk: caseBlind(real.disk) });
     const twin = { ...key, topicName: "Flights" };
@@ -116,7 +116,7 @@ describe("a log that is created with its first write", () => {
 
 describe("the file of leader epochs", () => {
   it("is written before a recovery point, not with each sync, and a crash loses no epoch", async () => {
-    const { world, open, names, power } = stage();
+    const { world, open, names, power } = fixture();
     const first = await open();
     first.append(1);
     first.append(4);

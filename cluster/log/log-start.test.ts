@@ -7,7 +7,7 @@ import { readBatches } from "../../proto/batch/read.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import type { PartitionLog } from "./partition-log.ts";
 
-function stage(fileDeleteDelayMs = 0) {
+function fixture(fileDeleteDelayMs = 0) {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const open = async () => {
@@ -53,7 +53,7 @@ describe("a log start that moved", () => {
   it.each([true, false])(
     "and moved again after a crash, loses nothing above it (committed: %s)",
     async (isCommitted) => {
-      const { node, open } = stage();
+      const { node, open } = fixture();
       const { log, append, commit } = await open();
       await append("old", 1, 100);
       if (isCommitted) await commit();
@@ -73,7 +73,7 @@ describe("a log start that moved", () => {
   it.each(["clean stop", "crash"])(
     "is forgotten when the log begins again below it: its files do not come back after a %s",
     async (how) => {
-      const { world, node, open } = stage(60_000);
+      const { world, node, open } = fixture(60_000);
       const { directory, log, append, commit } = await open();
       await append("old", 1, 100);
       await commit();

@@ -16,7 +16,7 @@ import { stampBatches } from "./segments/batch-check.ts";
 
 const file = "/data/flights-0/00000000000000000000.log";
 
-async function stage(seed = 1) {
+async function fixture(seed = 1) {
   const world = createVirtualWorld({ seed });
   const node = world.addNode("n1");
   let failure: string | null = null;
@@ -53,7 +53,7 @@ function values(log: PartitionLog, from: number, upTo = log.end): number[] {
 
 describe("a log", () => {
   it("gives consecutive offsets and stamps the leader epoch", async () => {
-    const { log, append } = await stage();
+    const { log, append } = await fixture();
     expect(append(["a", "b"])).toEqual({ baseOffset: 0, end: 2 });
     expect(append(["c"], 3)).toEqual({ baseOffset: 2, end: 3 });
     expect([log.end, log.lastEpoch, log.epochAt(1), log.epochAt(2)]).toEqual([3, 3, 1, 3]);
@@ -62,7 +62,7 @@ describe("a log", () => {
   });
 
   it("reads whole batches from the one that holds the offset, within bounds", async () => {
-    const { log, append } = await stage();
+    const { log, append } = await fixture();
     for (let n = 0; n < 50; n++) append(["x".repeat(100), "y".repeat(100)]);
     expect(values(log, 5, 10)).toEqual([4, 6, 8]);
     expect(values(log, 99)).toEqual([98]);
@@ -100,7 +100,7 @@ describe("a log", () => {
   });
 
   it("raises the durable end only after a sync", async () => {
-    const { log, append, settle } = await stage();
+    const { log, append, settle } = await fixture();
     append(["a"]);
     expect(log.durableEnd).toBe(0);
     let reported = 0;
@@ -113,7 +113,7 @@ describe("a log", () => {
   });
 
   it("syncs after a roll without a request", async () => {
-    const { log, append, settle } = await stage();
+    const { log, append, settle } = await fixture();
     // The creation of the log has requested a sync.
     await settle();
     append(["a".repeat(3_000)]);
@@ -125,7 +125,7 @@ describe("a log", () => {
   });
 
   it("cuts whole batches and forgets their epochs", async () => {
-    const { log, append } = await stage();
+    const { log, append } = await fixture();
     append(["a", "b", "c"]);
     append(["d", "e"], 2);
     log.truncateTo(4);
@@ -134,7 +134,7 @@ describe("a log", () => {
   });
 
   it("takes from a leader only what follows, with a right CRC", async () => {
-    const { log, make } = await stage();
+    const { log, make } = await fixture();
     const good = make(["a"], { baseOffset: 0, leaderEpoch: 1 });
     expect(log.appendAsFollower(good).end).toBe(1);
     expect(() => log.appendAsFollower(make(["b"], { baseOffset: 0, leaderEpoch: 1 }))).toThrow(
@@ -151,7 +151,7 @@ describe("a log", () => {
   });
 
   it("finds records by time", async () => {
-    const { log, append } = await stage();
+    const { log, append } = await fixture();
     append(["a", "b", "c"]);
     append(["d"]);
     expect(log.findTimestamp(101, { upTo: 4 })).toEqual({ offset: 1, timestamp: 101, leaderEpoch: 1 });
@@ -160,7 +160,7 @@ describe("a log", () => {
   });
 
   it("writes a retried batch once, across a crash too", async () => {
-    const { world, node, log, make, append, settle } = await stage();
+    const { world, node, log, make, append, settle } = await fixture();
     const producer = (baseSequence: number) => ({ producerId: 7, producerEpoch: 0, baseSequence });
     for (const sequence of [0, 1, 2]) append(["a"], 1, producer(sequence));
     const retried = make(["a"], producer(1));
@@ -181,7 +181,7 @@ describe("a log", () => {
   });
 
   it("returns the last offset of a batch that two leaders have written", async () => {
-    const { log, make, append } = await stage();
+    const { log, make, append } = await fixture();
     const producer = { producerId: 7, producerEpoch: 0, baseSequence: 0 };
     append(["a"], 1, producer);
     append(["a"], 2, producer);
@@ -192,7 +192,7 @@ describe("a log", () => {
 
 describe("recovery", () => {
   it("cuts a torn tail and counts it", async () => {
-    const { world, node, log, append, settle } = await stage();
+    const { world, node, log, append, settle } = await fixture();
     append(["a", "b"]);
     append(["c"]);
     log.requestSync();
@@ -209,7 +209,7 @@ describe("recovery", () => {
   });
 
   it("never cuts or serves damage below what was committed and on disk", async () => {
-    const { world, node, directory, log, append, settle } = await stage();
+    const { world, node, directory, log, append, settle } = await fixture();
     for (let n = 0; n < 5; n++) append(["value"]);
     log.requestSync();
     await settle();
@@ -242,14 +242,14 @@ describe("recovery", () => {
 describe("a log directory", () => {
   it("that has failed does not pretend to write its checkpoints", async () => {
     // A log would otherwise erase segments below a start offset that is not on disk.
-    const { directory, world } = await stage();
+    const { directory, world } = await fixture();
     const written = directory.writeCheckpoints();
     directory.fail("a test");
     await expect(world.run(written, { withinMs: 1_000 })).rejects.toThrow(/has failed: a test/);
   });
 
   it("is given up at the first failed fsync, which is never tried again", async () => {
-    const { log, append, node, settle, failed } = await stage();
+    const { log, append, node, settle, failed } = await fixture();
     append(["a"]);
     node.disk.faults.syncErrorRate = 1;
     log.requestSync();
@@ -263,7 +263,7 @@ describe("a log directory", () => {
   });
 
   it("refuses writes on a full disk, and continues when there is room", async () => {
-    const { log, append, node, settle, failed } = await stage();
+    const { log, append, node, settle, failed } = await fixture();
     append(["a"]);
     node.disk.faults.capacityBytes = 1;
     expect(() => append(["b".repeat(10_000)])).toThrow(/full/);
@@ -280,7 +280,7 @@ describe("a log directory", () => {
 
   it("appends nothing where a power cut could bring a half-written record back", async () => {
     for (let seed = 0; seed < 40; seed++) {
-      const { log, append, make, node, world, env, settle } = await stage(seed);
+      const { log, append, make, node, world, env, settle } = await fixture(seed);
       append(["a"]);
       await settle();
       const one = make(["x".repeat(500)]);
@@ -306,7 +306,7 @@ describe("a log directory", () => {
   });
 
   it("keeps a reserve from records, and gives it to the log of the metadata", async () => {
-    const { world, node, make } = await stage();
+    const { world, node, make } = await fixture();
     node.crash({ kind: "process" });
     const { directory } = await openDirectory(world, node, () => {}, { reserveBytes: 10_000 });
     const data = directory.openLog(key, topicId, logConfig);
@@ -328,7 +328,7 @@ describe("a log directory", () => {
     [3_900, ["marker", "groups follower"]],
     [3_000, []],
   ])("shares a reserve of 14,000 bytes: with %i free it takes %j", async (free, expected) => {
-    const { node, world, env, make } = await stage();
+    const { node, world, env, make } = await fixture();
     node.crash({ kind: "process" });
     const { directory } = await openDirectory(world, node, () => {}, { reserveBytes: 14_000 });
     const open = (partition: number, usesReserve: "groups" | false) =>
@@ -362,7 +362,7 @@ describe("a log directory", () => {
   });
 
   it("waits with its checkpoints, and stops without a clean mark, while the disk is full", async () => {
-    const { log, append, node, directory, world, failed } = await stage();
+    const { log, append, node, directory, world, failed } = await fixture();
     append(["a", "b"]);
     await world.runFor(100);
     node.disk.faults.capacityBytes = node.disk.usedBytes;
@@ -382,7 +382,7 @@ describe("a log directory", () => {
   });
 
   it("refuses a folder of another cluster or node, of a newer format, and of Apache Kafka", async () => {
-    const { world, node, directory } = await stage();
+    const { world, node, directory } = await fixture();
     await world.run(directory.close(), { withinMs: 5_000 });
     node.crash({ kind: "process" });
     const env = node.start();

@@ -16,7 +16,7 @@ const folder = "/data/flights-0";
 /** Each batch has one record, and all have this size. */
 const batchBytes = 300;
 
-async function stage() {
+async function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const open = async (more: { segmentFilesOpenMax?: number } = {}) => {
@@ -84,7 +84,7 @@ const logsRead = (disk: { bytesRead: Map<string, number> }) =>
 
 describe("what a start reads", () => {
   it("reads no segment after a clean stop, and only footers of indexes before the first search", async () => {
-    const { first, fill, stop, open, bases } = await stage();
+    const { first, fill, stop, open, bases } = await fixture();
     await fill();
     await stop(first.directory);
     const { disk, log } = await open();
@@ -103,7 +103,7 @@ describe("what a start reads", () => {
   });
 
   it("reads after a crash what is not below the recovery point, and the last segment", async () => {
-    const { fill, commit, power, open, bases } = await stage();
+    const { fill, commit, power, open, bases } = await fixture();
     await fill();
     await commit();
     await fill(30);
@@ -118,7 +118,7 @@ describe("what a start reads", () => {
   it.each(["rotten entry", "rotten footer", "missing", "of another segment"])(
     "makes an index again that is %s",
     async (trouble) => {
-      const { first, fill, stop, open, bases, node } = await stage();
+      const { first, fill, stop, open, bases, node } = await fixture();
       await fill();
       const disk = first.disk;
       await stop(first.directory);
@@ -142,7 +142,7 @@ describe("what a start reads", () => {
   );
 
   it("remembers five batches of a producer across a clean stop", async () => {
-    const { first, fill, stop, open, codecs } = await stage();
+    const { first, fill, stop, open, codecs } = await fixture();
     const make = (baseSequence: number) =>
       buildBatch({
         codecs,
@@ -166,7 +166,7 @@ describe("what a start reads", () => {
 
 describe("torn or damaged", () => {
   it("truncates at a hole above the recovery point, though valid batches follow", async () => {
-    const { node, fill, commit, open, power, bases, world } = await stage();
+    const { node, fill, commit, open, power, bases, world } = await fixture();
     await fill(20);
     await commit();
     await fill(6);
@@ -183,7 +183,7 @@ describe("torn or damaged", () => {
   });
 
   it("keeps and does not serve a log that is damaged below its recovery point", async () => {
-    const { node, fill, commit, open, power, bases } = await stage();
+    const { node, fill, commit, open, power, bases } = await fixture();
     await fill(20);
     await commit();
     power();
@@ -199,7 +199,7 @@ describe("torn or damaged", () => {
   });
 
   it("does not start a log at a later segment when the first one has lost its name", async () => {
-    const { node, first, fill, open, power, bases } = await stage();
+    const { node, first, fill, open, power, bases } = await fixture();
     await fill();
     power("kept");
     const { disk } = node.start();
@@ -211,7 +211,7 @@ describe("torn or damaged", () => {
   });
 
   it("takes the log start from the first segment if the checkpoint is missing", async () => {
-    const { node, first, fill, commit, world, open, power, bases } = await stage();
+    const { node, first, fill, commit, world, open, power, bases } = await fixture();
     await fill();
     await commit();
     first.log.raiseStart(40);
@@ -229,7 +229,7 @@ describe("torn or damaged", () => {
   it.each(["the first segment", "the last segment", "a segment in between"])(
     "treats it as damage that %s is missing",
     async (which) => {
-      const { node, fill, commit, open, power, bases } = await stage();
+      const { node, fill, commit, open, power, bases } = await fixture();
       await fill();
       await commit();
       power();
@@ -242,7 +242,7 @@ describe("torn or damaged", () => {
   );
 
   it("removes no valid segment because of a damaged offset before it", async () => {
-    const { node, fill, commit, open, power, bases } = await stage();
+    const { node, fill, commit, open, power, bases } = await fixture();
     await fill();
     await commit();
     power();
@@ -261,7 +261,7 @@ describe("torn or damaged", () => {
   it.each([1, 100])(
     "treats it as damage that the last %i segments are missing after a clean stop",
     async (count) => {
-      const { node, first, fill, commit, stop, open, bases } = await stage();
+      const { node, first, fill, commit, stop, open, bases } = await fixture();
       await fill();
       await commit();
       await stop(first.directory);
@@ -273,7 +273,7 @@ describe("torn or damaged", () => {
   );
 
   it("finds no torn tail after a clean stop", async () => {
-    const { node, first, fill, stop, open, bases } = await stage();
+    const { node, first, fill, stop, open, bases } = await fixture();
     await fill();
     await stop(first.directory);
     const { disk } = node.start();
@@ -284,7 +284,7 @@ describe("torn or damaged", () => {
   });
 
   it("returns no batch with a damaged header", async () => {
-    const { node, first, fill, bases } = await stage();
+    const { node, first, fill, bases } = await fixture();
     await fill();
     const second = bases()[1]!;
     node.disk.rot(logPath(second), 16);
@@ -295,7 +295,7 @@ describe("torn or damaged", () => {
   });
 
   it("returns no batch with damaged records, and marks the log", async () => {
-    const { node, first, fill, flood, bases } = await stage();
+    const { node, first, fill, flood, bases } = await fixture();
     await fill();
     flood();
     const second = bases()[1]!;
@@ -310,7 +310,7 @@ describe("torn or damaged", () => {
     ["records", batchBytes - 1],
     ["base offset", 4],
   ])("notices damage to the %s of a batch that was read before", async (_, position) => {
-    const { node, first, fill, flood, bases } = await stage();
+    const { node, first, fill, flood, bases } = await fixture();
     await fill();
     flood();
     const second = bases()[1]!;
@@ -321,7 +321,7 @@ describe("torn or damaged", () => {
   });
 
   it("does not use the checkpoints of a deleted topic for a later one of the same name", async () => {
-    const { node, first, fill, commit, world } = await stage();
+    const { node, first, fill, commit, world } = await fixture();
     await fill();
     await commit();
     first.log.raiseStart(40);
@@ -340,7 +340,7 @@ describe("torn or damaged", () => {
 
 describe("open files", () => {
   it("are bounded, however many segments are read", async () => {
-    const { first, fill, stop, open, bases } = await stage();
+    const { first, fill, stop, open, bases } = await fixture();
     await fill();
     await stop(first.directory);
     const { disk, log } = await open({ segmentFilesOpenMax: 3 });
@@ -357,7 +357,7 @@ describe("open files", () => {
 
 describe("lookups by time", () => {
   it("read one segment, however many there are", async () => {
-    const { first, fill, stop, open } = await stage();
+    const { first, fill, stop, open } = await fixture();
     await fill();
     await stop(first.directory);
     const { disk, log } = await open();

@@ -55,7 +55,7 @@ describe("retention", () => {
   });
 });
 
-async function stage(config: Partial<typeof logConfig> = {}) {
+async function fixture(config: Partial<typeof logConfig> = {}) {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const { env, directory } = await openDirectory(world, node);
@@ -79,7 +79,7 @@ async function stage(config: Partial<typeof logConfig> = {}) {
 
 describe("retention of a log", () => {
   it("removes whole segments, and their files after the delay", async () => {
-    const { world, log, append, names, retain } = await stage({
+    const { world, log, append, names, retain } = await fixture({
       segmentBytes: 1_000,
       fileDeleteDelayMs: 5_000,
     });
@@ -100,7 +100,7 @@ describe("retention of a log", () => {
   });
 
   it("rolls the active segment when all its records are too old", async () => {
-    const { world, log, append, retain } = await stage();
+    const { world, log, append, retain } = await fixture();
     append(3);
     await world.runFor(1_000);
     expect(retain({ retentionMs: 2_000 })).toBe(0);
@@ -113,7 +113,7 @@ describe("retention of a log", () => {
   });
 
   it("goes by the last write where records have no timestamps, after a restart too", async () => {
-    const { world, node, log, append, retain } = await stage();
+    const { world, node, log, append, retain } = await fixture();
     append(3, -1);
     await world.runFor(1_000);
     expect(retain({ retentionMs: 2_000 })).toBe(0);
@@ -128,7 +128,7 @@ describe("retention of a log", () => {
   });
 
   it("keeps records of unknown age, where the disk cannot say when they were written", async () => {
-    const { world, env, append, names, retain } = await stage();
+    const { world, env, append, names, retain } = await fixture();
     append(3, -1);
     await world.runFor(3_000);
     for (const name of names()) env.disk.remove(`/data/flights-0/${name}`);
@@ -136,7 +136,7 @@ describe("retention of a log", () => {
   });
 
   it("leaves alone what is not committed", async () => {
-    const { world, log, append, retain } = await stage({ segmentBytes: 1_000 });
+    const { world, log, append, retain } = await fixture({ segmentBytes: 1_000 });
     append(7);
     await world.runFor(3_000);
     expect(retain({ retentionMs: 100 }, 3)).toBe(2);
@@ -144,7 +144,7 @@ describe("retention of a log", () => {
   });
 
   it("survives a power cut once it is synced", async () => {
-    const { world, node, log, append, retain } = await stage({ segmentBytes: 1_000 });
+    const { world, node, log, append, retain } = await fixture({ segmentBytes: 1_000 });
     append(9);
     await world.runFor(100);
     const start = retain({ retentionBytes: 1_000 });
@@ -158,7 +158,7 @@ describe("retention of a log", () => {
 
 describe("rolling", () => {
   it("begins a segment when the index of the last is full", async () => {
-    const { append, names } = await stage({ segmentBytes: 1e6, indexIntervalBytes: 0, indexBytesMax: 32 });
+    const { append, names } = await fixture({ segmentBytes: 1e6, indexIntervalBytes: 0, indexBytesMax: 32 });
     append(9);
     expect(names().length).toBe(3);
   });

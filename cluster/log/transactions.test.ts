@@ -15,7 +15,7 @@ import { footerBytes } from "./segments/index-files.ts";
 const folder = "/data/flights-0";
 const path = (base: number, ending: string) => `${folder}/${paddedOffset(base)}.${ending}`;
 
-function stage() {
+function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const sequences = new Map<string, number>();
@@ -87,7 +87,7 @@ const names = (node: VirtualNode, ending: string): string[] =>
 
 describe("the last stable offset", () => {
   it("is before the oldest transaction that is open, or whose marker is not committed", async () => {
-    const { log, write, end } = await stage().open();
+    const { log, write, end } = await fixture().open();
     write(-1);
     expect(log.lastStableOffset(1)).toBe(1);
     write(7);
@@ -106,7 +106,7 @@ describe("the last stable offset", () => {
   });
 
   it("goes back when a marker is truncated", async () => {
-    const { log, write, end } = await stage().open();
+    const { log, write, end } = await fixture().open();
     write(7);
     end(7, false);
     write(7);
@@ -118,7 +118,7 @@ describe("the last stable offset", () => {
   });
 
   it("is not below the log start when the first records of a transaction were deleted", async () => {
-    const { log, write, end, fill } = await stage().open();
+    const { log, write, end, fill } = await fixture().open();
     write(7);
     fill(30);
     write(7);
@@ -132,7 +132,7 @@ describe("the last stable offset", () => {
   });
 
   it("forgets all transactions when the log begins again", async () => {
-    const { log, write, end } = await stage().open();
+    const { log, write, end } = await fixture().open();
     write(7);
     end(7, false);
     write(8);
@@ -146,7 +146,7 @@ describe("the last stable offset", () => {
   it.each(["clean stop", "power cut"])(
     "is right after a %s for every high watermark since the last checkpoint",
     async (how) => {
-      const { world, open, power } = stage();
+      const { world, open, power } = fixture();
       const first = await open();
       first.write(7);
       first.write(8);
@@ -171,7 +171,7 @@ describe("the last stable offset", () => {
   );
 
   it("survives a clean stop without reading a segment, with coordinator epochs and fences", async () => {
-    const { open } = stage();
+    const { open } = fixture();
     const first = await open();
     first.write(7);
     first.end(7, true, { epoch: 1, coordinatorEpoch: 5 });
@@ -195,7 +195,7 @@ describe("the last stable offset", () => {
 
 describe("a producer with an open transaction", () => {
   it("is remembered however long it writes nothing, and others are not", async () => {
-    const { world, open } = stage();
+    const { world, open } = fixture();
     const { log, write, fill, make } = await open();
     write(7);
     write(8, { isTransactional: false });
@@ -210,7 +210,7 @@ describe("a producer with an open transaction", () => {
 
 describe("the batches of a producer with an open transaction", () => {
   it("must belong to it, except for one that was written before", async () => {
-    const { log, make, write } = await stage().open();
+    const { log, make, write } = await fixture().open();
     const before = make(7, { isTransactional: false });
     log.appendAsLeader(before, { leaderEpoch: 1 });
     write(7);
@@ -223,7 +223,7 @@ describe("the batches of a producer with an open transaction", () => {
   });
 
   it("must have its epoch: a later one belongs to the next transaction", async () => {
-    const { log, make, write } = await stage().open();
+    const { log, make, write } = await fixture().open();
     write(7);
     expect([0, 1].map((epoch) => log.hasOpenTransaction(7, epoch))).toEqual([true, false]);
     expect(log.checkSequence(make(7, { epoch: 1 }), 0)).toMatchObject({
@@ -235,7 +235,7 @@ describe("the batches of a producer with an open transaction", () => {
 describe("aborted transactions", () => {
   /** Producer 7 aborts over three segments, 8 commits, and 9 aborts within one. */
   async function written() {
-    const all = stage();
+    const all = fixture();
     const first = await all.open();
     first.fill(5);
     first.write(7);
@@ -337,7 +337,7 @@ describe("aborted transactions", () => {
 
   it("are known to a follower", async () => {
     const { first } = await written();
-    const follower = await stage().open();
+    const follower = await fixture().open();
     for (let from = 0; from < first.log.end; from = follower.log.end)
       follower.log.appendAsFollower(
         first.log.read({ from, upTo: first.log.end, maxBytes: 1_000, minOneBatch: true }),
@@ -352,7 +352,7 @@ describe("producer snapshots", () => {
     readInt16(node.disk.files().find((one) => one.path === name)!.bytes, 0);
 
   it("have the version of earlier releases as long as there are no transactions", async () => {
-    const { open, node } = stage();
+    const { open, node } = fixture();
     const first = await open();
     first.write(7, { isTransactional: false });
     first.fill(20);
@@ -364,7 +364,7 @@ describe("producer snapshots", () => {
   });
 
   it("spare a truncation most of the segment", async () => {
-    const { world, open, node } = stage();
+    const { world, open, node } = fixture();
     const { log, make, write, disk } = await open();
     log.setConfig({ ...logConfig, segmentBytes: 64 * 1024 * 1024 });
     const bytes = make(-1);
@@ -381,7 +381,7 @@ describe("producer snapshots", () => {
   });
 
   it("spare a start the segments below the recovery point, however many are above", async () => {
-    const { world, open, node, power } = stage();
+    const { world, open, node, power } = fixture();
     const first = await open();
     first.fill(60);
     await first.commit();

@@ -1,6 +1,6 @@
 // core: the metadata image (the cluster's state at one offset of the metadata log), shared queries on it, and
 // the difference between two images. An image is immutable; a change makes a new one that shares what stayed
-// the same. Leaders, in-sync sets and configs are read from here only.
+// the same. Leaders, ISRs and configs are read from here only.
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import type { Quota } from "../../proto/security/quota.ts";
@@ -33,7 +33,7 @@ export interface BrokerImage {
   readonly versions: MetadataVersionRange;
   /** The broker's working log directories. */
   readonly directoryIds: readonly Uuid[];
-  /** A fenced broker leads nothing and is in no in-sync set. */
+  /** A fenced broker leads nothing and is in no ISR. */
   readonly fenced: boolean;
   readonly inControlledShutdown: boolean;
 }
@@ -51,7 +51,7 @@ export interface PartitionImage {
   /** Replicas that leave when the reassignment completes. */
   readonly removing: readonly number[];
   readonly isr: readonly number[];
-  /** Eligible leader replicas outside the in-sync set (KIP-966). */
+  /** Eligible leader replicas outside the ISR (KIP-966). */
   readonly elr: readonly number[];
   readonly lastKnownElr: readonly number[];
   /** Broker id; -1 when the partition has no leader and is offline. */
@@ -156,7 +156,7 @@ export function isReassigning({ adding, removing }: Pick<PartitionImage, "adding
 
 /**
  * True if the replica can restart with an empty log in another directory: its own directory is lost, another
- * one works, and neither the in-sync set nor the ELR relies on its log. KIP-858 does this only at a broker
+ * one works, and neither the ISR nor the ELR relies on its log. KIP-858 does this only at a broker
  * restart.
  */
 export function canRecreateReplica(image: MetadataImage, partition: PartitionImage, id: number): boolean {

@@ -386,7 +386,7 @@ describe("a replica whose log directory is lost", () => {
     return canRecreateReplica({ ...emptyImage, brokers: new Map([[id, broker]]) }, partition, id);
   };
 
-  it("can start empty in another directory once it is in neither the in-sync set nor the ELR", () => {
+  it("can start empty in another directory once it is in neither the ISR nor the ELR", () => {
     expect(canRecreate()).toBe(true);
   });
 

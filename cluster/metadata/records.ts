@@ -225,7 +225,7 @@ const partition = message<PartitionRecord>("PartitionRecord", options, [
   field("directories", "[]uuid", "0+"),
   field("eligibleLeaderReplicas", "[]int32", "0+; tag 1"),
   field("lastKnownElr", "[]int32", "0+; tag 2"),
-  // Kafka has these untagged, after the in-sync set. Here they are tagged, since older logs lack them.
+  // Kafka has these untagged, after the ISR. Here they are tagged, since older logs lack them.
   field("removingReplicas", "[]int32", "0+; tag 10000"),
   field("addingReplicas", "[]int32", "0+; tag 10001"),
 ]);

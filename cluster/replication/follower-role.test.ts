@@ -9,7 +9,7 @@ import { namedBatch } from "../../test/support/replication/named-batch.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 import { FollowerRole } from "./follower-role.ts";
 import type { RoleHost } from "./replica-context.ts";
-import type { ReplicationEvent } from "./replication-ports.ts";
+import type { ReplicationEvent } from "./replication-deps.ts";
 
 async function setup(epochs: number[]) {
   const world = createVirtualWorld({ seed: 1 });

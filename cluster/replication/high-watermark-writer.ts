@@ -3,7 +3,7 @@
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Partition } from "./partition.ts";
-import type { HighWatermarkCheckpoint, TopicIdPartition } from "./replication-ports.ts";
+import type { HighWatermarkCheckpoint, TopicIdPartition } from "./replication-deps.ts";
 
 /** Kafka: replica.high.watermark.checkpoint.interval.ms. */
 const intervalMs = 5000;

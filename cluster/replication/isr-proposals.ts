@@ -1,4 +1,4 @@
-// shell: sends proposed in-sync sets to the controller (AlterPartition). All proposals that wait go in one
+// shell: sends proposed ISRs to the controller (AlterPartition). All proposals that wait go in one
 // request, and a broker has one request in flight. While the outcome is unknown, they are sent again with
 // backoff. The leader state interprets the outcome.
 import { limits } from "../../base/limits.ts";
@@ -99,7 +99,7 @@ export class IsrProposals {
       isr: [...proposal.isr],
     }));
     try {
-      // A call that never settles must not block the in-sync sets of this broker.
+      // A call that never settles must not block the ISRs of this broker.
       const call = alterPartition({ ...identity(), items });
       const response = await withTimeout(clock, timeoutMs, call, (): never => {
         throw new Error(`no answer within ${timeoutMs} ms`);
@@ -107,7 +107,7 @@ export class IsrProposals {
       if (response.errorCode !== ErrorCode.NONE) {
         // After STALE_BROKER_EPOCH this broker registers again, which ends all leader epochs of these
         // proposals.
-        log.debug({ error: errorName(response.errorCode) }, "the controller refused to change in-sync sets");
+        log.debug({ error: errorName(response.errorCode) }, "the controller refused to change ISRs");
         return batch.map(() => "unknown");
       }
       const codes = new PartitionMap<number>();
@@ -117,7 +117,7 @@ export class IsrProposals {
         return code === undefined ? "unknown" : outcomeOf(code);
       });
     } catch (error) {
-      log.debug({ error: String(error) }, "a request to change in-sync sets failed");
+      log.debug({ error: String(error) }, "a request to change ISRs failed");
       return batch.map(() => "unknown");
     }
   }

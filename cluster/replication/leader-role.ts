@@ -2,7 +2,7 @@
 // followers, advances the high watermark, and completes produce requests that wait for it.
 //
 // After `stop` it accepts nothing, and no request waits. It reads only the headers of batches, except for the
-// validation of client batches, and changes the in-sync set only through the controller.
+// validation of client batches, and changes the ISR only through the controller.
 import { assert, InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
@@ -136,7 +136,7 @@ export class LeaderRole {
     const { config, context } = this.#host;
     if (options.acks === -1 && this.state.isBelowMinIsr) {
       const { isr, minInsyncReplicas } = this.state;
-      const text = `the in-sync set [${isr}] is smaller than min.insync.replicas=${minInsyncReplicas}`;
+      const text = `the ISR [${isr}] is smaller than min.insync.replicas=${minInsyncReplicas}`;
       throw new BrokerError("NOT_ENOUGH_REPLICAS", text);
     }
     if (options.origin !== "internal") {
@@ -281,7 +281,7 @@ export class LeaderRole {
     const { highWatermark, isr } = this.state;
     const text =
       `${topicName}-${partition} is not committed up to ${end}: the high watermark is ${highWatermark}, ` +
-      `the in-sync set [${isr}] and the leader epoch ${this.leaderEpoch}` +
+      `the ISR [${isr}] and the leader epoch ${this.leaderEpoch}` +
       (this.#isActive ? "" : ", which this broker no longer leads");
     return new BrokerError(errorName(errorCode), text);
   }
@@ -337,7 +337,7 @@ export class LeaderRole {
     this.advanceHighWatermark();
   }
 
-  // ---- High watermark and in-sync set ----
+  // ---- High watermark and ISR ----
 
   advanceHighWatermark(): void {
     if (!this.#isActive || !this.state.advance(this.#nowMs())) return;

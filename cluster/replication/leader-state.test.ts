@@ -1,4 +1,4 @@
-// test: the rules of the high watermark and the in-sync set, one by one.
+// test: the rules of the high watermark and the ISR, one by one.
 import { describe, expect, it } from "vitest";
 import type { Uuid } from "../../base/uuid.ts";
 import { type CommittedPartition, LeaderState } from "./leader-state.ts";
@@ -171,7 +171,7 @@ describe("the high watermark", () => {
   });
 });
 
-describe("the in-sync set", () => {
+describe("the ISR", () => {
   it("loses a follower that was behind for longer than the lag time", () => {
     const { state, report } = setup({ isr: [1, 2] });
     report(2, 100, 100, 10);

@@ -1,7 +1,7 @@
-// core: a partition as its leader sees it in one leader epoch: the followers' positions, the in-sync set, the
+// core: a partition as its leader sees it in one leader epoch: the followers' positions, the ISR, the
 // change of it that the leader has proposed to the controller, and the high watermark.
 //
-// The in-sync set changes only with a committed record. The high watermark waits for the maximal in-sync set:
+// The ISR changes only with a committed record. The high watermark waits for the maximal ISR:
 // the committed one, which includes members whose removal is only proposed, and all members that a proposal
 // may still add. It does not move below min.insync.replicas, and it never goes back.
 //
@@ -160,7 +160,7 @@ export class LeaderState {
     this.#settings = settings;
   }
 
-  /** Applies a committed record of this leader epoch. Returns who left and who joined the in-sync set. */
+  /** Applies a committed record of this leader epoch. Returns who left and who joined the ISR. */
   applyCommitted(committed: CommittedPartition, nowMs: number): { left: number[]; joined: number[] } {
     assert(
       committed.leaderEpoch === this.leaderEpoch,
@@ -203,7 +203,7 @@ export class LeaderState {
     this.#writtenEnd = writtenEnd;
   }
 
-  /** The follower's pull stream ended. It joins no in-sync set before its next report. */
+  /** The follower's pull stream ended. It joins no ISR before its next report. */
   disconnect(nodeId: number): void {
     this.#followers.get(nodeId)?.disconnect();
   }
@@ -249,7 +249,7 @@ export class LeaderState {
 
   // ---- High watermark ----
 
-  /** Raises the high watermark as far as the maximal in-sync set allows. Returns whether it moved. */
+  /** Raises the high watermark as far as the maximal ISR allows. Returns whether it moved. */
   advance(nowMs: number): boolean {
     if (this.isBelowMinIsr) return false;
     let lowest = this.#settings.countsDurable ? this.#durableEnd : this.#writtenEnd;
@@ -264,7 +264,7 @@ export class LeaderState {
   }
 
   /**
-   * The maximal in-sync set, and eligible followers that are caught up. Without the latter, a follower that
+   * The maximal ISR, and eligible followers that are caught up. Without the latter, a follower that
    * is always one round trip behind could never reach the high watermark, as joining requires.
    */
   #isWaitedFor(follower: RemoteReplica, nowMs: number): boolean {
@@ -303,7 +303,7 @@ export class LeaderState {
     return follower.isCaughtUp({ leaderEnd: this.#end, nowMs, lagTimeMaxMs, countsDurable });
   }
 
-  // ---- The in-sync set ----
+  // ---- The ISR ----
 
   /** The committed set without members that lag, and with followers that can join. */
   #wantedIsr(nowMs: number): number[] {

@@ -101,7 +101,7 @@ export class PartitionSender implements RecordSender {
     return this.role.isActive && this.#nextOffset < this.role.log.end;
   }
 
-  /** True if the follower lacks records and is outside the in-sync set, so no producer is waiting for it. */
+  /** True if the follower lacks records and is outside the ISR, so no producer is waiting for it. */
   isCatchingUp(nodeId: number): boolean {
     return this.hasRecords && !this.role.state.isr.includes(nodeId);
   }

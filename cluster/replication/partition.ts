@@ -15,7 +15,7 @@ import { FollowerRole } from "./follower-role.ts";
 import { type AppendAnswer, type AppendOptions, LeaderRole } from "./leader-role.ts";
 import * as reads from "./partition-reads.ts";
 import type { ReplicaContext, RoleHost } from "./replica-context.ts";
-import type { OpenedLog, PartitionConfig, TopicIdPartition } from "./replication-ports.ts";
+import type { OpenedLog, PartitionConfig, TopicIdPartition } from "./replication-deps.ts";
 import type { TransactionGuard } from "./transaction-guards.ts";
 
 /** What the replica set does for a partition. */
@@ -197,7 +197,7 @@ export class Partition implements RoleHost {
 
   /**
    * Resolves once the high watermark is at least `end`. Rejects with NOT_ENOUGH_REPLICAS_AFTER_APPEND if the
-   * in-sync set falls below min.insync.replicas, NOT_LEADER_OR_FOLLOWER if the leader epoch of the append
+   * ISR falls below min.insync.replicas, NOT_LEADER_OR_FOLLOWER if the leader epoch of the append
    * ends, or REQUEST_TIMED_OUT. The records may be committed later.
    */
   async awaitCommitted(options: { end: number; leaderEpoch: number; timeoutMs: number }): Promise<void> {

@@ -108,12 +108,12 @@ const { catchUpBytesPerSecondMin: rateMin, catchUpBytesPerSecondStart: rateStart
 const rateMax = 2 ** 31;
 
 /**
- * Limits the rate at which this broker sends records to replicas outside the in-sync set. The measure is how
+ * Limits the rate at which this broker sends records to replicas outside the ISR. The measure is how
  * long producers wait on average until their records are committed: the rate grows while they wait hardly
  * longer than without catching up, and shrinks when they wait longer. Without writes there is no such limit.
  * The operator's rate (leader.replication.throttled.rate) always applies.
  *
- * The rate never falls to zero: a replica that never rejoins the in-sync set is worse than slow writes.
+ * The rate never falls to zero: a replica that never rejoins the ISR is worse than slow writes.
  */
 export class CatchUpThrottle {
   readonly #operatorLimit: () => number;

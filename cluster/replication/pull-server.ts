@@ -2,7 +2,7 @@
 // this broker. Positions arrive, records leave, in one message per event-loop turn, shared fairly between
 // partitions and within the credit that the follower's acknowledgements give.
 //
-// A position counts for the in-sync set only after the follower's log was found to agree with the leader's
+// A position counts for the ISR only after the follower's log was found to agree with the leader's
 // epochs in this round, and only under the follower's registered broker epoch.
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";

@@ -377,7 +377,7 @@ describe("a replica set", () => {
     expect(node.partition(0)!.highWatermark).toBe(4);
   });
 
-  it("reports events about leaders, in-sync sets and replicas that caught up", async () => {
+  it("reports events about leaders, ISRs and replicas that caught up", async () => {
     const cluster = await threeBrokers();
     cluster.events.length = 0;
     const node = cluster.nodes[0]!;

@@ -24,7 +24,7 @@ export interface ReportedPosition {
 export interface BrokerStatus {
   /** -1 if the broker is not registered. */
   epoch: number;
-  /** True if the broker is neither fenced nor shutting down, so it can join in-sync sets. */
+  /** True if the broker is neither fenced nor shutting down, so it can join ISRs. */
   eligible: boolean;
 }
 
@@ -100,7 +100,7 @@ export class RemoteReplica {
     this.#leaderEndAtReport = leaderEnd;
   }
 
-  /** A new member of the in-sync set need not be at the log end, so its lag starts at zero. */
+  /** A new member of the ISR need not be at the log end, so its lag starts at zero. */
   joinedIsr(nowMs: number): void {
     this.#lastCaughtUpMs = nowMs;
   }

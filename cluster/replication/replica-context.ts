@@ -10,7 +10,7 @@ import type { ProducePurgatory } from "./delayed-produces.ts";
 import type { IsrProposals } from "./isr-proposals.ts";
 import type { CatchUpThrottle } from "./pull-pacing.ts";
 import type { BrokerStatus } from "./remote-replica.ts";
-import type { PartitionConfig, ReplicationEvent, TopicIdPartition } from "./replication-ports.ts";
+import type { PartitionConfig, ReplicationEvent, TopicIdPartition } from "./replication-deps.ts";
 
 export interface ReplicaContext {
   readonly nodeId: number;
@@ -127,8 +127,8 @@ export function replicationMetrics(metrics: Metrics): ReplicationMetrics {
     new TopicCounter(metrics.counter(`${topics}${name}_total`, help, ["topic"]));
   const gauge = (name: string, help: string): Gauge => metrics.gauge(`${manager}${name}`, help);
   return {
-    inSyncShrinks: counter(`${manager}isrshrinks`, "In-sync sets led here that lost a member"),
-    inSyncExpands: counter(`${manager}isrexpands`, "In-sync sets led here that gained a member"),
+    inSyncShrinks: counter(`${manager}isrshrinks`, "ISRs led here that lost a member"),
+    inSyncExpands: counter(`${manager}isrexpands`, "ISRs led here that gained a member"),
     truncations: counter(`${own}truncations`, "Times a follower truncated its log to match its leader"),
     truncatedRecords: counter(
       `${own}truncated_records`,

@@ -36,7 +36,7 @@ import { CatchUpThrottle } from "./pull-pacing.ts";
 import { PullStreams } from "./pull-streams.ts";
 import type { BrokerStatus } from "./remote-replica.ts";
 import { type ReplicaContext, replicationMetrics, TurnNotifications } from "./replica-context.ts";
-import type { OpenedLog, ReplicaPlace, ReplicaSetOptions, TopicIdPartition } from "./replication-ports.ts";
+import type { OpenedLog, ReplicaPlace, ReplicaSetOptions, TopicIdPartition } from "./replication-deps.ts";
 import { strayFate } from "./stray-logs.ts";
 
 type ReplicationEnv = Pick<Env, "clock" | "random" | "codecs" | "log" | "metrics">;

@@ -2,7 +2,7 @@
 // committed record has removed its topic or its replica. Metadata that merely does not know the log may be
 // new, or restored from a backup, and the log may be the last copy.
 import type { MetadataImage } from "../metadata/image.ts";
-import type { TopicIdPartition } from "./replication-ports.ts";
+import type { TopicIdPartition } from "./replication-deps.ts";
 
 export type StrayFate =
   | { readonly kind: "delete"; readonly mayReturn: boolean }

@@ -4,9 +4,9 @@ import {
   type Config,
   type Findings,
   list,
-  needOptions,
   type OptionTable,
   readOptions,
+  requireOptions,
   text,
 } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
@@ -51,7 +51,7 @@ export interface Provider {
 
 /** What no connector may read, whatever the providers allow. */
 export function readDenied(worker: Config): { names: readonly string[]; files: readonly string[] } {
-  const options = needOptions(deniedOptions, worker);
+  const options = requireOptions(deniedOptions, worker);
   return { names: options["env.denied"], files: options["files.denied"] };
 }
 
@@ -59,7 +59,7 @@ export function readDenied(worker: Config): { names: readonly string[]; files: r
 export function readProviders(
   worker: Config,
 ): Findings & { readonly providers: ReadonlyMap<string, Provider> } {
-  const names = [...new Set([...kinds, ...needOptions(providersOption, worker)["config.providers"]])];
+  const names = [...new Set([...kinds, ...requireOptions(providersOption, worker)["config.providers"]])];
   const report = new Report();
   const { problems, warnings } = report;
   const declared = names.flatMap((name) => {

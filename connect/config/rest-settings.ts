@@ -1,7 +1,16 @@
 // core: the worker's settings for TLS and logins on its REST API.
 import { asError, connectionFromProperties, isSecurityProperty, type SslOptions } from "../../client/core.ts";
 import { ConfigError } from "../errors.ts";
-import { type Config, flag, list, needOptions, type OptionTable, oneOf, secret, text } from "../options.ts";
+import {
+  type Config,
+  flag,
+  list,
+  type OptionTable,
+  oneOf,
+  requireOptions,
+  secret,
+  text,
+} from "../options.ts";
 
 const httpsPrefix = "listeners.https.";
 
@@ -65,7 +74,7 @@ export function hasLogins(worker: Config): boolean {
 
 /** Throws ConfigError for every setting that would not protect what it seems to. */
 export function readRestSecurity(config: Config, scheme: "http" | "https"): RestSecuritySettings {
-  const options = needOptions(restSecurityOptions, config);
+  const options = requireOptions(restSecurityOptions, config);
   const refuse = (key: string, reason: string): never => {
     throw new ConfigError(`${key} cannot be honoured. ${reason}`, key);
   };

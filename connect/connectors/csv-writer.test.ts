@@ -3,12 +3,12 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { csvRowsOf } from "../../base/formats/csv.ts";
 import { Decimal } from "../data/schema.ts";
-import { type Config, needOptions } from "../options.ts";
+import { type Config, requireOptions } from "../options.ts";
 import { csvFile, csvOptions, csvRow } from "./csv-writer.ts";
 
 function written(values: readonly unknown[], config: Config = {}): string {
   const rows = values.map((value) => csvRow({ schema: null, value }));
-  return csvFile(rows, needOptions(csvOptions, config));
+  return csvFile(rows, requireOptions(csvOptions, config));
 }
 
 const cell = (value: unknown, config: Config = {}): string =>

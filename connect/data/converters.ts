@@ -5,10 +5,10 @@ import {
   flag,
   ignored,
   integer,
-  needOptions,
   type OptionsOf,
   type OptionTable,
   oneOf,
+  requireOptions,
   text,
 } from "../options.ts";
 import { bufferOf, type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
@@ -225,5 +225,5 @@ export function findConverter(className: string, option: string): ConverterType 
 /** `option` is `key.converter`, `value.converter` or `header.converter`. Throws ConfigError. */
 export function createConverter(className: string, config: Config, option: string): Converter {
   const type = findConverter(className, option);
-  return type.create(needOptions(type.options, config), option.split(".")[0] as ConverterPart);
+  return type.create(requireOptions(type.options, config), option.split(".")[0] as ConverterPart);
 }

@@ -48,7 +48,7 @@ const labels = new Set(["state", "worker_id", "version", "connector", "level", "
 
 const etagOf = (entry: ConnectorEntry | null): string | null => entry && `"${entry.configVersion}"`;
 
-export function needEntry({ herder }: ApiDeps, name: string): ConnectorEntry {
+export function requireEntry({ herder }: ApiDeps, name: string): ConnectorEntry {
   const entry = herder.state.configs.get(name);
   if (entry === null) throw notFound(`Connector ${name} not found`);
   return entry;
@@ -159,16 +159,16 @@ export class ConnectorsApi {
   };
 
   get = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> =>
-    ok(this.#info(needEntry(this.#deps, params.name!), isReader));
+    ok(this.#info(requireEntry(this.#deps, params.name!), isReader));
 
   config = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = needEntry(this.#deps, params.name!);
+    const entry = requireEntry(this.#deps, params.name!);
     return { ...ok(this.#shownConfig(entry, isReader)), etag: etagOf(entry)! };
   };
 
   /** The keys in which the body differs from the stored configuration. Only writers may test guesses. */
   differences = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
-    const { name, config: stored } = needEntry(this.#deps, params.name!);
+    const { name, config: stored } = requireEntry(this.#deps, params.name!);
     const given = withStoredSecrets(this.#deps.facts, readConfig(body, name), stored);
     return ok(Object.keys({ ...stored, ...given }).filter((key) => stored[key] !== given[key]));
   };
@@ -182,7 +182,7 @@ export class ConnectorsApi {
 
   tasks = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
     const { facts, masksSecrets } = this.#deps;
-    const { name, config: own, tasks } = needEntry(this.#deps, params.name!);
+    const { name, config: own, tasks } = requireEntry(this.#deps, params.name!);
     const table = allOptions(facts.types.of(own), own, facts);
     const redact = redactorOf(facts, own);
     const shown = (config: Config): Config =>
@@ -202,7 +202,7 @@ export class ConnectorsApi {
 
   topics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
     if (!this.#deps.policy.tracksTopics) throw new ApiError(403, "Topic tracking is disabled.");
-    const { name } = needEntry(this.#deps, params.name!);
+    const { name } = requireEntry(this.#deps, params.name!);
     return ok({ [name]: { topics: this.#deps.herder.state.statuses.topicsOf(name) } });
   };
 
@@ -211,7 +211,7 @@ export class ConnectorsApi {
     if (!tracksTopics) throw new ApiError(403, "Topic tracking is disabled.");
     if (!allowsTrackingReset) throw new ApiError(403, "Topic tracking reset is disabled.");
     const { state } = this.#deps.herder;
-    const { name } = needEntry(this.#deps, params.name!);
+    const { name } = requireEntry(this.#deps, params.name!);
     const records = state.statuses
       .topicsOf(name)
       .map((topic) => ({ key: `status-topic-${topic}:connector-${name}`, value: null }));
@@ -254,7 +254,7 @@ export class ConnectorsApi {
       return entry === null || entry.target !== "STARTED" || entry.tasks.length > 0;
     };
     if (isAlone) await herder.until(isPlanned, tasksMs);
-    const entry = needEntry(this.#deps, name);
+    const entry = requireEntry(this.#deps, name);
     const shown = isAlone ? entry : { ...entry, tasks: [] };
     return { status: 201, body: this.#info(shown), location: `/connectors/${encodeURIComponent(name)}` };
   }
@@ -266,7 +266,7 @@ export class ConnectorsApi {
 
   patchConfig = (request: ApiRequest): Promise<ApiAnswer> =>
     this.changes.run(request, request.params.name!, async () => {
-      const { name, config } = needEntry(this.#deps, request.params.name!);
+      const { name, config } = requireEntry(this.#deps, request.params.name!);
       if (!isObject(request.body))
         throw new ApiError(400, "the body should be an object of names and values");
       const merged = Object.entries({ ...config, ...request.body }).filter(([, value]) => value !== null);
@@ -279,12 +279,12 @@ export class ConnectorsApi {
     if (before === null) checkName(name);
     await this.#validate(config);
     await this.#store(request, name, before, [configRecords.connector(name, config)]);
-    return before === null ? await this.#created(name) : ok(this.#info(needEntry(this.#deps, name)));
+    return before === null ? await this.#created(name) : ok(this.#info(requireEntry(this.#deps, name)));
   }
 
   delete = (request: ApiRequest): Promise<ApiAnswer> =>
     this.changes.run(request, request.params.name!, async () => {
-      const entry = needEntry(this.#deps, request.params.name!);
+      const entry = requireEntry(this.#deps, request.params.name!);
       await this.#store(request, entry.name, entry, configRecords.deletion(entry.name));
       return { status: 204 };
     });
@@ -293,14 +293,14 @@ export class ConnectorsApi {
     const { state } = this.#deps.herder;
     const name = request.params.name!;
     const change = async (): Promise<ApiAnswer> => {
-      if (needEntry(this.#deps, name).target !== target)
+      if (requireEntry(this.#deps, name).target !== target)
         await state.writeConfigs([configRecords.target(name, target)]);
       return { status };
     };
     // Another worker may have just changed the state.
     await state.readReportedConfigs();
     // The leader may be changing the offsets of a stopped connector.
-    const needsLeader = target === "STOPPED" || needEntry(this.#deps, name).target === "STOPPED";
+    const needsLeader = target === "STOPPED" || requireEntry(this.#deps, name).target === "STOPPED";
     return await (needsLeader ? this.changes.run(request, name, change) : change());
   }
 
@@ -309,7 +309,7 @@ export class ConnectorsApi {
   stop = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "STOPPED", 204);
 
   restart = async ({ params, query }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = needEntry(this.#deps, params.name!);
+    const entry = requireEntry(this.#deps, params.name!);
     const withTasks = flagOf(query, "includeTasks") === true;
     const onlyFailed = flagOf(query, "onlyFailed") === true;
     await this.#deps.herder.state.writeConfigs([configRecords.restart(entry.name, withTasks, onlyFailed)]);
@@ -330,7 +330,7 @@ export class ConnectorsApi {
 
   restartTask = async (request: ApiRequest): Promise<ApiAnswer> => {
     const { herder, send, scheme } = this.#deps;
-    const { name, tasks } = needEntry(this.#deps, request.params.name!);
+    const { name, tasks } = requireEntry(this.#deps, request.params.name!);
     const task = Number(request.params.task);
     if (tasks[task] === undefined) throw notFound(`Unknown task: ${name}-${request.params.task}`);
     if (herder.owns({ connector: name, task })) {

@@ -19,7 +19,7 @@ import {
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import { canonicalText, type OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
 import { type ApiAnswer, ApiError, type ApiRequest, apiErrorOf, ok, type Routes } from "./api-error.ts";
-import { type ApiDeps, needEntry } from "./connectors-api.ts";
+import { type ApiDeps, requireEntry } from "./connectors-api.ts";
 
 const stopWaitMs = 30_000;
 
@@ -66,7 +66,7 @@ export class OffsetsApi {
    */
   redacted(handle: Routes[string]): Routes[string] {
     return async (request) => {
-      const { config } = needEntry(this.#deps, request.params.name!);
+      const { config } = requireEntry(this.#deps, request.params.name!);
       const redact = (request.isReader ? redactorForReaders : redactorOf)(this.#deps.facts, config);
       try {
         const answer = await handle(request);
@@ -110,7 +110,7 @@ export class OffsetsApi {
   }
 
   get = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = needEntry(this.#deps, params.name!);
+    const entry = requireEntry(this.#deps, params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
       const committed = await this.#withGroup(entry.name, settings, (admin, group) =>
@@ -135,12 +135,12 @@ export class OffsetsApi {
   }
 
   /** Waits for the tasks, because their last commit would overwrite the change. */
-  async #needStopped(name: string): Promise<ConnectorEntry> {
-    const isStopped = (): boolean => needEntry(this.#deps, name).target === "STOPPED";
+  async #requireStopped(name: string): Promise<ConnectorEntry> {
+    const isStopped = (): boolean => requireEntry(this.#deps, name).target === "STOPPED";
     if (isStopped() && !(await this.#deps.herder.untilStopped(name, stopWaitMs))) {
       throw new ApiError(409, `The tasks of ${name} are still stopping. Try again later.`);
     }
-    if (isStopped()) return needEntry(this.#deps, name);
+    if (isStopped()) return requireEntry(this.#deps, name);
     const text = "Connectors must be in the STOPPED state before their offsets can be modified.";
     const advice = "This can be done for the specified connector by issuing a 'PUT' request to the";
     throw new ApiError(400, `${text} ${advice} '/connectors/${name}/stop' endpoint`);
@@ -171,13 +171,13 @@ export class OffsetsApi {
   /** A new leader does not wait for this change before it resumes the connector. */
   async #confirm({ name }: ConnectorEntry, verb: string): Promise<ApiAnswer> {
     await this.#deps.herder.state.readConfigs();
-    if (needEntry(this.#deps, name).target !== "STOPPED")
+    if (requireEntry(this.#deps, name).target !== "STOPPED")
       throw new ApiError(409, `${name} was resumed while its offsets were ${verb}. Stop it and try again.`);
     return ok({ message: `The offsets for this connector have been ${verb} successfully` });
   }
 
   alter = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = await this.#needStopped(params.name!);
+    const entry = await this.#requireStopped(params.name!);
     const offsets = readOffsets(body);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
@@ -203,7 +203,7 @@ export class OffsetsApi {
   /** The request is kept in the offset, where it survives restarts, so the connector stops for a moment. */
   backfill = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
     const { state } = this.#deps.herder;
-    const entry = needEntry(this.#deps, params.name!);
+    const entry = requireEntry(this.#deps, params.name!);
     const { name } = entry;
     const table = isObject(body) ? body.table : undefined;
     if (typeof table !== "string") throw new ApiError(400, 'the body should be {"table": "SCHEMA.TABLE"}');
@@ -224,22 +224,22 @@ export class OffsetsApi {
     await requested();
     // A pause or resume does not wait for this request.
     await state.readConfigs();
-    const { target } = needEntry(this.#deps, name);
+    const { target } = requireEntry(this.#deps, name);
     await state.writeConfigs([configRecords.target(name, "STOPPED")]);
     try {
-      await this.#needStopped(name);
+      await this.#requireStopped(name);
       await state.offsetsOf(name);
       const change = await requested();
       await this.#changeSource(name, settings, () => [change]);
     } finally {
-      if (needEntry(this.#deps, name).target === "STOPPED")
+      if (requireEntry(this.#deps, name).target === "STOPPED")
         await state.writeConfigs([configRecords.target(name, target)]);
     }
     return { status: 202 };
   };
 
   reset = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
-    const entry = await this.#needStopped(params.name!);
+    const entry = await this.#requireStopped(params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
       const deleted = this.#withGroup(entry.name, settings, (admin, group) => admin.deleteGroups([group]));

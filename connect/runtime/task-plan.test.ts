@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { knownConnectors } from "../connectors/known-connectors.ts";
 import { partitionsOf, SinkScaler, sourceTasks, taskClassOf } from "./task-plan.ts";
 
-const lookMs = 10_000;
+const pollMs = 10_000;
 
 describe("tasks.max=auto", () => {
   /** A group whose tasks each write `perTask` records a second; returns the number of tasks at each look. */
@@ -13,13 +13,13 @@ describe("tasks.max=auto", () => {
     let committed = 0;
     let end = 0;
     return arriving.map((perSecond, look) => {
-      end += perSecond * (lookMs / 1_000);
-      committed = Math.min(end, committed + perTask * tasks * (lookMs / 1_000));
+      end += perSecond * (pollMs / 1_000);
+      committed = Math.min(end, committed + perTask * tasks * (pollMs / 1_000));
       const each = Array.from({ length: partitions }, (_, index) => ({
         committed: index === 0 ? committed : 0,
         lag: index === 0 ? end - committed : 0,
       }));
-      tasks = scaler.wantedTasks(tasks, each, look * lookMs);
+      tasks = scaler.wantedTasks(tasks, each, look * pollMs);
       return tasks;
     });
   }

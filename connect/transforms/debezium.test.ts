@@ -2,14 +2,14 @@
 import { describe, expect, it } from "vitest";
 import { debezium } from "../data/logical-types.ts";
 import type { Schema } from "../data/schema.ts";
-import { type Config, needOptions } from "../options.ts";
+import { type Config, requireOptions } from "../options.ts";
 import type { ConnectRecord } from "../record.ts";
 import { debeziumTypes } from "./debezium.ts";
 
 const [unwrap, route] = debeziumTypes.map(
   ([, type]) =>
     (config: Config, record: ConnectRecord) =>
-      type.create(needOptions(type.options, config))(record),
+      type.create(requireOptions(type.options, config))(record),
 ) as [Apply, Apply];
 type Apply = (config: Config, record: ConnectRecord) => ConnectRecord | null;
 

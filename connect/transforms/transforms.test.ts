@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { debezium } from "../data/logical-types.ts";
 import { type Data, dateSchema, type Schema, timestampSchema } from "../data/schema.ts";
 import { ConfigError } from "../errors.ts";
-import { type Config, needOptions } from "../options.ts";
+import { type Config, requireOptions } from "../options.ts";
 import type { Transform } from "../record.ts";
 import { findType, transforms } from "./known-transforms.ts";
 import { withSchemaUpdates } from "./transform-type.ts";
@@ -16,7 +16,7 @@ function applied(apply: Transform, value: unknown, valueSchema: Schema | null): 
 
 function run(name: string, config: Config, value: unknown, schema: Schema | null = null): unknown {
   const { options, create } = findType(transforms, `${name}$Value`, "type");
-  return applied(create(needOptions(options, config)), value, schema).value;
+  return applied(create(requireOptions(options, config)), value, schema).value;
 }
 
 it("rejects a record without a schema if two fields with one name differ", () => {

@@ -10,7 +10,7 @@ import {
 } from "../../test/connect/case-data.ts";
 import { createConverter } from "../data/converters.ts";
 import { ConfigError, DataError } from "../errors.ts";
-import { needOptions } from "../options.ts";
+import { requireOptions } from "../options.ts";
 import { findType, predicates, transforms } from "./known-transforms.ts";
 
 const errorKinds: Readonly<Record<string, unknown>> = {
@@ -40,7 +40,7 @@ function expectError(run: () => unknown, expected: { kind: string; message?: str
 
 function runTransform({ type, config, input }: Case) {
   const found = findType(transforms, type, "type");
-  const apply = found.create(needOptions(found.options, config));
+  const apply = found.create(requireOptions(found.options, config));
   return input === undefined ? null : apply(recordOf(input));
 }
 
@@ -67,7 +67,7 @@ describe("transforms", () => {
 describe("predicates", () => {
   it.each(casesOf("predicate"))("$name", ({ type, config, input, expected }) => {
     const found = findType(predicates, type, "type");
-    expect(found.create(needOptions(found.options, config))(recordOf(input))).toBe(expected);
+    expect(found.create(requireOptions(found.options, config))(recordOf(input))).toBe(expected);
   });
 });
 

@@ -1,6 +1,6 @@
 // adapter: tells the pages what this console may do, and how to spell commands for its cluster.
 import { Hono } from "hono";
-import { glance } from "./cluster/glance.ts";
+import { peek } from "./cluster/peek.ts";
 import { Workers } from "./connect/workers.ts";
 import type { ConsoleContext } from "./context.ts";
 import type { CommandLine } from "./options.ts";
@@ -18,7 +18,7 @@ export function sessionRoutes(context: ConsoleContext) {
   const { connection, isReadOnly, dev, connect, commandLine } = context.options;
   const workers = context.shared(Workers);
   return new Hono().get("/session", async (c) => {
-    if (connect === null) await glance(workers.search);
+    if (connect === null) await peek(workers.search);
     const { target } = workers;
     const session: Session = {
       bootstrap: connection.bootstrap,

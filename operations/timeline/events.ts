@@ -39,7 +39,7 @@ const ids = (value: unknown): string => (Array.isArray(value) ? value.join(",") 
 function inSync(d: Detail): string {
   const left = Array.isArray(d.left) && d.left.length > 0 ? ` without ${ids(d.left)}` : "";
   const joined = Array.isArray(d.joined) && d.joined.length > 0 ? ` with ${ids(d.joined)} again` : "";
-  return `in-sync set of ${nameOf(d)}: ${ids(d.isr)}${left}${joined}`;
+  return `ISR of ${nameOf(d)}: ${ids(d.isr)}${left}${joined}`;
 }
 
 const sentences: Readonly<Record<string, (d: Detail, seenBy: number) => string>> = {

@@ -27,7 +27,7 @@ export interface Marks {
   readonly elected: number | null;
   /** The controller fenced the broker, or the broker announced its shutdown. */
   readonly givenUp: number | null;
-  /** The new leader knows that it leads, or the leader knows that the follower is out of the in-sync set. */
+  /** The new leader knows that it leads, or the leader knows that the follower is out of the ISR. */
   readonly published: number | null;
   readonly firstWrite: number | null;
 }

@@ -5,8 +5,8 @@ import { SchemaError } from "../formats/schema-error.ts";
 import { accepted } from "./bodies.ts";
 import { ask, batchOf, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
+import type { RouteContext } from "./route-context.ts";
 import { flag } from "./routes.ts";
-import type { Scene } from "./scene.ts";
 import { isSameContent, isSameReferences } from "./schema-content.ts";
 import type { Bodies, JobResult, KeyKind, Steps } from "./schema-jobs.ts";
 import {
@@ -29,15 +29,15 @@ function sortedReferences(content: SchemaContent): SchemaContent {
 }
 
 export class Candidate {
-  readonly #scene: Scene;
+  readonly #route: RouteContext;
   readonly #mentions: Bodies["schema"]["mentions"];
   readonly #sent: SchemaContent;
   readonly #normalizes: boolean;
   #examined: JobResult<"examine"> | null = null;
 
-  constructor(scene: Scene, body: Bodies["schema"]) {
-    const { state, call } = scene;
-    this.#scene = scene;
+  constructor(route: RouteContext, body: Bodies["schema"]) {
+    const { state, call } = route;
+    this.#route = route;
     this.#mentions = body.mentions;
     const sent = accepted(body.content);
     const size = Buffer.byteLength(sent.text);
@@ -65,7 +65,7 @@ export class Candidate {
 
   /** With all that it refers to. Throws SchemaError. */
   source(): SchemaText {
-    const { state, call } = this.#scene;
+    const { state, call } = this.#route;
     return withImports(state, this.#sent, contextOf(call.subject));
   }
 
@@ -75,7 +75,7 @@ export class Candidate {
     if (flaw !== null) throw new SchemaError(flaw);
     for (const reference of this.#sent.references) {
       const { name, subject, version } = reference;
-      if (versionAt(this.#scene.state, this.#subjectOf(reference), version)?.isDeleted === false) continue;
+      if (versionAt(this.#route.state, this.#subjectOf(reference), version)?.isDeleted === false) continue;
       throw new SchemaError(
         `the reference ${quoted(name)} is to version ${version} of ${quoted(subject)}, which is deleted`,
       );
@@ -114,7 +114,7 @@ export class Candidate {
     const newest = yield* this.#search(alike.reverse(), "lookup");
     if (newest === undefined) return undefined;
     // Another registry may have kept several equivalent versions apart.
-    const { ids, sketches } = this.#scene.state;
+    const { ids, sketches } = this.#route.state;
     const similar = new Set(sketches.get(ids.get(idKey(newest.schema.context, newest.schema.id))!.sketch));
     const rivals = alike.filter(({ schema }) => similar.has(schema));
     return rivals.length < 2 ? newest : ((yield* this.#search(rivals, "id")) ?? newest);
@@ -133,7 +133,7 @@ export class Candidate {
     by: KeyKind,
   ): Steps<Holder | undefined> {
     if (holders.length === 0) return undefined;
-    const { state, keyHashes } = this.#scene;
+    const { state, keyHashes } = this.#route;
     const search = { candidate: this.source(), by, normalizes: this.#normalizes };
     const wanted = yield* ask("hash", search);
     const open = holders.filter(({ schema }) => (keyHashes[by].get(schema) ?? wanted) === wanted);
@@ -150,7 +150,7 @@ export class Candidate {
 
   /** Another registry may print a schema differently, and the guid in old records depends on the text. */
   #isVerbatim(): boolean {
-    const { state, call } = this.#scene;
+    const { state, call } = this.#route;
     const isImport = flag(call, "verbatim") && effectiveMode(state, call.subject) === "IMPORT";
     return isImport && ["AVRO", "JSON", "PROTOBUF"].includes(this.type);
   }
@@ -162,12 +162,12 @@ export class Candidate {
   }
 
   #subjectOf(reference: SchemaReference): string {
-    return qualified(reference.subject, contextOf(this.#scene.call.subject));
+    return qualified(reference.subject, contextOf(this.#route.call.subject));
   }
 
   #pinned(reference: SchemaReference): SchemaReference {
     if (reference.version !== -1) return reference;
-    const latest = versionsOf(this.#scene.state, this.#subjectOf(reference), false).at(-1);
+    const latest = versionsOf(this.#route.state, this.#subjectOf(reference), false).at(-1);
     if (latest !== undefined) return { ...reference, version: latest.version };
     throw new SchemaError(
       `the reference ${quoted(reference.name)} is to ${quoted(reference.subject)}, which has no versions`,

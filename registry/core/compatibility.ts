@@ -4,8 +4,8 @@ import { readBody } from "./bodies.ts";
 import { Candidate } from "./candidate.ts";
 import { ask, batchOf } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
+import { chosenVersion, type Outcome, type RouteContext } from "./route-context.ts";
 import { flag } from "./routes.ts";
-import { chosenVersion, type Outcome, type Scene } from "./scene.ts";
 import type { Comparison, Invalid, Steps } from "./schema-jobs.ts";
 import { effectiveConfig, type Version, versionsOf } from "./state.ts";
 
@@ -25,7 +25,7 @@ export interface Conflict {
   readonly description: string;
 }
 
-export function levelOf({ state, call }: Scene): string {
+export function levelOf({ state, call }: RouteContext): string {
   const level = effectiveConfig(state, call.subject).compatibilityLevel;
   if (typeof level === "string" && compatibilityLevels.includes(level)) return level;
   throw new Refusal(
@@ -55,12 +55,12 @@ function conflictsIn(comparison: Comparison | Invalid, { subject, version }: Ver
 
 /** The conflicts with the newest of `versions` that has any. */
 export function* conflicts(
-  scene: Scene,
+  route: RouteContext,
   candidate: Candidate,
   versions: readonly Version[],
 ): Steps<Conflict[]> {
-  const { state, call } = scene;
-  const level = levelOf(scene);
+  const { state, call } = route;
+  const level = levelOf(route);
   if (level === "NONE") return [];
   const chosen = level.endsWith("_TRANSITIVE") ? versions.toReversed() : versions.slice(-1);
   const otherType = chosen.find(({ schema }) => schema.type !== candidate.type);
@@ -81,16 +81,16 @@ export function* conflicts(
   return [{ errorType: "SCHEMA_TYPE_CHANGED", description }];
 }
 
-export function* checkCompatibility(scene: Scene): Steps<Outcome> {
-  const { state, call } = scene;
-  const candidate = new Candidate(scene, yield* readBody(call, "schema"));
+export function* checkCompatibility(route: RouteContext): Steps<Outcome> {
+  const { state, call } = route;
+  const candidate = new Candidate(route, yield* readBody(call, "schema"));
   const live = versionsOf(state, call.subject, false);
   const isAsRegistering = call.version === null || (call.version === "latest" && live.length === 0);
   const versions = isAsRegistering ? live : [chosenVersion(call, live)];
   let found: Conflict[] = [];
   if ((yield* candidate.findIn(versions)) === undefined) {
     yield* candidate.checkAsNew();
-    found = yield* conflicts(scene, candidate, versions);
+    found = yield* conflicts(route, candidate, versions);
   }
   // Tools parse this form, and an apostrophe would end the description.
   const messages = found.map(

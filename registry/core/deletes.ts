@@ -1,8 +1,14 @@
 // core: soft and permanent deletes of versions and subjects.
 import { highestIdsRecords, type NewRecord, schemaRecord, scopeRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
+import {
+  checkWritable,
+  chosenVersion,
+  existingVersions,
+  type Outcome,
+  type RouteContext,
+} from "./route-context.ts";
 import { flag } from "./routes.ts";
-import { checkWritable, chosenVersion, existingVersions, type Outcome, type Scene } from "./scene.ts";
 import { type Leftover, type RegistryState, referrersOf, type Version } from "./state.ts";
 import { contextOf } from "./subject-names.ts";
 
@@ -60,13 +66,13 @@ export function permanently(
   return [...highestIdsRecords(state), ...leftovers, ...settings, ...tombstones(newestFirst)];
 }
 
-function settingsTombstones({ state, call }: Scene): NewRecord[] {
+function settingsTombstones({ state, call }: RouteContext): NewRecord[] {
   return tombstones([state.configs.get(call.subject), state.modes.get(call.subject)]);
 }
 
-export function deleteSubject(scene: Scene): Outcome {
-  const { state, call } = scene;
-  const versions = existingVersions(scene, true);
+export function deleteSubject(route: RouteContext): Outcome {
+  const { state, call } = route;
+  const versions = existingVersions(route, true);
   const live = versions.filter(({ isDeleted }) => !isDeleted);
   const what = `Subject ${quoted(call.subject)}`;
   checkWritable(state, call.subject);
@@ -74,7 +80,7 @@ export function deleteSubject(scene: Scene): Outcome {
     if (live.length > 0) {
       throw new Refusal("subjectNotSoftDeleted", `${what} must be deleted without permanent=true first.`);
     }
-    const records = permanently(state, versions, settingsTombstones(scene));
+    const records = permanently(state, versions, settingsTombstones(route));
     return { answer: versions.map(({ version }) => version), records };
   }
   if (live.length === 0) {
@@ -88,10 +94,10 @@ export function deleteSubject(scene: Scene): Outcome {
   return { answer: live.map(({ version }) => version), records: softly(state, live, record) };
 }
 
-export function deleteVersion(scene: Scene): Outcome {
-  const { state, call } = scene;
+export function deleteVersion(route: RouteContext): Outcome {
+  const { state, call } = route;
   const isPermanent = flag(call, "permanent");
-  const versions = existingVersions(scene, isPermanent || call.version !== "latest");
+  const versions = existingVersions(route, isPermanent || call.version !== "latest");
   const target = chosenVersion(call, versions);
   const what = `Version ${target.version} of subject ${quoted(call.subject)}`;
   checkWritable(state, call.subject);
@@ -99,7 +105,7 @@ export function deleteVersion(scene: Scene): Outcome {
     if (!target.isDeleted) {
       throw new Refusal("versionNotSoftDeleted", `${what} must be deleted without permanent=true first.`);
     }
-    const settings = versions.length === 1 ? settingsTombstones(scene) : [];
+    const settings = versions.length === 1 ? settingsTombstones(route) : [];
     return { answer: target.version, records: permanently(state, [target], settings) };
   }
   if (target.isDeleted) {

@@ -1,8 +1,14 @@
 // core: the routes that read schemas, subjects and versions.
 import { ask, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
+import {
+  chosenVersion,
+  existingVersions,
+  type Outcome,
+  type RouteContext,
+  versionFields,
+} from "./route-context.ts";
 import { flag, page } from "./routes.ts";
-import { chosenVersion, existingVersions, type Outcome, type Scene, versionFields } from "./scene.ts";
 import { contentFields } from "./schema-content.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { type IdEntry, idKey, referrersOf, type StoredSchema, type Version, versionAt } from "./state.ts";
@@ -11,7 +17,7 @@ import { contextOf, defaultContext, hasPrefix } from "./subject-names.ts";
 /** Characters of schema text in one list. */
 const listTextMax = 128 * 1024 * 1024;
 
-function* textOf({ state, call }: Scene, schema: StoredSchema): Steps<string> {
+function* textOf({ state, call }: RouteContext, schema: StoredSchema): Steps<string> {
   const format = call.query.get("format")?.toLowerCase();
   if (!format) return schema.text;
   return (
@@ -23,7 +29,7 @@ function* textOf({ state, call }: Scene, schema: StoredSchema): Steps<string> {
  * Looks in one context only. Trying the others would make a node that is behind return the wrong schema
  * instead of catching up.
  */
-function idEntry({ state, call }: Scene): IdEntry {
+function idEntry({ state, call }: RouteContext): IdEntry {
   const context = contextOf(call.query.get("subject") ?? "");
   const entry = /^\d+$/.test(call.key) ? state.ids.get(idKey(context, Number(call.key))) : undefined;
   if (entry !== undefined) return entry;
@@ -31,7 +37,7 @@ function idEntry({ state, call }: Scene): IdEntry {
   throw new Refusal("noSchema", `Schema ${quoted(call.key)} not found${where}.`);
 }
 
-function withGuid({ state, call }: Scene): StoredSchema[] {
+function withGuid({ state, call }: RouteContext): StoredSchema[] {
   const schemas = state.guids.get(call.key.toLowerCase());
   if (schemas === undefined) throw new Refusal("noSchema", `Schema ${quoted(call.key)} not found.`);
   return schemas.toSorted((one, other) => compare(one.context, other.context) || one.id - other.id);
@@ -41,46 +47,46 @@ function compare(one: string, other: string): number {
   return one < other ? -1 : Number(one > other);
 }
 
-function* schemaAnswer(scene: Scene, schema: StoredSchema): Steps<Outcome> {
-  const text = yield* textOf(scene, schema);
+function* schemaAnswer(route: RouteContext, schema: StoredSchema): Steps<Outcome> {
+  const text = yield* textOf(route, schema);
   return { answer: { guid: schema.guid, ...contentFields(schema), schema: text } };
 }
 
-export function schemaById(scene: Scene): Steps<Outcome> {
-  return schemaAnswer(scene, idEntry(scene).schema);
+export function schemaById(route: RouteContext): Steps<Outcome> {
+  return schemaAnswer(route, idEntry(route).schema);
 }
 
-export function* textById(scene: Scene): Steps<Outcome> {
-  return { text: yield* textOf(scene, idEntry(scene).schema) };
+export function* textById(route: RouteContext): Steps<Outcome> {
+  return { text: yield* textOf(route, idEntry(route).schema) };
 }
 
-export function schemaByGuid(scene: Scene): Steps<Outcome> {
-  return schemaAnswer(scene, withGuid(scene)[0]!);
+export function schemaByGuid(route: RouteContext): Steps<Outcome> {
+  return schemaAnswer(route, withGuid(route)[0]!);
 }
 
-export function idsOfGuid(scene: Scene): Outcome {
-  return { answer: withGuid(scene).map(({ context, id }) => ({ context, id })) };
+export function idsOfGuid(route: RouteContext): Outcome {
+  return { answer: withGuid(route).map(({ context, id }) => ({ context, id })) };
 }
 
-function usesOfId(scene: Scene): IdEntry["uses"] {
-  const withDeleted = flag(scene.call, "deleted");
-  return idEntry(scene)
+function usesOfId(route: RouteContext): IdEntry["uses"] {
+  const withDeleted = flag(route.call, "deleted");
+  return idEntry(route)
     .uses.filter(
-      ({ subject, version }) => withDeleted || !versionAt(scene.state, subject, version)!.isDeleted,
+      ({ subject, version }) => withDeleted || !versionAt(route.state, subject, version)!.isDeleted,
     )
     .sort((one, other) => compare(one.subject, other.subject) || one.version - other.version);
 }
 
-export function versionsOfId(scene: Scene): Outcome {
-  return { items: page(scene.call, usesOfId(scene)) };
+export function versionsOfId(route: RouteContext): Outcome {
+  return { items: page(route.call, usesOfId(route)) };
 }
 
-export function subjectsOfId(scene: Scene): Outcome {
-  return { items: page(scene.call, [...new Set(usesOfId(scene).map(({ subject }) => subject))]) };
+export function subjectsOfId(route: RouteContext): Outcome {
+  return { items: page(route.call, [...new Set(usesOfId(route).map(({ subject }) => subject))]) };
 }
 
 /** The versions of each subject that the parameters select, sorted by subject. */
-function selected({ state, call }: Scene): (readonly Version[])[] {
+function selected({ state, call }: RouteContext): (readonly Version[])[] {
   const prefix = call.query.get("subjectPrefix") || ":*:";
   const withDeleted = flag(call, "deleted");
   const isDeletedOnly = flag(call, "deletedOnly");
@@ -95,14 +101,14 @@ function selected({ state, call }: Scene): (readonly Version[])[] {
     .filter((versions) => versions.length > 0);
 }
 
-export function listSubjects(scene: Scene): Outcome {
-  return { items: page(scene.call, selected(scene)).map((versions) => versions[0]!.subject) };
+export function listSubjects(route: RouteContext): Outcome {
+  return { items: page(route.call, selected(route)).map((versions) => versions[0]!.subject) };
 }
 
-export function listSchemas(scene: Scene): Outcome {
-  const from = flag(scene.call, "latestOnly") ? -1 : 0;
-  const all = selected(scene).flatMap((versions) => versions.slice(from));
-  const versions = page(scene.call, all);
+export function listSchemas(route: RouteContext): Outcome {
+  const from = flag(route.call, "latestOnly") ? -1 : 0;
+  const all = selected(route).flatMap((versions) => versions.slice(from));
+  const versions = page(route.call, all);
   if (versions.reduce((sum, { schema }) => sum + schema.text.length, 0) > listTextMax) {
     throw new Refusal(
       "tooLarge",
@@ -112,7 +118,7 @@ export function listSchemas(scene: Scene): Outcome {
   return { items: versions.values().map(versionFields) };
 }
 
-export function listContexts({ state, call }: Scene): Outcome {
+export function listContexts({ state, call }: RouteContext): Outcome {
   if (flag(call, "highestIds")) {
     const ids = [...state.highestIds].sort(([one], [other]) => (one < other ? -1 : 1));
     return { answer: Object.fromEntries(ids) };
@@ -122,30 +128,30 @@ export function listContexts({ state, call }: Scene): Outcome {
   return { answer: page(call, [...contexts].sort()) };
 }
 
-export function listVersions(scene: Scene): Outcome {
-  const isDeletedOnly = flag(scene.call, "deletedOnly");
-  const versions = existingVersions(scene, isDeletedOnly || flag(scene.call, "deleted"));
+export function listVersions(route: RouteContext): Outcome {
+  const isDeletedOnly = flag(route.call, "deletedOnly");
+  const versions = existingVersions(route, isDeletedOnly || flag(route.call, "deleted"));
   const numbers = versions.filter((each) => each.isDeleted || !isDeletedOnly).map((each) => each.version);
-  return { answer: page(scene.call, numbers) };
+  return { answer: page(route.call, numbers) };
 }
 
-function versionInPath(scene: Scene): Version {
-  return chosenVersion(scene.call, existingVersions(scene, flag(scene.call, "deleted")));
+function versionInPath(route: RouteContext): Version {
+  return chosenVersion(route.call, existingVersions(route, flag(route.call, "deleted")));
 }
 
-export function* showVersion(scene: Scene): Steps<Outcome> {
-  const version = versionInPath(scene);
-  const text = yield* textOf(scene, version.schema);
+export function* showVersion(route: RouteContext): Steps<Outcome> {
+  const version = versionInPath(route);
+  const text = yield* textOf(route, version.schema);
   return { answer: { ...versionFields(version), schema: text } };
 }
 
-export function* textOfVersion(scene: Scene): Steps<Outcome> {
-  return { text: yield* textOf(scene, versionInPath(scene).schema) };
+export function* textOfVersion(route: RouteContext): Steps<Outcome> {
+  return { text: yield* textOf(route, versionInPath(route).schema) };
 }
 
-export function referencedBy(scene: Scene): Outcome {
-  const target = chosenVersion(scene.call, existingVersions(scene, scene.call.version !== "latest"));
-  const live = referrersOf(scene.state, [target]).filter(({ isDeleted }) => !isDeleted);
+export function referencedBy(route: RouteContext): Outcome {
+  const target = chosenVersion(route.call, existingVersions(route, route.call.version !== "latest"));
+  const live = referrersOf(route.state, [target]).filter(({ isDeleted }) => !isDeleted);
   const ids = [...new Set(live.map(({ schema }) => schema.id))].sort((one, other) => one - other);
-  return { answer: page(scene.call, ids) };
+  return { answer: page(route.call, ids) };
 }

@@ -5,15 +5,15 @@ import { conflicts, levelOf } from "./compatibility.ts";
 import { leftoverRecords } from "./deletes.ts";
 import { checkSize, contextRecord, schemaRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
-import { flag } from "./routes.ts";
 import {
   checkName,
   checkWritable,
   existingVersions,
   type Outcome,
-  type Scene,
+  type RouteContext,
   versionFields,
-} from "./scene.ts";
+} from "./route-context.ts";
+import { flag } from "./routes.ts";
 import { guidOf, isSameContent } from "./schema-content.ts";
 import type { Bodies, Steps } from "./schema-jobs.ts";
 import { sketchOf } from "./sketch.ts";
@@ -36,12 +36,12 @@ import { contextOf, defaultContext, splitSubject } from "./subject-names.ts";
 /** One record holds the highest id of every context. */
 const contextsMax = 1000;
 
-export function* lookUp(scene: Scene): Steps<Outcome> {
-  const body = yield* readBody(scene.call, "schema");
-  const versions = existingVersions(scene, flag(scene.call, "deleted"));
-  const found = yield* new Candidate(scene, body).findIn(versions);
+export function* lookUp(route: RouteContext): Steps<Outcome> {
+  const body = yield* readBody(route.call, "schema");
+  const versions = existingVersions(route, flag(route.call, "deleted"));
+  const found = yield* new Candidate(route, body).findIn(versions);
   if (found !== undefined) return { answer: versionFields(found) };
-  throw new Refusal("noSchema", `Schema not found in subject ${quoted(scene.call.subject)}.`);
+  throw new Refusal("noSchema", `Schema not found in subject ${quoted(route.call.subject)}.`);
 }
 
 /** Clients send 0 or -1 for none. */
@@ -61,22 +61,22 @@ function after(highest: number | undefined, what: string): number {
 }
 
 /** Working out the guid takes long for large metadata, so what cannot be stored is refused first. */
-function newGuid({ deps }: Scene, content: SchemaContent): string {
+function newGuid({ deps }: RouteContext, content: SchemaContent): string {
   checkSize((content.metadata?.length ?? 0) + (content.ruleSet?.length ?? 0));
   return guidOf(content, deps.md5);
 }
 
-function nextVersion({ state, call }: Scene): number {
+function nextVersion({ state, call }: RouteContext): number {
   return after(versionsOf(state, call.subject, true).at(-1)?.version, "version");
 }
 
-export function* register(scene: Scene): Steps<Outcome> {
-  const { state, call } = scene;
+export function* register(route: RouteContext): Steps<Outcome> {
+  const { state, call } = route;
   const { subject } = call;
   const body = yield* readBody(call, "schema");
   const id = givenNumber(body, "id");
   const version = givenNumber(body, "version");
-  const candidate = new Candidate(scene, body);
+  const candidate = new Candidate(route, body);
   const existing = yield* candidate.findIn(
     versionsOf(state, subject, false).filter(
       (each) => (id ?? each.schema.id) === each.schema.id && (version ?? each.version) === each.version,
@@ -89,8 +89,8 @@ export function* register(scene: Scene): Steps<Outcome> {
   }
   checkWritable(state, subject);
   const isImport = effectiveMode(state, subject) === "IMPORT";
-  if (isImport && id !== null) return yield* importSchema(scene, candidate, id, version);
-  if (!isImport && id === null) return yield* addVersion(scene, candidate, version);
+  if (isImport && id !== null) return yield* importSchema(route, candidate, id, version);
+  if (!isImport && id === null) return yield* addVersion(route, candidate, version);
   throw new Refusal(
     "notPermitted",
     isImport
@@ -99,11 +99,11 @@ export function* register(scene: Scene): Steps<Outcome> {
   );
 }
 
-function* addVersion(scene: Scene, candidate: Candidate, wanted: number | null): Steps<Outcome> {
-  const { state, call } = scene;
+function* addVersion(route: RouteContext, candidate: Candidate, wanted: number | null): Steps<Outcome> {
+  const { state, call } = route;
   const { subject } = call;
   yield* candidate.checkAsNew();
-  const version = nextVersion(scene);
+  const version = nextVersion(route);
   if (wanted !== null && wanted !== version) {
     throw new Refusal(
       "invalidSchema",
@@ -111,15 +111,15 @@ function* addVersion(scene: Scene, candidate: Candidate, wanted: number | null):
     );
   }
   const live = versionsOf(state, subject, false);
-  const found = yield* conflicts(scene, candidate, live);
+  const found = yield* conflicts(route, candidate, live);
   if (found.length > 0) {
     const reasons = found.map(({ description }) => description).join(" ");
-    const verdict = `Version ${version} was refused as incompatible under the level ${levelOf(scene)}.`;
+    const verdict = `Version ${version} was refused as incompatible under the level ${levelOf(route)}.`;
     throw new Refusal("incompatible", `${reasons} ${verdict}`);
   }
   const content = yield* candidate.content(live.at(-1)?.schema);
   const context = contextOf(subject);
-  const guid = newGuid(scene, content);
+  const guid = newGuid(route, content);
   // An import can give a schema several ids. The lowest does not depend on the order of the log.
   const listed = (schemas: readonly StoredSchema[] = []): StoredSchema[] =>
     schemas.filter((each) => each.context === context).sort((one, other) => one.id - other.id);
@@ -130,16 +130,16 @@ function* addVersion(scene: Scene, candidate: Candidate, wanted: number | null):
   const deleted = versionsOf(state, subject, true).filter((each) => each.isDeleted && each.schema.id === id);
   const referred = new Set(referrersOf(state, deleted).flatMap(({ schema }) => referredPlaces(schema)));
   const replaced = deleted.filter((each) => !referred.has(placeOf(each)));
-  return stored(scene, version, known ?? { ...content, context, id, guid }, replaced);
+  return stored(route, version, known ?? { ...content, context, id, guid }, replaced);
 }
 
 function* importSchema(
-  scene: Scene,
+  route: RouteContext,
   candidate: Candidate,
   id: number,
   wanted: number | null,
 ): Steps<Outcome> {
-  const { state, call } = scene;
+  const { state, call } = route;
   const { subject } = call;
   const context = contextOf(subject);
   const holder = state.ids.get(idKey(context, id))?.schema;
@@ -148,7 +148,7 @@ function* importSchema(
   if (isTaken && (yield* candidate.findTwin([holder], content)) === undefined) {
     throw new Refusal("notPermitted", `Id ${id} belongs to another schema. Import into an empty context.`);
   }
-  const version = wanted ?? nextVersion(scene);
+  const version = wanted ?? nextVersion(route);
   const occupant = versionAt(state, subject, version);
   if (occupant !== undefined && occupant.schema.id !== id) {
     throw new Refusal(
@@ -157,11 +157,16 @@ function* importSchema(
         "Delete it permanently, or import under another version.",
     );
   }
-  return stored(scene, version, holder ?? { ...content, context, id, guid: newGuid(scene, content) }, []);
+  return stored(route, version, holder ?? { ...content, context, id, guid: newGuid(route, content) }, []);
 }
 
-function stored(scene: Scene, version: number, schema: StoredSchema, replaced: readonly Version[]): Outcome {
-  const { state, call } = scene;
+function stored(
+  route: RouteContext,
+  version: number,
+  schema: StoredSchema,
+  replaced: readonly Version[],
+): Outcome {
+  const { state, call } = route;
   const { subject } = call;
   const { context } = schema;
   const isNewContext = context !== defaultContext && !state.contexts.has(context);

@@ -10,19 +10,19 @@ import * as reads from "./reads.ts";
 import { takeOverRecords } from "./records.ts";
 import { lookUp, register } from "./register.ts";
 import { errorCodes, errorResponse, Refusal, textResponse } from "./responses.ts";
+import type { Outcome, RouteContext } from "./route-context.ts";
 import { type Route, readCall } from "./routes.ts";
-import type { Outcome, Scene } from "./scene.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { SchemaParser } from "./schema-parser.ts";
 import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./settings.ts";
 import type { RegistryState } from "./state.ts";
 
-function describeCluster({ deps }: Scene): Outcome {
+function describeCluster({ deps }: RouteContext): Outcome {
   const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
   return { answer: { scope: { path: [], clusters }, id: deps.clusterId() } };
 }
 
-const handlers: Readonly<Record<Route, (scene: Scene) => Outcome | Steps<Outcome>>> = {
+const handlers: Readonly<Record<Route, (routeContext: RouteContext) => Outcome | Steps<Outcome>>> = {
   "GET /": () => ({ answer: {} }),
   "POST /": () => ({ answer: {} }),
   "GET /schemas/types": () => ({ answer: Object.keys(schemaFormats) }),
@@ -65,7 +65,7 @@ const handlers: Readonly<Record<Route, (scene: Scene) => Outcome | Steps<Outcome
 export class RegistryCore {
   readonly #deps: RegistryDeps;
   readonly #parser: SchemaParser;
-  readonly #keyHashes: Scene["keyHashes"] = { lookup: new WeakMap(), id: new WeakMap() };
+  readonly #keyHashes: RouteContext["keyHashes"] = { lookup: new WeakMap(), id: new WeakMap() };
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;

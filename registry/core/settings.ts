@@ -6,8 +6,8 @@ import { permanently } from "./deletes.ts";
 import { KeptJson } from "./kept-json.ts";
 import { highestIdsRecords, type NewRecord, scopeRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
+import { checkName, checkWritable, type Outcome, type RouteContext, scopeName } from "./route-context.ts";
 import { flag } from "./routes.ts";
-import { checkName, checkWritable, type Outcome, type Scene, scopeName } from "./scene.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { effectiveConfig, effectiveMode } from "./state.ts";
 import { isInScope } from "./subject-names.ts";
@@ -25,7 +25,7 @@ function oneOf(
   throw new Refusal(code, `"${name}" is ${quoted(value)}. Use one of ${words.join(", ")}.`);
 }
 
-export function getConfig({ state, call }: Scene): Outcome {
+export function getConfig({ state, call }: RouteContext): Outcome {
   const { subject } = call;
   const effective = effectiveConfig(state, subject);
   if (subject === "" || flag(call, "defaultToGlobal")) return { answer: effective };
@@ -36,7 +36,7 @@ export function getConfig({ state, call }: Scene): Outcome {
   throw new Refusal("noConfig", `${scopeName(subject)} has no config of its own.`);
 }
 
-export function* putConfig({ state, call }: Scene): Steps<Outcome> {
+export function* putConfig({ state, call }: RouteContext): Steps<Outcome> {
   const { subject } = call;
   const body = Object.fromEntries(
     (yield* readBody(call, "config")).fields.map(([name, field]) => [
@@ -72,7 +72,7 @@ export function* putConfig({ state, call }: Scene): Steps<Outcome> {
   };
 }
 
-export function deleteConfig({ state, call }: Scene): Outcome {
+export function deleteConfig({ state, call }: RouteContext): Outcome {
   const { subject } = call;
   const old = state.configs.get(subject);
   if (old === undefined && subject !== "") {
@@ -83,7 +83,7 @@ export function deleteConfig({ state, call }: Scene): Outcome {
   return { answer: { compatibilityLevel, ...old?.fields }, records: tombstones([old]) };
 }
 
-export function getMode({ state, call }: Scene): Outcome {
+export function getMode({ state, call }: RouteContext): Outcome {
   const { subject } = call;
   const own = state.modes.get(subject);
   if (own !== undefined && flag(call, "stored")) return { answer: { mode: own.fields.mode } };
@@ -94,7 +94,7 @@ export function getMode({ state, call }: Scene): Outcome {
 }
 
 /** An import starts from nothing, so soft-deleted versions are removed. */
-function clearForImport({ state, call }: Scene): NewRecord[] {
+function clearForImport({ state, call }: RouteContext): NewRecord[] {
   const versions = [...state.subjects.entries()].flatMap(([subject, all]) =>
     isInScope(subject, call.subject) ? all : [],
   );
@@ -116,17 +116,17 @@ function clearForImport({ state, call }: Scene): NewRecord[] {
   ];
 }
 
-export function* putMode(scene: Scene): Steps<Outcome> {
-  const { state, call } = scene;
+export function* putMode(route: RouteContext): Steps<Outcome> {
+  const { state, call } = route;
   const { subject } = call;
   const mode = oneOf("invalidMode", "mode", (yield* readBody(call, "mode")).mode, modes);
   checkName(subject);
   const clears = mode === "IMPORT" && effectiveMode(state, subject) !== "IMPORT" && !flag(call, "force");
   const record = scopeRecord("MODE", subject, { mode }, state.modes.get(subject)?.keys);
-  return { answer: { mode }, records: [...(clears ? clearForImport(scene) : []), record] };
+  return { answer: { mode }, records: [...(clears ? clearForImport(route) : []), record] };
 }
 
-export function deleteMode({ state, call }: Scene): Outcome {
+export function deleteMode({ state, call }: RouteContext): Outcome {
   const { subject } = call;
   const old = state.modes.get(subject);
   if (old === undefined && subject !== "") {

@@ -6,22 +6,22 @@ import type { BrokerApi, RequestContext } from "../../proto/broker-api.ts";
 import { errorName } from "../../proto/errors.ts";
 import {
   ask,
+  type Fixture,
   fetchRequest,
+  fixture,
   produced,
   produceRequest,
-  type Stage,
-  stage,
 } from "../../test/broker/broker-fixture.ts";
 import { MetadataHolder } from "../membership/cluster-metadata.ts";
 
 /** As after a restart: the metadata read so far ends before the topics. */
-async function starting(changes: Partial<MetadataImage> = {}): Promise<Stage> {
-  const made = await stage();
+async function starting(changes: Partial<MetadataImage> = {}): Promise<Fixture> {
+  const made = await fixture();
   made.changes = { brokers: new Map(), topics: new Map(), topicIdsByName: new Map(), ...changes };
   return made;
 }
 
-function caughtUp(made: Stage): void {
+function caughtUp(made: Fixture): void {
   made.changes = {};
   for (const watcher of [...made.watchers]) watcher();
 }
@@ -54,7 +54,7 @@ const fromMetadata: Record<string, Answer> = {
 
 describe("a broker that has just started", () => {
   it.each(Object.entries(fromMetadata))("responds to %s once it has the metadata", async (_, answer) => {
-    const settled = await stage();
+    const settled = await fixture();
     const { leaderId } = settled;
     const expected = await settled.run(answer(settled.leader, settled.context()));
     const made = await starting();
@@ -78,7 +78,7 @@ describe("a broker that has just started", () => {
   });
 
   it("is incomplete while it is fenced", async () => {
-    const made = await stage();
+    const made = await fixture();
     const { brokers } = made.image;
     made.changes = { brokers: new Map([...brokers].map(([id, one]) => [id, { ...one, fenced: true }])) };
     const asked = made.run(fromMetadata["Metadata of all topics"]!(made.brokers.get(1)!, made.context()));
@@ -115,7 +115,7 @@ describe("a broker that has just started", () => {
   });
 
   it("stays complete when it is fenced later", async () => {
-    const made = await stage();
+    const made = await fixture();
     const { image } = made;
     const { incarnationId } = image.brokers.get(1)!;
     const view = new MetadataHolder({ nodeId: 1, incarnationId });

@@ -4,6 +4,7 @@ import { emptyImage } from "../../cluster/metadata/image.ts";
 import type { BrokerApi, RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { handleAlterConfigs, handleDescribeConfigs, handleIncrementalAlterConfigs } from "./configs.ts";
+import type { BrokerDeps } from "./deps.ts";
 import { FetchHandler } from "./fetch.ts";
 import { handleFindCoordinator } from "./find-coordinator.ts";
 import {
@@ -43,7 +44,6 @@ import {
   handleDescribeTopicPartitions,
   handleMetadata,
 } from "./metadata.ts";
-import type { BrokerPorts } from "./ports.ts";
 import { handleProduce } from "./produce.ts";
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from "./security/acls.ts";
 import { handleAlterQuotas, handleDescribeQuotas } from "./security/quotas.ts";
@@ -72,37 +72,37 @@ import {
 } from "./transactions/transaction-requests.ts";
 
 type Handler<Request, Response> = (
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: Request,
   context: RequestContext,
 ) => Response | Promise<Response>;
 
 type Operation<Request, Response> = (request: Request, context: RequestContext) => Promise<Response>;
 
-export function createBroker(ports: BrokerPorts): BrokerApi {
-  const fetchHandler = new FetchHandler(ports);
-  const { metadata } = ports;
+export function createBroker(deps: BrokerDeps): BrokerApi {
+  const fetchHandler = new FetchHandler(deps);
+  const { metadata } = deps;
   const bind =
     <Request, Response>(
-      handle: (ports: BrokerPorts, request: Request, context: RequestContext) => Promise<Response>,
+      handle: (deps: BrokerDeps, request: Request, context: RequestContext) => Promise<Response>,
     ): Operation<Request, Response> =>
     (request, context) =>
-      handle(ports, request, context);
+      handle(deps, request, context);
   // For handlers that answer from the metadata: while this broker does not have all of it, topics, brokers or
   // settings would seem to be missing.
   const bindWhenCurrent =
     <Request, Response>(handle: Handler<Request, Response>): Operation<Request, Response> =>
     async (request, context) => {
-      if (!metadata.isCurrent) await waitUntilCurrent(ports, context);
-      return handle(ports, request, context);
+      if (!metadata.isCurrent) await waitUntilCurrent(deps, context);
+      return handle(deps, request, context);
     };
   return {
-    intake: ports.intake,
-    quotas: ports.quotas,
+    intake: deps.intake,
+    quotas: deps.quotas,
     apiVersions: async (request, { apiVersion }) =>
       handleApiVersions(request, { apiVersion, image: metadata.isComplete ? metadata.image : emptyImage }),
 
-    produce: (request, context) => handleProduce(ports, request, context),
+    produce: (request, context) => handleProduce(deps, request, context),
     fetch: (request, context) => fetchHandler.handle(request, context),
     listOffsets: bind(handleListOffsets),
     offsetForLeaderEpoch: bind(handleOffsetForLeaderEpoch),
@@ -119,15 +119,15 @@ export function createBroker(ports: BrokerPorts): BrokerApi {
     writeTxnMarkers: bind(handleWriteTxnMarkers),
 
     metadata: bindWhenCurrent(async (_, request, context) => {
-      const notCreatable = await createMissingTopics(ports, request, context);
-      return handleMetadata(ports, request, context, notCreatable);
+      const notCreatable = await createMissingTopics(deps, request, context);
+      return handleMetadata(deps, request, context, notCreatable);
     }),
     describeTopicPartitions: bindWhenCurrent(handleDescribeTopicPartitions),
     describeCluster: bindWhenCurrent(handleDescribeCluster),
     describeLogDirs: async (request, context) => {
       // A broker's problem may be the reason why its metadata is old.
-      if (!metadata.isCurrent && !request.asksForProblems) await waitUntilCurrent(ports, context);
-      return handleDescribeLogDirs(ports, request);
+      if (!metadata.isCurrent && !request.asksForProblems) await waitUntilCurrent(deps, context);
+      return handleDescribeLogDirs(deps, request);
     },
     describeConfigs: bindWhenCurrent(handleDescribeConfigs),
     listPartitionReassignments: bindWhenCurrent(handleListPartitionReassignments),
@@ -177,7 +177,7 @@ const currentTimeoutMs = 2_000;
  * arrive. The connection is then closed, and the client asks another broker.
  */
 export async function waitUntilCurrent(
-  { metadata, clock, nodeId }: Pick<BrokerPorts, "metadata" | "clock" | "nodeId">,
+  { metadata, clock, nodeId }: Pick<BrokerDeps, "metadata" | "clock" | "nodeId">,
   { signal }: RequestContext,
 ): Promise<void> {
   const cancelled = { watch: (listener: () => void) => signal.onCancel(listener) };

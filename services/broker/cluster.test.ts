@@ -4,14 +4,14 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
-import { ask, stage, zero } from "../../test/broker/broker-fixture.ts";
+import { ask, fixture, zero } from "../../test/broker/broker-fixture.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 
 describe("metadata", () => {
   const named = (name: string | null, id = zero) => ({ topicId: id, name });
 
   it("has the addresses of the request's listener, without fenced brokers", async () => {
-    const made = await stage();
+    const made = await fixture();
     made.cluster.controller.fence(3);
     const response = await made.leader.metadata(ask("Metadata", { topics: null }), made.context());
     expect(response.brokers.map(({ nodeId, host, port }) => [nodeId, host, port])).toEqual([
@@ -31,7 +31,7 @@ describe("metadata", () => {
   });
 
   it("has an error for each topic that is unknown or invalid", async () => {
-    const made = await stage();
+    const made = await fixture();
     const topics = [
       named("flights"),
       named("nowhere"),
@@ -53,7 +53,7 @@ describe("metadata", () => {
   });
 
   it("creates missing topics where client and settings allow it", async () => {
-    const made = await stage();
+    const made = await fixture();
     made.answer = async ({ body }) => {
       const { topics } = decodeMessage(apis.CreateTopics.request, 7, body);
       const rows = topics.map(({ name }) => ({ name, errorCode: ErrorCode.TOPIC_ALREADY_EXISTS }));
@@ -73,7 +73,7 @@ describe("metadata", () => {
   });
 
   it("is encodable in every version that is offered", async () => {
-    const made = await stage();
+    const made = await fixture();
     const topics = [named("flights"), named(null, "BBBBBBBBBBBBBBBBBBBBBA")];
     const response = await made.leader.metadata(ask("Metadata", { topics }), made.context());
     for (let version = 0; version <= 12; version++) {
@@ -83,7 +83,7 @@ describe("metadata", () => {
   });
 
   it("of the cluster has its brokers, not its controllers", async () => {
-    const made = await stage();
+    const made = await fixture();
     const request = ask("DescribeCluster", { endpointType: 1, includeClusterAuthorizedOperations: true });
     const response = await made.leader.describeCluster(request, made.context());
     expect(response.brokers).toHaveLength(3);
@@ -96,7 +96,7 @@ describe("metadata", () => {
   });
 
   it("of the cluster has fenced brokers only when the request wants them", async () => {
-    const made = await stage();
+    const made = await fixture();
     made.cluster.controller.fence(3);
     const rows = async (includeFencedBrokers: boolean) => {
       const request = ask("DescribeCluster", { endpointType: 1, includeFencedBrokers });
@@ -111,7 +111,7 @@ describe("metadata", () => {
 
 describe("partitions of topics", () => {
   it("are returned in pages, each with the cursor for the next", async () => {
-    const made = await stage({ partitions: 3 });
+    const made = await fixture({ partitions: 3 });
     const [one] = made.image.topics.values();
     const other: TopicImage = { ...one!, topicId: "BBBBBBBBBBBBBBBBBBBBBA", name: "arrivals" };
     made.changes = {
@@ -153,7 +153,7 @@ describe("changes of topics", () => {
   }
 
   it("are made by the controller, and confirmed once this broker has applied them", async () => {
-    const made = await stage();
+    const made = await fixture();
     made.answer = async () => createdAnswer(0);
     const creating = made.leader.createTopics(createRequest, made.context({ apiVersion: 7 }));
     await made.cluster.world.runFor(300);
@@ -175,7 +175,7 @@ describe("changes of topics", () => {
   });
 
   it("are confirmed after the timeout when this broker has not applied them", async () => {
-    const made = await stage();
+    const made = await fixture();
     made.answer = async () => createdAnswer(0);
     const response = await made.run(
       made.leader.createTopics(createRequest, made.context({ apiVersion: 7 })),
@@ -185,7 +185,7 @@ describe("changes of topics", () => {
   });
 
   it("that failed are reported at once", async () => {
-    const made = await stage();
+    const made = await fixture();
     made.answer = async () => createdAnswer(ErrorCode.TOPIC_ALREADY_EXISTS);
     const creating = made.leader.createTopics(createRequest, made.context({ apiVersion: 7 }));
     const response = await made.run(creating, 20);
@@ -193,7 +193,7 @@ describe("changes of topics", () => {
   });
 
   it("can be forbidden", async () => {
-    const made = await stage({ overrides: ["delete.topic.enable=false"] });
+    const made = await fixture({ overrides: ["delete.topic.enable=false"] });
     const deleting = made.leader.deleteTopics(
       ask("DeleteTopics", { topicNames: ["flights"] }),
       made.context(),
@@ -205,7 +205,7 @@ describe("changes of topics", () => {
 
 describe("producer ids", () => {
   it("come from blocks, and none is used twice", async () => {
-    const made = await stage();
+    const made = await fixture();
     const request = ask("InitProducerId", { transactionalId: null });
     const ids = await Promise.all(
       Array.from({ length: 7 }, () => made.leader.initProducerId(request, made.context())),
@@ -215,7 +215,7 @@ describe("producer ids", () => {
   });
 
   it("of transactional producers come from their coordinator", async () => {
-    const made = await stage();
+    const made = await fixture();
     const transactional = ask("InitProducerId", { transactionalId: "t" });
     const refused = made.leader.initProducerId(transactional, made.context());
     await expect(refused).rejects.toMatchObject({ errorName: "NOT_COORDINATOR" });
@@ -223,7 +223,7 @@ describe("producer ids", () => {
   });
 
   it("are refused to an id without an epoch, and to an empty or too long transactional id", async () => {
-    const made = await stage();
+    const made = await fixture();
     for (const fields of [
       { transactionalId: null, producerId: 5 },
       { transactionalId: "t", producerEpoch: 5 },
@@ -248,7 +248,7 @@ describe("settings", () => {
   });
 
   it("of topics come from the topic, then from the broker, with their sources", async () => {
-    const made = await stage({ overrides: ["log.retention.hours=1"] });
+    const made = await fixture({ overrides: ["log.retention.hours=1"] });
     made.changes = { configs: new Map([["topic:flights", new Map([["segment.bytes", "1000"]])]]) };
     const keys = ["segment.bytes", "retention.ms", "cleanup.policy"];
     const request = ask("DescribeConfigs", {
@@ -273,7 +273,7 @@ describe("settings", () => {
   });
 
   it("are all returned for null and for an empty list of names", async () => {
-    const made = await stage();
+    const made = await fixture();
     const { leaderId } = made;
     const resources = [
       ...[resource(2, "flights", []), resource(2, "flights", null)],
@@ -288,7 +288,7 @@ describe("settings", () => {
   });
 
   it("of this broker are returned, those of another are not", async () => {
-    const made = await stage();
+    const made = await fixture();
     const { leaderId } = made;
     const request = ask("DescribeConfigs", {
       resources: [
@@ -311,7 +311,7 @@ describe("settings", () => {
 
 describe("versions", () => {
   it("are returned to clients with a valid name, and to old clients without one", async () => {
-    const made = await stage();
+    const made = await fixture();
     const nameless = ask("ApiVersions", {});
     const old = await made.leader.apiVersions(nameless, made.context({ apiVersion: 2 }));
     expect(old.apiKeys.map(({ apiKey }) => apiKey)).toContain(apis.Produce.key);
@@ -322,7 +322,7 @@ describe("versions", () => {
   });
 
   it("have the level of transactions, once metadata.version allows them", async () => {
-    const made = await stage();
+    const made = await fixture();
     const named = ask("ApiVersions", { clientSoftwareName: "kcat", clientSoftwareVersion: "1.7.1" });
     const levelOf = async (metadataVersion: number, apiVersion: number) => {
       made.changes = { features: new Map([["metadata.version", metadataVersion]]) };

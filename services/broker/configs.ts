@@ -11,9 +11,9 @@ import { schemasUrlSetting } from "../config/schema-settings.ts";
 import type { ConfigDefinition } from "../config/setting-types.ts";
 import { tlsStatusSetting } from "../config/tls-settings.ts";
 import { topicSettings } from "../config/topic-settings.ts";
+import type { BrokerDeps } from "./deps.ts";
 import { forwardToController, waitForImage } from "./forwarding.ts";
-import { expectedError, isValidTopicName, needTopicByName } from "./lookups.ts";
-import type { BrokerPorts } from "./ports.ts";
+import { expectedError, isValidTopicName, requireTopicByName } from "./lookups.ts";
 
 const timeoutMs = 10_000;
 /**
@@ -33,28 +33,28 @@ interface ChangedResource {
 type AlteredConfigs = ResponseOf<"AlterConfigs">["responses"][number];
 
 export async function handleIncrementalAlterConfigs(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"IncrementalAlterConfigs">,
   context: RequestContext,
 ): Promise<ResponseOf<"IncrementalAlterConfigs">> {
   const api = apis.IncrementalAlterConfigs;
-  const response = await forwardToController(ports, api, { request, context, timeoutMs });
-  if (!request.validateOnly) await waitForValues(ports, request.resources, response.responses);
+  const response = await forwardToController(deps, api, { request, context, timeoutMs });
+  if (!request.validateOnly) await waitForValues(deps, request.resources, response.responses);
   return response;
 }
 
 export async function handleAlterConfigs(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"AlterConfigs">,
   context: RequestContext,
 ): Promise<ResponseOf<"AlterConfigs">> {
-  const response = await forwardToController(ports, apis.AlterConfigs, { request, context, timeoutMs });
-  if (!request.validateOnly) await waitForValues(ports, request.resources, response.responses);
+  const response = await forwardToController(deps, apis.AlterConfigs, { request, context, timeoutMs });
+  if (!request.validateOnly) await waitForValues(deps, request.resources, response.responses);
   return response;
 }
 
 async function waitForValues(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   resources: readonly ChangedResource[],
   results: readonly AlteredConfigs[],
 ): Promise<void> {
@@ -72,7 +72,7 @@ async function waitForValues(
       const key = `${resourceType === topicResource ? "topic" : "broker"}:${resourceName}`;
       return image.configs.get(key)?.get(name) === value;
     });
-  await waitForImage(ports, isThere, appliedTimeoutMs);
+  await waitForImage(deps, isThere, appliedTimeoutMs);
 }
 
 type Request = RequestOf<"DescribeConfigs">;
@@ -92,22 +92,18 @@ const configTypes: Readonly<Record<string, number>> = {
   password: 9,
 };
 
-export function handleDescribeConfigs(
-  ports: BrokerPorts,
-  request: Request,
-  context: RequestContext,
-): Response {
-  const results = request.resources.map((resource) => describe(ports, resource, request, context));
+export function handleDescribeConfigs(deps: BrokerDeps, request: Request, context: RequestContext): Response {
+  const results = request.resources.map((resource) => describe(deps, resource, request, context));
   return { throttleTimeMs: 0, results };
 }
 
-function describe(ports: BrokerPorts, resource: Resource, request: Request, context: RequestContext): Result {
+function describe(deps: BrokerDeps, resource: Resource, request: Request, context: RequestContext): Result {
   const { resourceType, resourceName, configurationKeys } = resource;
   try {
     const all =
       resourceType === topicResource
-        ? topicConfigs(ports, resourceName)
-        : [...brokerConfigs(ports, resourceType, resourceName), ...registryConfigs(ports, resource, context)];
+        ? topicConfigs(deps, resourceName)
+        : [...brokerConfigs(deps, resourceType, resourceName), ...registryConfigs(deps, resource, context)];
     // As in Kafka, an empty list asks for all settings, as null does.
     const names = new Set(configurationKeys);
     const wanted = names.size === 0 ? all : all.filter(({ definition }) => names.has(definition.name));
@@ -126,37 +122,37 @@ interface Described {
   readonly synonyms: readonly SettingSynonym[];
 }
 
-function topicConfigs(ports: BrokerPorts, topicName: string): Described[] {
+function topicConfigs(deps: BrokerDeps, topicName: string): Described[] {
   if (!isValidTopicName(topicName)) {
     throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${topicName.slice(0, 300)}" is an invalid topic name`);
   }
-  needTopicByName(ports.metadata.image, topicName);
+  requireTopicByName(deps.metadata.image, topicName);
   return [...topicSettings.values()].map((definition) => ({
     definition,
     readOnly: false,
-    synonyms: ports.topicConfigs.synonyms(topicName, definition.name),
+    synonyms: deps.topicConfigs.synonyms(topicName, definition.name),
   }));
 }
 
-function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: string): Described[] {
+function brokerConfigs(deps: BrokerDeps, resourceType: number, resourceName: string): Described[] {
   if (resourceType !== brokerResource) {
     const text = `resources of type ${resourceType} have no settings; only topics (2) and brokers (4) do`;
     throw new BrokerError("INVALID_REQUEST", text);
   }
-  const { configs } = ports.metadata.image;
+  const { configs } = deps.metadata.image;
   const dynamic: [string, number][] = [["broker:", configSource.dynamicDefaultBroker]];
   const isDefaults = resourceName === "";
   if (!isDefaults) dynamic.unshift([`broker:${resourceName}`, configSource.dynamicBroker]);
   const changeable = dynamicNames(isDefaults ? "allBrokers" : "broker");
-  if (!isDefaults && resourceName !== String(ports.nodeId)) {
+  if (!isDefaults && resourceName !== String(deps.nodeId)) {
     // Clients learn from this wording which broker has answered (client/cluster/advertised-address.ts).
     const text =
-      `the settings of broker "${resourceName}" were asked for at broker ${ports.nodeId}; ` +
+      `the settings of broker "${resourceName}" were asked for at broker ${deps.nodeId}; ` +
       "ask that broker";
     throw new BrokerError("INVALID_REQUEST", text);
   }
   const described: Described[] = [];
-  for (const { definition, text, source } of ports.config.values.entries()) {
+  for (const { definition, text, source } of deps.config.values.entries()) {
     const { name, defaultText } = definition;
     const synonyms: SettingSynonym[] = [];
     for (const [key, from] of dynamic) {
@@ -172,7 +168,7 @@ function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: s
     if (!isDefaults || synonyms.length > 0)
       described.push({ definition, readOnly: !changeable.includes(name), synonyms });
   }
-  const status = isDefaults ? null : ports.tls?.status();
+  const status = isDefaults ? null : deps.tls?.status();
   if (status) {
     const synonym = {
       name: tlsStatusSetting.name,
@@ -185,10 +181,10 @@ function brokerConfigs(ports: BrokerPorts, resourceType: number, resourceName: s
 }
 
 /** Brokers' defaults have the URL only on request, because tools copy all of those to change one. */
-function registryConfigs(ports: BrokerPorts, resource: Resource, context: RequestContext): Described[] {
+function registryConfigs(deps: BrokerDeps, resource: Resource, context: RequestContext): Described[] {
   const { name } = schemasUrlSetting;
   if (resource.resourceName === "" && !resource.configurationKeys?.includes(name)) return [];
-  const text = registryUrl(ports.metadata.image, ports.nodeId, context.listenerName);
+  const text = registryUrl(deps.metadata.image, deps.nodeId, context.listenerName);
   if (text === null) return [];
   const synonyms = [{ name, text, source: configSource.staticBroker }];
   return [{ definition: schemasUrlSetting, readOnly: true, synonyms }];

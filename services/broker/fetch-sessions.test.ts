@@ -3,7 +3,14 @@
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
-import { ask, fetchRequest, produceRequest, stage, values, zero } from "../../test/broker/broker-fixture.ts";
+import {
+  ask,
+  fetchRequest,
+  fixture,
+  produceRequest,
+  values,
+  zero,
+} from "../../test/broker/broker-fixture.ts";
 import { type FetchScope, FetchSessions, type TopicResults } from "./fetch-sessions.ts";
 
 type Request = RequestOf<"Fetch">;
@@ -151,7 +158,7 @@ describe("fetch sessions", () => {
 
 describe("fetch with a session", () => {
   it("continues at the session's position, and waits when there is nothing new", async () => {
-    const made = await stage();
+    const made = await fixture();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
     const full = await made.leader.fetch({ ...fetchRequest(), sessionEpoch: 0 }, made.context());
     expect(values(full)).toEqual(["a"]);

@@ -2,7 +2,7 @@
 // waits.
 import { expect, it } from "vitest";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
-import { fetchRequest, produceRequest, stage, values } from "../../test/broker/broker-fixture.ts";
+import { fetchRequest, fixture, produceRequest, values } from "../../test/broker/broker-fixture.ts";
 import { LentBuffers } from "../kafka/lent-buffers.ts";
 import { ResponseSpace } from "./fetch.ts";
 
@@ -23,7 +23,7 @@ class CountedBuffers extends FrameBuffers {
 }
 
 it("a fetch uses one buffer for its records, and returns it to the pool once", async () => {
-  const made = await stage();
+  const made = await fixture();
   const pool = new CountedBuffers({ bytes: 100_000, keptMax: 8 });
   const responseBuffers = new LentBuffers(pool);
   await made.run(made.leader.produce(produceRequest(-1, "first"), made.context()));
@@ -36,7 +36,7 @@ it("a fetch uses one buffer for its records, and returns it to the pool once", a
 });
 
 it("a fetch has no buffer while it waits, nor when it finds no records", async () => {
-  const made = await stage();
+  const made = await fixture();
   const pool = new CountedBuffers({ bytes: 100_000, keptMax: 8 });
   const context = made.context({ responseBuffers: new LentBuffers(pool) });
   await made.run(made.leader.fetch(fetchRequest({ maxWaitMs: 100 }), context));
@@ -64,7 +64,7 @@ it("records of many partitions use more buffers, each at least half full", () =>
 });
 
 it("a fetch waits for records that are read from the disk, also after its own timeout", async () => {
-  const made = await stage();
+  const made = await fixture();
   await made.run(made.leader.produce(produceRequest(-1, "cold"), made.context()));
   const { promise, resolve } = Promise.withResolvers<void>();
   const log = made.cluster.nodes[made.leaderId - 1]!.log(0);
@@ -83,7 +83,7 @@ it("a fetch waits for records that are read from the disk, also after its own ti
 });
 
 it("a gap does not end a fetch without records while others are read from the disk", async () => {
-  const made = await stage();
+  const made = await fixture();
   for (const value of ["cold", "gone"])
     await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
   const { promise, resolve } = Promise.withResolvers<void>();

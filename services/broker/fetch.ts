@@ -14,6 +14,7 @@ import type { RequestContext, ResponseBuffers, Rights } from "../../proto/broker
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import { rackAwareSelector } from "../config/broker-settings.ts";
+import type { BrokerDeps, ClientPartition } from "./deps.ts";
 import { FetchSessions, sessionErrorResponse } from "./fetch-sessions.ts";
 import {
   brokerAddress,
@@ -21,29 +22,28 @@ import {
   expectedError,
   isAlive,
   LeaderHints,
-  needReplica,
   noLeaderHint,
+  requireReplica,
   topicByName,
 } from "./lookups.ts";
-import type { BrokerPorts, ClientPartition } from "./ports.ts";
 
 type FetchResponse = ResponseOf<"Fetch">;
 
 export class FetchHandler {
-  readonly #ports: BrokerPorts;
+  readonly #deps: BrokerDeps;
   readonly #sessions: FetchSessions;
   /** Requests that wait for data. */
   #waiting = 0;
 
-  constructor(ports: BrokerPorts) {
-    this.#ports = ports;
-    const slots = ports.config.values.need("max.incremental.fetch.session.cache.slots");
-    this.#sessions = new FetchSessions({ slots, random: ports.random });
+  constructor(deps: BrokerDeps) {
+    this.#deps = deps;
+    const slots = deps.config.values.need("max.incremental.fetch.session.cache.slots");
+    this.#sessions = new FetchSessions({ slots, random: deps.random });
   }
 
   async handle(received: FetchRequest, context: RequestContext): Promise<FetchResponse> {
     checkRequest(received);
-    const { clock } = this.#ports;
+    const { clock } = this.#deps;
     const usesTopicIds = context.apiVersion >= firstVersionWithTopicIds;
     const scope = this.#sessions.open(received, usesTopicIds, clock.monotonicMs(), context.principal);
     if (typeof scope === "string") return sessionErrorResponse(scope);
@@ -51,7 +51,7 @@ export class FetchHandler {
     const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
     const room = new ResponseSpace(context.responseBuffers);
     const read = (skipsUncached: boolean, unconfirmed?: ReadonlySet<ClientPartition>): FetchedPartitions =>
-      readPartitions(this.#ports, request, context, { room, skipsUncached, unconfirmed });
+      readPartitions(this.#deps, request, context, { room, skipsUncached, unconfirmed });
     let fetched = read(true);
     while (!fetched.isEnough && !context.signal.cancelled) {
       if (fetched.loading.length > 0) {
@@ -67,7 +67,7 @@ export class FetchHandler {
       await this.#waitForChange(sources, leftMs, context);
       fetched = read(true);
     }
-    if (!fetched.isEnough && !context.signal.cancelled && this.#ports.hasLostController()) {
+    if (!fetched.isEnough && !context.signal.cancelled && this.#deps.hasLostController()) {
       room.clear();
       fetched = read(false, await this.#unconfirmedLeaders(fetched.replicas));
     }
@@ -88,7 +88,7 @@ export class FetchHandler {
    */
   async #unconfirmedLeaders(replicas: readonly ClientPartition[]): Promise<Set<ClientPartition>> {
     const leaders = replicas.filter(({ isLeader }) => isLeader);
-    const confirmed = await this.#ports.leadership.confirm(leaders);
+    const confirmed = await this.#deps.leadership.confirm(leaders);
     return new Set(leaders.filter((replica) => !confirmed.has(replica)));
   }
 
@@ -100,7 +100,7 @@ export class FetchHandler {
   ): Promise<void> {
     const cancelled = { watch: (listener: () => void) => signal.onCancel(listener) };
     this.#waiting += 1;
-    await waitForChange(this.#ports.clock, timeoutMs, [...partitions, cancelled]);
+    await waitForChange(this.#deps.clock, timeoutMs, [...partitions, cancelled]);
     this.#waiting -= 1;
   }
 }
@@ -170,12 +170,12 @@ const firstVersionWithRack = 11;
 const nothing = new Uint8Array(0);
 
 function readPartitions(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: FetchRequest,
   context: RequestContext,
   options: ReadingOptions,
 ): FetchedPartitions {
-  const reader = new Reader(ports, request, context, options);
+  const reader = new Reader(deps, request, context, options);
   const responses = request.topics.map((topic) => reader.topic(topic));
   const { replicas, hints, loading } = reader;
   // A request without partitions has nothing to wait for.
@@ -187,7 +187,7 @@ class Reader {
   readonly replicas: ClientPartition[] = [];
   readonly hints: LeaderHints;
   readonly loading: Promise<void>[] = [];
-  readonly #ports: BrokerPorts;
+  readonly #deps: BrokerDeps;
   readonly #request: FetchRequest;
   readonly #options: ReadingOptions;
   readonly #byId: boolean;
@@ -203,20 +203,20 @@ class Reader {
   #bytesCounted = 0;
   #mustRespond = false;
 
-  constructor(ports: BrokerPorts, request: FetchRequest, context: RequestContext, options: ReadingOptions) {
-    this.#ports = ports;
+  constructor(deps: BrokerDeps, request: FetchRequest, context: RequestContext, options: ReadingOptions) {
+    this.#deps = deps;
     this.#request = request;
     this.#options = options;
     this.#byId = context.apiVersion >= firstVersionWithTopicIds;
     this.#knowsFollowers = context.apiVersion >= firstVersionWithRack;
-    const isRackAware = ports.config.values.get("replica.selector.class") === rackAwareSelector;
+    const isRackAware = deps.config.values.get("replica.selector.class") === rackAwareSelector;
     this.#rack = isRackAware && this.#knowsFollowers ? request.rackId : "";
     this.#listenerName = context.listenerName;
     this.#rights = context.rights;
     const quotaBytes = context.quota?.fetchBytesMax ?? request.maxBytes;
-    this.#bytesLeft = Math.max(0, Math.min(request.maxBytes, ports.config.fetchBytesMax, quotaBytes));
+    this.#bytesLeft = Math.max(0, Math.min(request.maxBytes, deps.config.fetchBytesMax, quotaBytes));
     this.#bytesWanted = Math.min(request.minBytes, this.#bytesLeft);
-    this.hints = new LeaderHints(ports.metadata.image, context.listenerName);
+    this.hints = new LeaderHints(deps.metadata.image, context.listenerName);
   }
 
   get isEnough(): boolean {
@@ -239,7 +239,7 @@ class Reader {
    * missing topics look alike.
    */
   #readableTopic({ topic, topicId }: RequestedTopic): TopicImage | number {
-    const { image, isCurrent } = this.#ports.metadata;
+    const { image, isCurrent } = this.#deps.metadata;
     // This broker leads nothing yet, and may not know the topic.
     if (!isCurrent) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
     const byId = this.#byId ? image.topics.get(topicId) : null;
@@ -254,7 +254,7 @@ class Reader {
     const partition = topic.partitions[requested.partition];
     if (partition === undefined) return this.#failed(requested, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
     try {
-      const replica = needReplica(this.#ports, partition);
+      const replica = requireReplica(this.#deps, partition);
       const result = this.#read(replica, requested);
       if (result.records?.length || !this.#options.unconfirmed?.has(replica)) return result;
       throw new BrokerError(
@@ -318,7 +318,7 @@ class Reader {
   }
 
   #preferredReplica(replica: ClientPartition, { fetchOffset: offset }: RequestedPartition): number | null {
-    const { nodeId, metadata } = this.#ports;
+    const { nodeId, metadata } = this.#deps;
     const reader = { image: metadata.image, listenerName: this.#listenerName, nodeId };
     return preferredReplica(replica, { ...reader, rack: this.#rack, offset });
   }

@@ -3,11 +3,11 @@ import { describe, expect, it } from "vitest";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeMessage } from "../../proto/kafka/codec.ts";
-import { ask, stage } from "../../test/broker/broker-fixture.ts";
+import { ask, fixture } from "../../test/broker/broker-fixture.ts";
 
 describe("FindCoordinator", () => {
   it("tries to create the topic once for a request, and returns the reason for every key", async () => {
-    const made = await stage();
+    const made = await fixture();
     const refused = {
       name: "__consumer_offsets",
       errorCode: ErrorCode.POLICY_VIOLATION,

@@ -5,15 +5,15 @@
 // Source: kafka-protocol FindCoordinator; KIP-699 (many keys in one request).
 import { limits } from "../../base/limits.ts";
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
-import { requireTransactions } from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
+import { requireTransactions } from "../../cluster/coordinator/transactions/coordinator.ts";
 import { machineCount, type TopicImage } from "../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "./deps.ts";
 import { forwardToController, waitForImage } from "./forwarding.ts";
 import { brokerAddress, isAlive, topicByName } from "./lookups.ts";
-import type { BrokerPorts } from "./ports.ts";
 
 type FoundCoordinator = ResponseOf<"FindCoordinator">["coordinators"][number];
 
@@ -78,7 +78,7 @@ export function validateTransactionalId(transactionalId: string): void {
 }
 
 export async function handleFindCoordinator(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"FindCoordinator">,
   context: RequestContext,
 ): Promise<ResponseOf<"FindCoordinator">> {
@@ -89,10 +89,10 @@ export async function handleFindCoordinator(
   // One attempt to create the topic serves all keys.
   let created: Promise<TopicImage> | null = null;
   const getTopic = async (needed: CoordinatorKind): Promise<TopicImage> => {
-    const existing = topicByName(ports.metadata.image, needed.topic);
+    const existing = topicByName(deps.metadata.image, needed.topic);
     if (existing !== undefined) return existing;
-    if (needed === transactionKind) requireTransactions(ports.metadata.image);
-    created ??= createTopic(ports, needed, context);
+    if (needed === transactionKind) requireTransactions(deps.metadata.image);
+    created ??= createTopic(deps, needed, context);
     return await created;
   };
   for (const key of keys) {
@@ -102,7 +102,7 @@ export async function handleFindCoordinator(
         throw new BrokerError("INVALID_REQUEST", text);
       }
       kind.validate(key);
-      coordinators.push(findInTopic(ports, await getTopic(kind), { kind, key, context }));
+      coordinators.push(findInTopic(deps, await getTopic(kind), { kind, key, context }));
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       coordinators.push(notFound(key, error.code, error.message));
@@ -125,17 +125,17 @@ export async function handleFindCoordinator(
  * the topic does not exist yet.
  */
 export async function offsetsPartitionOf(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   groupId: string,
   context: RequestContext,
 ): Promise<number> {
-  const existing = topicByName(ports.metadata.image, offsetsTopic);
-  const { partitions } = existing ?? (await createTopic(ports, groupKind, context));
+  const existing = topicByName(deps.metadata.image, offsetsTopic);
+  const { partitions } = existing ?? (await createTopic(deps, groupKind, context));
   return coordinatorPartition(groupId, partitions.length);
 }
 
 function findInTopic(
-  { metadata: { image } }: BrokerPorts,
+  { metadata: { image } }: BrokerDeps,
   topic: TopicImage,
   { kind, key, context }: { kind: CoordinatorKind; key: string; context: RequestContext },
 ): FoundCoordinator {
@@ -156,11 +156,11 @@ function notFound(key: string, errorCode: number, errorMessage: string): FoundCo
 
 /** Rejects with COORDINATOR_NOT_AVAILABLE if the topic is not there yet; clients try again. */
 async function createTopic(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   kind: CoordinatorKind,
   { clientId }: RequestContext,
 ): Promise<TopicImage> {
-  const { values } = ports.config;
+  const { values } = deps.config;
   const { topic: name, minInsyncReplicas } = kind;
   const configs = [
     { name: "cleanup.policy", value: "compact" },
@@ -169,13 +169,13 @@ async function createTopic(
   ];
   if (minInsyncReplicas !== null)
     configs.push({ name: "min.insync.replicas", value: String(values.need(minInsyncReplicas)) });
-  const response = await forwardToController(ports, apis.CreateTopics, {
+  const response = await forwardToController(deps, apis.CreateTopics, {
     request: {
       topics: [
         {
           name,
           numPartitions: values.need(kind.partitions),
-          replicationFactor: Math.min(values.need(kind.replicas), expectedMachines(ports)),
+          replicationFactor: Math.min(values.need(kind.replicas), expectedMachines(deps)),
           configs,
         },
       ],
@@ -188,8 +188,8 @@ async function createTopic(
   const created = response.topics[0];
   const exists =
     created?.errorCode === ErrorCode.NONE || created?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
-  if (exists) await waitForImage(ports, (image) => topicByName(image, name) !== undefined, imageTimeoutMs);
-  const topic = topicByName(ports.metadata.image, name);
+  if (exists) await waitForImage(deps, (image) => topicByName(image, name) !== undefined, imageTimeoutMs);
+  const topic = topicByName(deps.metadata.image, name);
   if (topic !== undefined) return topic;
   const why = created?.errorMessage ?? "it is being created";
   throw new BrokerError("COORDINATOR_NOT_AVAILABLE", `${name} does not exist yet: ${why}`);
@@ -199,7 +199,7 @@ async function createTopic(
  * While a cluster starts, brokers that are voters too may not be registered yet. They count, or the first
  * request would leave the topic with a single replica permanently.
  */
-export function expectedMachines({ metadata, config }: Pick<BrokerPorts, "metadata" | "config">): number {
+export function expectedMachines({ metadata, config }: Pick<BrokerDeps, "metadata" | "config">): number {
   const { isController, voters, parentId } = config;
   const areVotersBrokers = isController || voters.some(({ id }) => id === parentId);
   return Math.max(1, machineCount(metadata.image), areVotersBrokers ? voters.length : 0);

@@ -9,7 +9,7 @@ import { ErrorCode } from "../../proto/errors.ts";
 import { type ApiDefinition, apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
-import type { BrokerPorts } from "./ports.ts";
+import type { BrokerDeps } from "./deps.ts";
 
 /** The minimum timeout of a request, because the controller may have to be found first. */
 const timeoutMinMs = 500;
@@ -24,14 +24,14 @@ export interface Deadline {
   leftMs(): number;
 }
 
-export function deadline({ clock }: Pick<BrokerPorts, "clock">, timeoutMs: number): Deadline {
+export function deadline({ clock }: Pick<BrokerDeps, "clock">, timeoutMs: number): Deadline {
   const endMs = clock.monotonicMs() + Math.max(timeoutMinMs, timeoutMs);
   return { leftMs: () => Math.max(0, endMs - clock.monotonicMs()) };
 }
 
 /** Throws BrokerError REQUEST_TIMED_OUT, or the error with which the controller refuses the whole request. */
 export async function forwardToController<Req, Res>(
-  ports: Pick<BrokerPorts, "metadata" | "controller">,
+  deps: Pick<BrokerDeps, "metadata" | "controller">,
   api: ApiDefinition<Req, Res>,
   call: {
     request: Input<Req>;
@@ -40,11 +40,11 @@ export async function forwardToController<Req, Res>(
   },
 ): Promise<Res> {
   const { apiVersion, clientId, principal, turns } = call.context;
-  const isCounted = principal !== undefined && ports.metadata.image.quotas.size > 0;
+  const isCounted = principal !== undefined && deps.metadata.image.quotas.size > 0;
   const request = encodeMessage(api.request, apiVersion, call.request);
   // If this node is the controller, the decision would otherwise share a turn with the encoding and decoding.
   if (turns?.isOver) await nextTurn(turns);
-  const body = await ports.controller.forward({
+  const body = await deps.controller.forward({
     apiKey: api.key,
     apiVersion,
     clientId,
@@ -65,7 +65,7 @@ function nextTurn(turns: RequestTurns): Promise<unknown> {
  * change is committed in both cases.
  */
 export async function waitForImage(
-  { metadata, clock }: Pick<BrokerPorts, "metadata" | "clock">,
+  { metadata, clock }: Pick<BrokerDeps, "metadata" | "clock">,
   isExpected: (image: MetadataImage) => boolean,
   timeoutMs: number,
 ): Promise<void> {
@@ -74,18 +74,18 @@ export async function waitForImage(
 }
 
 export async function handleUpdateFeatures(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"UpdateFeatures">,
   context: RequestContext,
 ): Promise<ResponseOf<"UpdateFeatures">> {
-  const until = deadline(ports, request.timeoutMs);
+  const until = deadline(deps, request.timeoutMs);
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.UpdateFeatures, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.UpdateFeatures, { request, context, timeoutMs });
   const update = request.featureUpdates.find(({ feature }) => feature === metadataVersionFeature);
   if (response.errorCode === ErrorCode.NONE && !request.validateOnly && update !== undefined) {
     const level = update.maxVersionLevel;
     await waitForImage(
-      ports,
+      deps,
       ({ features }) => features.get(metadataVersionFeature) === level,
       until.leftMs(),
     );
@@ -94,29 +94,29 @@ export async function handleUpdateFeatures(
 }
 
 export function handleDescribeQuorum(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"DescribeQuorum">,
   context: RequestContext,
 ): Promise<ResponseOf<"DescribeQuorum">> {
   const timeoutMs = describeQuorumTimeoutMs;
-  return forwardToController(ports, apis.DescribeQuorum, { request, context, timeoutMs });
+  return forwardToController(deps, apis.DescribeQuorum, { request, context, timeoutMs });
 }
 
 /** The response comes once the change of the voters is committed. */
 export function handleAddRaftVoter(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"AddRaftVoter">,
   context: RequestContext,
 ): Promise<ResponseOf<"AddRaftVoter">> {
   const timeoutMs = (request.timeoutMs > 0 ? request.timeoutMs : catchUpMs) + addVoterMarginMs;
-  return forwardToController(ports, apis.AddRaftVoter, { request, context, timeoutMs });
+  return forwardToController(deps, apis.AddRaftVoter, { request, context, timeoutMs });
 }
 
 export function handleRemoveRaftVoter(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"RemoveRaftVoter">,
   context: RequestContext,
 ): Promise<ResponseOf<"RemoveRaftVoter">> {
   const timeoutMs = removeVoterTimeoutMs;
-  return forwardToController(ports, apis.RemoveRaftVoter, { request, context, timeoutMs });
+  return forwardToController(deps, apis.RemoveRaftVoter, { request, context, timeoutMs });
 }

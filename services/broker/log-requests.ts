@@ -9,9 +9,15 @@ import { isRegistryTopic, registryOwnsTopic } from "../../cluster/metadata/schem
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
-import { expectedError, needPartition, needReplica, needStarted, needTopicByName } from "./lookups.ts";
+import type { BrokerDeps, ClientPartition, LogDirState } from "./deps.ts";
+import {
+  expectedError,
+  requirePartition,
+  requireReplica,
+  requireStarted,
+  requireTopicByName,
+} from "./lookups.ts";
 import { mapInTurns } from "./map-in-turns.ts";
-import type { BrokerPorts, ClientPartition, LogDirState } from "./ports.ts";
 
 // ---- ListOffsets ----
 
@@ -44,7 +50,7 @@ const sinceVersion: Readonly<Record<number, number>> = {
 };
 
 export async function handleListOffsets(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"ListOffsets">,
   { apiVersion, turns }: RequestContext,
 ): Promise<ResponseOf<"ListOffsets">> {
@@ -55,10 +61,10 @@ export async function handleListOffsets(
     // apart.
     isRepeated
       ? refusedOffset(requested.partitionIndex, ErrorCode.INVALID_REQUEST)
-      : listOffset(ports, { name, isolation, requested, apiVersion }),
+      : listOffset(deps, { name, isolation, requested, apiVersion }),
   );
   const ends = lookups.filter((lookup) => "replica" in lookup);
-  const confirmed = await ports.leadership.confirm(ends.map(({ replica }) => replica));
+  const confirmed = await deps.leadership.confirm(ends.map(({ replica }) => replica));
   const listed = await mapInTurns(turns, lookups, (lookup): ListedOffset => {
     if (!("replica" in lookup)) return lookup;
     if (confirmed.has(lookup.replica)) return confirmedOffset(lookup, isolation);
@@ -95,7 +101,7 @@ function refusedOffset(partitionIndex: number, errorCode: number): ListedOffset 
 }
 
 function listOffset(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   {
     name,
     isolation,
@@ -109,9 +115,9 @@ function listOffset(
       const text = `list offsets: timestamp ${timestamp} has no meaning in version ${apiVersion}`;
       throw new BrokerError("UNSUPPORTED_VERSION", text);
     }
-    needStarted(ports);
-    const partition = needPartition(needTopicByName(ports.metadata.image, name), partitionIndex);
-    const replica = needReplica(ports, partition);
+    requireStarted(deps);
+    const partition = requirePartition(requireTopicByName(deps.metadata.image, name), partitionIndex);
+    const replica = requireReplica(deps, partition);
     const found = lookUpOffset(replica, requested, isolation);
     // A record that was found by its timestamp stays the first one, whatever a successor appends.
     const isAfterEnd = timestamp >= 0 && found.offset < 0;
@@ -161,22 +167,22 @@ type EpochEnd = ResponseOf<"OffsetForLeaderEpoch">["topics"][number]["partitions
 
 /** Consumers use this to find out whether their log was truncated below their position. */
 export async function handleOffsetForLeaderEpoch(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"OffsetForLeaderEpoch">,
 ): Promise<ResponseOf<"OffsetForLeaderEpoch">> {
   const topics = request.topics.map(({ topic, partitions }) => ({
     topic,
-    partitions: partitions.map((requested) => endOfEpoch(ports, topic, requested)),
+    partitions: partitions.map((requested) => endOfEpoch(deps, topic, requested)),
   }));
   return { throttleTimeMs: 0, topics };
 }
 
-function endOfEpoch(ports: BrokerPorts, topicName: string, requested: RequestedEpoch): EpochEnd {
+function endOfEpoch(deps: BrokerDeps, topicName: string, requested: RequestedEpoch): EpochEnd {
   const { partition: index, currentLeaderEpoch, leaderEpoch } = requested;
   try {
-    needStarted(ports);
-    const partition = needPartition(needTopicByName(ports.metadata.image, topicName), index);
-    const { epoch, end } = needReplica(ports, partition).endOfEpoch({ leaderEpoch, currentLeaderEpoch });
+    requireStarted(deps);
+    const partition = requirePartition(requireTopicByName(deps.metadata.image, topicName), index);
+    const { epoch, end } = requireReplica(deps, partition).endOfEpoch({ leaderEpoch, currentLeaderEpoch });
     return { errorCode: ErrorCode.NONE, partition: index, leaderEpoch: epoch, endOffset: end };
   } catch (error) {
     return { errorCode: expectedError(error).code, partition: index, leaderEpoch: -1, endOffset: -1 };
@@ -192,14 +198,14 @@ type DeletedRecords = ResponseOf<"DeleteRecords">["topics"][number]["partitions"
  * that no election brings the records back.
  */
 export async function handleDeleteRecords(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   { topics, timeoutMs }: RequestOf<"DeleteRecords">,
   { turns }: RequestContext,
 ): Promise<ResponseOf<"DeleteRecords">> {
   const wanted = topics.flatMap(({ name, partitions }) =>
     partitions.map((one) => ({ name, timeoutMs, ...one })),
   );
-  const deleted = await Promise.all(await mapInTurns(turns, wanted, (one) => deleteRecords(ports, one)));
+  const deleted = await Promise.all(await mapInTurns(turns, wanted, (one) => deleteRecords(deps, one)));
   let next = 0;
   const results = topics.map(({ name, partitions }) => ({
     name,
@@ -209,17 +215,17 @@ export async function handleDeleteRecords(
 }
 
 async function deleteRecords(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: { name: string; partitionIndex: number; offset: number; timeoutMs: number },
 ): Promise<DeletedRecords> {
   const { name, partitionIndex, offset, timeoutMs } = request;
   try {
-    needStarted(ports);
-    const topic = needTopicByName(ports.metadata.image, name);
-    const replica = needReplica(ports, needPartition(topic, partitionIndex));
-    if (isRegistryTopic(ports.metadata.image, name))
+    requireStarted(deps);
+    const topic = requireTopicByName(deps.metadata.image, name);
+    const replica = requireReplica(deps, requirePartition(topic, partitionIndex));
+    if (isRegistryTopic(deps.metadata.image, name))
       throw new BrokerError("POLICY_VIOLATION", registryOwnsTopic);
-    if (!ports.topicConfigs.retention(name).deletes) {
+    if (!deps.topicConfigs.retention(name).deletes) {
       const text = `delete records of ${name}-${partitionIndex}: its cleanup.policy does not contain delete`;
       throw new BrokerError("POLICY_VIOLATION", text);
     }
@@ -227,7 +233,7 @@ async function deleteRecords(
     const start = replica.deleteRecordsBefore({ offset });
     const expectedStart = offset === -1 ? start : offset;
     const isDeleted = (): boolean => replica.lowWatermark() >= expectedStart;
-    if (!isDeleted() && !(await waitForChange(ports.clock, timeoutMs, [replica], isDeleted))) {
+    if (!isDeleted() && !(await waitForChange(deps.clock, timeoutMs, [replica], isDeleted))) {
       const text = `delete records before ${expectedStart}: some replicas took more than ${timeoutMs} ms`;
       throw new BrokerError("REQUEST_TIMED_OUT", text);
     }
@@ -242,12 +248,12 @@ async function deleteRecords(
 type LogDirResult = ResponseOf<"DescribeLogDirs">["results"][number];
 
 export function handleDescribeLogDirs(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   { topics, asksForProblems }: RequestOf<"DescribeLogDirs">,
 ): ResponseOf<"DescribeLogDirs"> {
   const requested = topics && new Map(topics.map((one) => [one.topic, new Set(one.partitions)]));
-  const results = ports.logDirs().map((directory) => describeLogDir(directory, requested));
-  const found = asksForProblems ? (ports.problems?.() ?? []) : [];
+  const results = deps.logDirs().map((directory) => describeLogDir(directory, requested));
+  const found = asksForProblems ? (deps.problems?.() ?? []) : [];
   const problems = found.map((problem) => ({ detail: "", directory: "", isNote: false, ...problem }));
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results, problems };
 }

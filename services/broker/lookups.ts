@@ -1,7 +1,7 @@
 // core: resolves the topics, partitions and brokers named in requests against the metadata image.
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { BrokerError, ErrorCode, type ErrorName } from "../../proto/errors.ts";
-import type { BrokerPorts, ClientPartition } from "./ports.ts";
+import type { BrokerDeps, ClientPartition } from "./deps.ts";
 
 /** Letters, digits, '.', '_' and '-', at most 249 of them; not "." and not "..". */
 export function isValidTopicName(name: string): boolean {
@@ -26,14 +26,14 @@ export function topicByName(image: MetadataImage, name: string): TopicImage | un
 }
 
 /** Throws UNKNOWN_TOPIC_OR_PARTITION. */
-export function needTopicByName(image: MetadataImage, name: string): TopicImage {
+export function requireTopicByName(image: MetadataImage, name: string): TopicImage {
   const topic = topicByName(image, name);
   if (topic !== undefined) return topic;
   throw itemError("UNKNOWN_TOPIC_OR_PARTITION", `there is no topic "${name.slice(0, 300)}" here`);
 }
 
 /** Throws UNKNOWN_TOPIC_OR_PARTITION. */
-export function needPartition(topic: TopicImage, index: number): PartitionImage {
+export function requirePartition(topic: TopicImage, index: number): PartitionImage {
   const partition = topic.partitions[index];
   if (partition !== undefined) return partition;
   const text = `topic "${topic.name}" has ${topic.partitions.length} partitions and no partition ${index}`;
@@ -44,20 +44,20 @@ export function needPartition(topic: TopicImage, index: number): PartitionImage 
  * Throws NOT_LEADER_OR_FOLLOWER while this broker starts, or returns to the cluster: it leads nothing, and
  * may not know the topic. The client asks another broker who leads.
  */
-export function needStarted({ metadata, nodeId }: Pick<BrokerPorts, "metadata" | "nodeId">): void {
+export function requireStarted({ metadata, nodeId }: Pick<BrokerDeps, "metadata" | "nodeId">): void {
   if (metadata.isCurrent) return;
   const why = metadata.isComplete ? "was cut off from the cluster" : "is starting";
   throw itemError("NOT_LEADER_OR_FOLLOWER", `broker ${nodeId} ${why} and leads nothing yet`);
 }
 
 /** Throws NOT_LEADER_OR_FOLLOWER when no replica of it is here. */
-export function needReplica(ports: BrokerPorts, partition: PartitionImage): ClientPartition {
+export function requireReplica(deps: BrokerDeps, partition: PartitionImage): ClientPartition {
   const { topicId, partition: index, leader, leaderEpoch } = partition;
-  const replica = ports.replicas.partition(topicId, index);
+  const replica = deps.replicas.partition(topicId, index);
   if (replica !== undefined) return replica;
   const text =
     `partition ${index} is led by broker ${leader} in epoch ${leaderEpoch}, not by broker ` +
-    `${ports.nodeId}`;
+    `${deps.nodeId}`;
   throw itemError("NOT_LEADER_OR_FOLLOWER", text);
 }
 

@@ -16,6 +16,7 @@ import {
 import type { RequestContext, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { offeredVersions, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "./deps.ts";
 import {
   aliveBrokers,
   brokerAddress,
@@ -26,7 +27,6 @@ import {
   type NodeAddress,
   topicByName,
 } from "./lookups.ts";
-import type { BrokerPorts } from "./ports.ts";
 
 type MetadataRequest = RequestOf<"Metadata">;
 type MetadataResponse = ResponseOf<"Metadata">;
@@ -35,12 +35,12 @@ type RequestedTopic = NonNullable<MetadataRequest["topics"]>[number];
 
 /** `notCreatable`: missing topics that the client has no right to create. */
 export function handleMetadata(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: MetadataRequest,
   context: RequestContext,
   notCreatable: ReadonlySet<string>,
 ): MetadataResponse {
-  const { image } = ports.metadata;
+  const { image } = deps.metadata;
   const { listenerName, rights } = context;
   const brokers = aliveBrokers(image, listenerName);
   const scope = { image, listenerName, notCreatable, rights, ...request };
@@ -54,8 +54,8 @@ export function handleMetadata(
   return {
     throttleTimeMs: 0,
     brokers,
-    clusterId: ports.clusterId,
-    controllerId: controllerForClients(brokers, ports.nodeId),
+    clusterId: deps.clusterId,
+    controllerId: controllerForClients(brokers, deps.nodeId),
     topics,
     clusterAuthorizedOperations: wantsOperations ? allClusterOperations : operationsNotRequested,
   };
@@ -131,12 +131,12 @@ type PartitionsResponse = ResponseOf<"DescribeTopicPartitions">;
 type TopicPage = PartitionsResponse["topics"][number];
 
 export function handleDescribeTopicPartitions(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: PartitionsRequest,
   { listenerName, rights }: RequestContext,
 ): PartitionsResponse {
-  const { image } = ports.metadata;
-  const most = Number(ports.config.values.entry("max.request.partition.size.limit")?.text ?? 2_000);
+  const { image } = deps.metadata;
+  const most = Number(deps.config.values.entry("max.request.partition.size.limit")?.text ?? 2_000);
   const { cursor } = request;
   if (cursor !== null && cursor.partitionIndex < 0)
     throw new BrokerError("INVALID_REQUEST", `the cursor names partition ${cursor.partitionIndex}`);
@@ -213,7 +213,7 @@ const brokerEndpoints = 1;
 const controllerEndpoints = 2;
 
 export function handleDescribeCluster(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"DescribeCluster">,
   context: RequestContext,
 ): ResponseOf<"DescribeCluster"> {
@@ -223,7 +223,7 @@ export function handleDescribeCluster(
     const text = `endpoints of type ${endpointType} were requested; only type ${brokerEndpoints} is known`;
     throw new BrokerError(isKnown ? "MISMATCHED_ENDPOINT_TYPE" : "UNSUPPORTED_ENDPOINT_TYPE", text);
   }
-  const { image } = ports.metadata;
+  const { image } = deps.metadata;
   const alive = aliveBrokers(image, context.listenerName);
   const fenced = request.includeFencedBrokers ? fencedBrokers(image, context.listenerName) : [];
   const parentOf = (id: number): number =>
@@ -240,8 +240,8 @@ export function handleDescribeCluster(
     errorCode: ErrorCode.NONE,
     errorMessage: null,
     endpointType,
-    clusterId: ports.clusterId,
-    controllerId: controllerForClients(alive, ports.nodeId),
+    clusterId: deps.clusterId,
+    controllerId: controllerForClients(alive, deps.nodeId),
     brokers: [...rows(alive, false), ...rows(fenced, true)],
     principal: request.asksForPrincipal ? context.principal : "",
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations

@@ -14,16 +14,16 @@ import { RecordsRefused } from "../../proto/batch/validate.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
+import type { BrokerDeps, ClientPartition, Refusals } from "./deps.ts";
 import {
   expectedError,
   LeaderHints,
-  needPartition,
-  needReplica,
-  needStarted,
-  needTopicByName,
   noLeaderHint,
+  requirePartition,
+  requireReplica,
+  requireStarted,
+  requireTopicByName,
 } from "./lookups.ts";
-import type { BrokerPorts, ClientPartition, Refusals } from "./ports.ts";
 import { isTransactional, TransactionCheck } from "./transactions/transaction-check.ts";
 
 type Request = RequestOf<"Produce">;
@@ -57,56 +57,56 @@ interface TopicAttempts {
 
 /** Returns no promise if nothing has to be awaited, as is usual with acks 0 and 1. */
 export function handleProduce(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: Request,
   context: RequestContext,
 ): Response | Promise<Response> {
-  if (ports.validation?.concerns(request, context.signal)) return validateAndProduce(ports, request, context);
-  return produce(ports, request, context);
+  if (deps.validation?.concerns(request, context.signal)) return validateAndProduce(deps, request, context);
+  return produce(deps, request, context);
 }
 
 function validateAndProduce(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: Request,
   context: RequestContext,
 ): Response | Promise<Response> {
-  return ports.validation!.run(request, context.signal, (refusals) =>
-    produce(ports, request, { ...context, refusals }),
+  return deps.validation!.run(request, context.signal, (refusals) =>
+    produce(deps, request, { ...context, refusals }),
   );
 }
 
-function produce(ports: BrokerPorts, request: Request, context: Context): Response | Promise<Response> {
-  if (hasTransactionalId(request)) return produceInTransaction(ports, request, context);
+function produce(deps: BrokerDeps, request: Request, context: Context): Response | Promise<Response> {
+  if (hasTransactionalId(request)) return produceInTransaction(deps, request, context);
   try {
-    const topics = appendAll(ports, request, context);
-    if (Array.isArray(topics)) return acknowledge(ports, request, context, topics);
-    return topics.then((appended) => acknowledge(ports, request, context, appended));
+    const topics = appendAll(deps, request, context);
+    if (Array.isArray(topics)) return acknowledge(deps, request, context, topics);
+    return topics.then((appended) => acknowledge(deps, request, context, appended));
   } catch (error) {
     return Promise.reject(error);
   }
 }
 
 async function produceInTransaction(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: Request & { transactionalId: string },
   context: RequestContext,
 ): Promise<Response> {
-  return await acknowledge(ports, request, context, await appendInTransaction(ports, request, context));
+  return await acknowledge(deps, request, context, await appendInTransaction(deps, request, context));
 }
 
 function acknowledge(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   { acks, timeoutMs }: Request,
   context: RequestContext,
   topics: readonly TopicAttempts[],
 ): Response | Promise<Response> {
-  const pending = acks === -1 ? allCommitted(ports, topics, Math.max(0, timeoutMs)) : lateWrites(topics);
-  if (pending === null) return responseOf(ports, context, topics);
-  return pending.then(() => responseOf(ports, context, topics));
+  const pending = acks === -1 ? allCommitted(deps, topics, Math.max(0, timeoutMs)) : lateWrites(topics);
+  if (pending === null) return responseOf(deps, context, topics);
+  return pending.then(() => responseOf(deps, context, topics));
 }
 
-function responseOf(ports: BrokerPorts, context: RequestContext, topics: readonly TopicAttempts[]): Response {
-  const hints = new LeaderHints(ports.metadata.image, context.listenerName);
+function responseOf(deps: BrokerDeps, context: RequestContext, topics: readonly TopicAttempts[]): Response {
+  const hints = new LeaderHints(deps.metadata.image, context.listenerName);
   // Here and in `appendAll`, `map` with its closures would allocate a fifth of what the request does.
   const responses: Response["responses"] = new Array(topics.length);
   for (let topic = 0; topic < topics.length; topic++) {
@@ -123,7 +123,7 @@ function hasTransactionalId(request: Request): request is Request & { transactio
 }
 
 function appendAll(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: Request,
   context: RequestContext,
 ): TopicAttempts[] | Promise<TopicAttempts[]> {
@@ -135,7 +135,7 @@ function appendAll(
     for (let at = 0; at < attempts.length; at++) {
       const data = partitionData[at]!;
       const item = { request, context, name, index: data.index, records: data.records };
-      if (later === null && !context.turns?.isOver) attempts[at] = attempt(ports, item);
+      if (later === null && !context.turns?.isOver) attempts[at] = attempt(deps, item);
       else (later ??= []).push({ item: withOwnRecords(item), attempts, at });
       // The batch was copied or refused. Without this, waiting requests would hold the records in memory.
       data.records = null;
@@ -144,7 +144,7 @@ function appendAll(
   }
   if (later === null) return topics;
   const appended = context.turns!.mapLater(later, ({ item, attempts, at }) => {
-    attempts[at] = attempt(ports, item);
+    attempts[at] = attempt(deps, item);
   });
   return appended.then(() => topics);
 }
@@ -159,12 +159,12 @@ function withOwnRecords(item: Item): Item {
 }
 
 /** Appends in a later turn if this one is used up. */
-function attemptInTurn(ports: BrokerPorts, item: Item, target?: Target): Attempt | Promise<Attempt> {
+function attemptInTurn(deps: BrokerDeps, item: Item, target?: Target): Attempt | Promise<Attempt> {
   const { turns } = item.context;
   // A follower has taken no guard, so it must refuse before it can become the leader.
   const isRefused = target !== undefined && target.replica?.isLeader !== true;
-  if (isRefused || !turns?.isOver) return attempt(ports, item, target);
-  return turns.mapLater([withOwnRecords(item)], (own) => attempt(ports, own)).then(([one]) => one!);
+  if (isRefused || !turns?.isOver) return attempt(deps, item, target);
+  return turns.mapLater([withOwnRecords(item)], (own) => attempt(deps, own)).then(([one]) => one!);
 }
 
 /**
@@ -172,7 +172,7 @@ function attemptInTurn(ports: BrokerPorts, item: Item, target?: Target): Attempt
  * others are written before this function returns its promise.
  */
 async function appendInTransaction(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: Request & { transactionalId: string },
   context: RequestContext,
 ): Promise<TopicAttempts[]> {
@@ -180,18 +180,18 @@ async function appendInTransaction(
   const topics = request.topicData.map(({ name, partitionData }) => {
     const writes = partitionData.map(({ index, records }) => {
       const item = { request, context, name, index, records };
-      const target = findTarget(ports, item);
+      const target = findTarget(deps, item);
       return { item, target, guard: check.guard({ topic: name, partition: index }, target.replica, records) };
     });
     for (const data of partitionData) data.records = null;
     return { name, writes };
   });
-  check.start(ports, context.apiVersion < firstVersionThatAddsPartitions);
+  check.start(deps, context.apiVersion < firstVersionThatAddsPartitions);
   const attempts = topics.map(({ writes }) =>
     writes.map(({ item, target, guard }) =>
       guard === null
-        ? attemptInTurn(ports, item, target)
-        : attemptOnceConfirmed(ports, { ...item, guard }, check.confirmationOf(guard)),
+        ? attemptInTurn(deps, item, target)
+        : attemptOnceConfirmed(deps, { ...item, guard }, check.confirmationOf(guard)),
     ),
   );
   const settled = await Promise.all(attempts.map((ofTopic) => Promise.all(ofTopic)));
@@ -199,7 +199,7 @@ async function appendInTransaction(
 }
 
 async function attemptOnceConfirmed(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   item: Item,
   confirmed: Promise<BrokerError | null>,
 ): Promise<Attempt> {
@@ -207,7 +207,7 @@ async function attemptOnceConfirmed(
   const records = Buffer.from(item.records!);
   const refusal = await confirmed;
   // The leader may have changed.
-  return attemptInTurn(ports, { ...item, records, refusal });
+  return attemptInTurn(deps, { ...item, records, refusal });
 }
 
 /**
@@ -229,14 +229,14 @@ function lateWrites(topics: readonly TopicAttempts[]): Promise<unknown> | null {
 
 /** Most requests are for one partition, and then need no Promise.all. */
 function allCommitted(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   topics: readonly TopicAttempts[],
   timeoutMs: number,
 ): Promise<unknown> {
   const first = topics[0];
   if (topics.length === 1 && first!.attempts.length === 1)
-    return commit(ports, first!.attempts[0]!, timeoutMs);
-  return Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(ports, one, timeoutMs))));
+    return commit(deps, first!.attempts[0]!, timeoutMs);
+  return Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(deps, one, timeoutMs))));
 }
 
 interface Item {
@@ -262,17 +262,17 @@ type Target =
       readonly problem: BrokerError;
     };
 
-function findTarget(ports: BrokerPorts, item: Item): Target {
+function findTarget(deps: BrokerDeps, item: Item): Target {
   const { request, context, name, index, records } = item;
   let partition: PartitionImage | undefined;
   try {
     checkRequest(request);
-    needStarted(ports);
-    partition = needPartition(needTopicByName(ports.metadata.image, name), index);
+    requireStarted(deps);
+    partition = requirePartition(requireTopicByName(deps.metadata.image, name), index);
     checkTopic(name, request, context);
-    if (isRegistryTopic(ports.metadata.image, name))
+    if (isRegistryTopic(deps.metadata.image, name))
       throw new BrokerError("INVALID_TOPIC_EXCEPTION", `cannot write to "${name}": ${registryOwnsTopic}`);
-    const replica = needReplica(ports, partition);
+    const replica = requireReplica(deps, partition);
     const refusal = item.invalid ?? (records === null ? undefined : context.refusals?.get(records));
     // A follower's refusal would hide from the client that it has to look for the leader.
     if (refusal !== undefined && replica.isLeader) throw refusal;
@@ -282,7 +282,7 @@ function findTarget(ports: BrokerPorts, item: Item): Target {
   }
 }
 
-function attempt(ports: BrokerPorts, item: Item, target = findTarget(ports, item)): Attempt {
+function attempt(deps: BrokerDeps, item: Item, target = findTarget(deps, item)): Attempt {
   const { request, context, index, records } = item;
   const { partition, replica } = target;
   if (target.replica === undefined)
@@ -323,7 +323,7 @@ function checkedRecords(records: Uint8Array | null, { transactionalId }: Request
   return records;
 }
 
-async function commit(ports: BrokerPorts, one: Attempt, timeoutMs: number): Promise<void> {
+async function commit(deps: BrokerDeps, one: Attempt, timeoutMs: number): Promise<void> {
   if (one.outcome instanceof BrokerError || one.replica === undefined) return;
   const { end, leaderEpoch } = one.outcome;
   try {
@@ -331,8 +331,8 @@ async function commit(ports: BrokerPorts, one: Attempt, timeoutMs: number): Prom
   } catch (error) {
     one.uncommitted = expectedError(error);
     // After a timeout, many clients send to the same broker again without looking for a new leader.
-    if (one.uncommitted.errorName === "REQUEST_TIMED_OUT" && ports.hasLostController()) {
-      const text = `broker ${ports.nodeId} reaches neither the controller nor all in-sync replicas`;
+    if (one.uncommitted.errorName === "REQUEST_TIMED_OUT" && deps.hasLostController()) {
+      const text = `broker ${deps.nodeId} reaches neither the controller nor all in-sync replicas`;
       one.uncommitted = new BrokerError("NOT_LEADER_OR_FOLLOWER", text);
     }
   }

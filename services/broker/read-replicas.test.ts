@@ -3,13 +3,19 @@
 import { describe, expect, it } from "vitest";
 import { type ErrorName, errorName } from "../../proto/errors.ts";
 import type { ResponseOf } from "../../proto/kafka/apis.ts";
-import { fetchRequest, produceRequest, type Stage, stage, values } from "../../test/broker/broker-fixture.ts";
+import {
+  type Fixture,
+  fetchRequest,
+  fixture,
+  produceRequest,
+  values,
+} from "../../test/broker/broker-fixture.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 import { rackAwareSelector } from "../config/broker-settings.ts";
 
 /** Each broker has a rack of its own. */
-async function racks(selector = rackAwareSelector): Promise<Stage> {
-  const made = await stage({ overrides: [`replica.selector.class=${selector}`] });
+async function racks(selector = rackAwareSelector): Promise<Fixture> {
+  const made = await fixture({ overrides: [`replica.selector.class=${selector}`] });
   const { brokers } = made.image;
   made.changes = {
     brokers: new Map([...brokers].map(([id, broker]) => [id, { ...broker, rack: `rack-${id}` }])),
@@ -19,7 +25,7 @@ async function racks(selector = rackAwareSelector): Promise<Stage> {
   return made;
 }
 
-function otherId(made: Stage): number {
+function otherId(made: Fixture): number {
   return made.leaderId === 1 ? 2 : 1;
 }
 

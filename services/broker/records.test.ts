@@ -9,11 +9,11 @@ import type { RequestOf } from "../../proto/kafka/apis.ts";
 import {
   ask,
   clientBatch,
+  type Fixture,
   fetchRequest,
+  fixture,
   produced,
   produceRequest,
-  type Stage,
-  stage,
   values,
 } from "../../test/broker/broker-fixture.ts";
 import { namedBatch } from "../../test/support/replication/named-batch.ts";
@@ -23,7 +23,7 @@ const recordCountAt = 57;
 
 describe("produce", () => {
   it("with acks=all returns the base offset once the batch is committed", async () => {
-    const made = await stage();
+    const made = await fixture();
     const first = made.leader.produce(produceRequest(-1, "a"), made.context());
     const second = made.leader.produce(produceRequest(-1, "b"), made.context());
     expect(produced(await made.run(first))).toEqual({ error: "NONE", baseOffset: 0 });
@@ -31,13 +31,13 @@ describe("produce", () => {
   });
 
   it("with acks=1 returns at once", async () => {
-    const made = await stage();
+    const made = await fixture();
     const response = await made.leader.produce(produceRequest(1), made.context());
     expect(produced(response)).toEqual({ error: "NONE", baseOffset: 0 });
   });
 
   it("with acks=1 waits for a slow disk until the batch is in the page cache", async () => {
-    const made = await stage();
+    const made = await fixture();
     const written = Promise.withResolvers<void>();
     const log = made.cluster.nodes[made.leaderId - 1]!.log(0);
     log.whenWritten = () => written.promise;
@@ -54,7 +54,7 @@ describe("produce", () => {
   });
 
   it("returns an error for each wrong partition, and writes the others", async () => {
-    const made = await stage();
+    const made = await fixture();
     const good = { index: 0, records: clientBatch("good") };
     const damaged = clientBatch("damaged");
     damaged[damaged.length - 1]! ^= 1;
@@ -87,7 +87,7 @@ describe("produce", () => {
   });
 
   it("names the records for which a batch is refused", async () => {
-    const made = await stage();
+    const made = await fixture();
     const records = [1_700_000_000_000, -5, 1_700_000_000_000, -6].map((timestamp) => ({
       key: null,
       value: Buffer.from("v"),
@@ -109,13 +109,13 @@ describe("produce", () => {
   });
 
   it("refuses invalid acks", async () => {
-    const made = await stage();
+    const made = await fixture();
     const odd = await made.leader.produce(produceRequest(2), made.context());
     expect(produced(odd).error).toBe("INVALID_REQUIRED_ACKS");
   });
 
   it("has the leader's address when the client is at the wrong broker", async () => {
-    const made = await stage();
+    const made = await fixture();
     const context = made.context({ listenerName: "INSIDE" });
     const response = await made.other.produce(produceRequest(-1), context);
     expect(produced(response).error).toBe("NOT_LEADER_OR_FOLLOWER");
@@ -127,7 +127,7 @@ describe("produce", () => {
   });
 
   it("reports too few in-sync replicas, and a timeout", async () => {
-    const made = await stage();
+    const made = await fixture();
     for (const node of made.cluster.nodes)
       if (node.nodeId !== made.leaderId) node.crash({ keepsCache: true });
     const waiting = await made.run(made.leader.produce(produceRequest(-1), made.context()));
@@ -141,7 +141,7 @@ describe("produce", () => {
 
 describe("fetch", () => {
   it("returns committed records, from the batch that contains the offset", async () => {
-    const made = await stage();
+    const made = await fixture();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
     await made.run(made.leader.produce(produceRequest(-1, "b"), made.context()));
     const all = await made.leader.fetch(fetchRequest(), made.context());
@@ -153,7 +153,7 @@ describe("fetch", () => {
   });
 
   it("waits for the first record, and returns once it is committed", async () => {
-    const made = await stage();
+    const made = await fixture();
     const fetching = made.leader.fetch(fetchRequest({ maxWaitMs: 10_000 }), made.context());
     await made.cluster.world.runFor(500);
     const before = made.cluster.nowMs;
@@ -163,7 +163,7 @@ describe("fetch", () => {
   });
 
   it("returns fewer records than wanted, or none, after its timeout", async () => {
-    const made = await stage();
+    const made = await fixture();
     const before = made.cluster.nowMs;
     const empty = await made.run(made.leader.fetch(fetchRequest({ maxWaitMs: 300 }), made.context()));
     expect(values(empty)).toEqual([]);
@@ -174,7 +174,7 @@ describe("fetch", () => {
   });
 
   it("returns batches that compaction emptied only after its timeout", async () => {
-    const made = await stage();
+    const made = await fixture();
     const replica = made.cluster.nodes[made.leaderId - 1]!.replicas!.partition(topicId, 0)!;
     const emptied = namedBatch(1, 1);
     writeInt32(emptied, recordCountAt, 0);
@@ -188,7 +188,7 @@ describe("fetch", () => {
   });
 
   it("does not wait for more than the limits of the request allow", async () => {
-    const made = await stage();
+    const made = await fixture();
     for (const value of ["a", "b", "c"])
       await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
     const oneBatch = clientBatch("a").length;
@@ -209,7 +209,7 @@ describe("fetch", () => {
   });
 
   it("does not wait for a client that has gone", async () => {
-    const made = await stage();
+    const made = await fixture();
     let gone = (): void => {};
     const signal = {
       cancelled: false,
@@ -228,7 +228,7 @@ describe("fetch", () => {
   });
 
   it("returns the first batch whole, even over the limit, and only the first", async () => {
-    const made = await stage({ partitions: 3 });
+    const made = await fixture({ partitions: 3 });
     const { topics } = made.image;
     const { leaderId } = made;
     const led = topics
@@ -247,7 +247,7 @@ describe("fetch", () => {
   });
 
   it("returns errors of offsets, epochs, leaders and topics at once", async () => {
-    const made = await stage();
+    const made = await fixture();
     const epoch = made.image.topics.get(topicId)!.partitions[0]!.leaderEpoch;
     const wait = { maxWaitMs: 60_000 };
     const codeOf = async (
@@ -273,7 +273,7 @@ describe("fetch", () => {
   });
 
   it("names topics by id from version 13 on", async () => {
-    const made = await stage();
+    const made = await fixture();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
     const request = fetchRequest();
     request.topics[0]!.topicId = topicId;
@@ -284,7 +284,7 @@ describe("fetch", () => {
   });
 
   it("refuses unknown sessions, and followers of the Kafka protocol", async () => {
-    const made = await stage();
+    const made = await fixture();
     const session = { ...fetchRequest(), sessionId: 5, sessionEpoch: 2 };
     const refused = await made.leader.fetch(session, made.context());
     expect(errorName(refused.errorCode)).toBe("FETCH_SESSION_ID_NOT_FOUND");
@@ -295,7 +295,7 @@ describe("fetch", () => {
 });
 
 describe("offsets", () => {
-  async function offsetsOf(made: Stage, timestamp: number, apiVersion = 9) {
+  async function offsetsOf(made: Fixture, timestamp: number, apiVersion = 9) {
     const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp, maxNumOffsets: 1 }];
     const request = ask("ListOffsets", { topics: [{ name: "flights", partitions }] });
     const { topics } = await made.leader.listOffsets(request, made.context({ apiVersion }));
@@ -304,7 +304,7 @@ describe("offsets", () => {
   }
 
   it("of a partition that is requested twice are refused", async () => {
-    const made = await stage();
+    const made = await fixture();
     const asked = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1, maxNumOffsets: 1 };
     const partitions = [asked, { ...asked, timestamp: -2 }];
     const request = ask("ListOffsets", { topics: [{ name: "flights", partitions }] });
@@ -314,7 +314,7 @@ describe("offsets", () => {
   });
 
   it("of the end are refused while another broker may lead", async () => {
-    const made = await stage();
+    const made = await fixture();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
     const latest = -1;
     const maxTimestamp = -3;
@@ -328,7 +328,7 @@ describe("offsets", () => {
   });
 
   it("have special timestamps in newer versions only", async () => {
-    const made = await stage();
+    const made = await fixture();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
     const since: [timestamp: number, version: number][] = [
       [-1, 1],
@@ -348,7 +348,7 @@ describe("offsets", () => {
   });
 
   it("are found by special timestamp and by time", async () => {
-    const made = await stage();
+    const made = await fixture();
     await made.run(made.leader.produce(produceRequest(-1, "a"), made.context()));
     await made.run(made.leader.produce(produceRequest(-1, "b"), made.context()));
     expect(await offsetsOf(made, -1)).toEqual(["NONE", 2]);

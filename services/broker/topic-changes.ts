@@ -6,21 +6,21 @@ import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { dynamicText } from "../config/dynamic-settings.ts";
+import type { BrokerDeps } from "./deps.ts";
 import { deadline, forwardToController, waitForImage } from "./forwarding.ts";
 import { isValidTopicName, topicByName } from "./lookups.ts";
-import type { BrokerPorts } from "./ports.ts";
 
 export async function handleCreateTopics(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"CreateTopics">,
   context: RequestContext,
 ): Promise<ResponseOf<"CreateTopics">> {
-  const until = deadline(ports, request.timeoutMs);
+  const until = deadline(deps, request.timeoutMs);
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.CreateTopics, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.CreateTopics, { request, context, timeoutMs });
   const created = response.topics.filter(({ errorCode }) => errorCode === ErrorCode.NONE);
   const isThere = (image: MetadataImage): boolean => created.every(({ name }) => isLed(image, name));
-  if (!request.validateOnly) await waitForImage(ports, isThere, until.leftMs());
+  if (!request.validateOnly) await waitForImage(deps, isThere, until.leftMs());
   return response;
 }
 
@@ -34,18 +34,18 @@ function isLed(image: MetadataImage, name: string): boolean {
 }
 
 export async function handleDeleteTopics(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"DeleteTopics">,
   context: RequestContext,
 ): Promise<ResponseOf<"DeleteTopics">> {
-  if (!ports.config.deleteTopicEnabled) {
+  if (!deps.config.deleteTopicEnabled) {
     const text = "delete topics: delete.topic.enable is false on this broker";
     throw new BrokerError("TOPIC_DELETION_DISABLED", text);
   }
-  const until = deadline(ports, request.timeoutMs);
-  const before = ports.metadata.image;
+  const until = deadline(deps, request.timeoutMs);
+  const before = deps.metadata.image;
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.DeleteTopics, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.DeleteTopics, { request, context, timeoutMs });
   for (const row of response.responses) {
     // A request is sent to the controller again when its response is lost. A topic that existed when this
     // request came, and is now unknown, was deleted by the first attempt.
@@ -59,19 +59,19 @@ export async function handleDeleteTopics(
       before.topics.has(topicId) ? topicId : before.topicIdsByName.get(name ?? ""),
     )
     .filter((topicId) => topicId !== undefined);
-  await waitForImage(ports, (image) => ids.every((topicId) => !image.topics.has(topicId)), until.leftMs());
+  await waitForImage(deps, (image) => ids.every((topicId) => !image.topics.has(topicId)), until.leftMs());
   return response;
 }
 
 export async function handleCreatePartitions(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"CreatePartitions">,
   context: RequestContext,
 ): Promise<ResponseOf<"CreatePartitions">> {
-  const until = deadline(ports, request.timeoutMs);
-  const before = ports.metadata.image;
+  const until = deadline(deps, request.timeoutMs);
+  const before = deps.metadata.image;
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.CreatePartitions, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.CreatePartitions, { request, context, timeoutMs });
   if (request.validateOnly) return response;
   const counts = new Map(request.topics.map(({ name, count }) => [name, count]));
   const size = (image: MetadataImage, name: string): number =>
@@ -80,26 +80,26 @@ export async function handleCreatePartitions(
     // A request is sent to the controller again when its response is lost. If the topic has grown to the
     // requested count meanwhile, the first attempt did it.
     const count = counts.get(row.name) ?? -1;
-    const hasGrown = size(before, row.name) < count && size(ports.metadata.image, row.name) === count;
+    const hasGrown = size(before, row.name) < count && size(deps.metadata.image, row.name) === count;
     if (row.errorCode === ErrorCode.INVALID_PARTITIONS && hasGrown)
       Object.assign(row, { errorCode: ErrorCode.NONE, errorMessage: null });
   }
   const grown = response.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE);
   const isThere = (image: MetadataImage): boolean =>
     grown.every(({ name }) => size(image, name) >= (counts.get(name) ?? 0));
-  await waitForImage(ports, isThere, until.leftMs());
+  await waitForImage(deps, isThere, until.leftMs());
   return response;
 }
 
 export async function handleElectLeaders(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"ElectLeaders">,
   context: RequestContext,
 ): Promise<ResponseOf<"ElectLeaders">> {
-  const until = deadline(ports, request.timeoutMs);
-  const before = ports.metadata.image;
+  const until = deadline(deps, request.timeoutMs);
+  const before = deps.metadata.image;
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.ElectLeaders, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.ElectLeaders, { request, context, timeoutMs });
   const elected = response.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
     partitionResult
       .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
@@ -109,19 +109,19 @@ export async function handleElectLeaders(
     topicByName(image, topic)?.partitions[partitionId]?.leaderEpoch ?? Number.MAX_SAFE_INTEGER;
   const isElected = (image: MetadataImage): boolean =>
     elected.every((one) => epoch(image, one) > epoch(before, one));
-  await waitForImage(ports, isElected, until.leftMs());
+  await waitForImage(deps, isElected, until.leftMs());
   return response;
 }
 
 export async function handleAlterPartitionReassignments(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"AlterPartitionReassignments">,
   context: RequestContext,
 ): Promise<ResponseOf<"AlterPartitionReassignments">> {
-  const until = deadline(ports, request.timeoutMs);
-  const before = ports.metadata.image;
+  const until = deadline(deps, request.timeoutMs);
+  const before = deps.metadata.image;
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.AlterPartitionReassignments, {
+  const response = await forwardToController(deps, apis.AlterPartitionReassignments, {
     request,
     context,
     timeoutMs,
@@ -137,7 +137,7 @@ export async function handleAlterPartitionReassignments(
     ),
   );
   await waitForImage(
-    ports,
+    deps,
     (image) =>
       moved.every(({ name, partitionIndex }) => {
         const now = topicByName(image, name)?.partitions[partitionIndex];
@@ -153,7 +153,7 @@ export async function handleAlterPartitionReassignments(
 }
 
 export function handleListPartitionReassignments(
-  { metadata }: BrokerPorts,
+  { metadata }: BrokerDeps,
   { topics }: RequestOf<"ListPartitionReassignments">,
 ): ResponseOf<"ListPartitionReassignments"> {
   const { image } = metadata;
@@ -184,15 +184,15 @@ export function handleListPartitionReassignments(
 const unregisterTimeoutMs = 30_000;
 
 export async function handleUnregisterBroker(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"UnregisterBroker">,
   context: RequestContext,
 ): Promise<ResponseOf<"UnregisterBroker">> {
-  const until = deadline(ports, unregisterTimeoutMs);
+  const until = deadline(deps, unregisterTimeoutMs);
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(ports, apis.UnregisterBroker, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.UnregisterBroker, { request, context, timeoutMs });
   if (response.errorCode === ErrorCode.NONE)
-    await waitForImage(ports, ({ brokers }) => !brokers.has(request.brokerId), until.leftMs());
+    await waitForImage(deps, ({ brokers }) => !brokers.has(request.brokerId), until.leftMs());
   return response;
 }
 
@@ -207,17 +207,17 @@ const createTopicsVersion = 7;
  * the names of those that the client has no right to create.
  */
 export async function createMissingTopics(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"Metadata">,
   context: RequestContext,
 ): Promise<ReadonlySet<string>> {
   const refused = new Set<string>();
   if (!request.allowAutoTopicCreation || request.topics === null) return refused;
   const names = request.topics.map(({ name }) => name).filter((name) => name !== null);
-  const missing = names.filter((name) => isMissing(ports, name));
+  const missing = names.filter((name) => isMissing(deps, name));
   if (missing.length === 0) return refused;
-  const config = { nodeId: ports.nodeId, values: ports.config.values };
-  const isEnabled = dynamicText(config, ports.metadata.image, "auto.create.topics.enable");
+  const config = { nodeId: deps.nodeId, values: deps.config.values };
+  const isEnabled = dynamicText(config, deps.metadata.image, "auto.create.topics.enable");
   if (isEnabled?.toLowerCase() !== "true") return refused;
   const { rights } = context;
   for (const name of missing) {
@@ -226,16 +226,16 @@ export async function createMissingTopics(
       refused.add(name);
   }
   const allowed = missing.filter((name) => !refused.has(name)).slice(0, topicsPerRequestMax);
-  if (allowed.length > 0) await createTopics(ports, [...new Set(allowed)], context);
+  if (allowed.length > 0) await createTopics(deps, [...new Set(allowed)], context);
   return refused;
 }
 
-function isMissing({ metadata }: BrokerPorts, name: string): boolean {
+function isMissing({ metadata }: BrokerDeps, name: string): boolean {
   return isValidTopicName(name) && !isInternalTopic(name) && topicByName(metadata.image, name) === undefined;
 }
 
 async function createTopics(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   names: readonly string[],
   context: RequestContext,
 ): Promise<void> {
@@ -243,7 +243,7 @@ async function createTopics(
   const request = { topics, timeoutMs: creationTimeoutMs, validateOnly: false };
   const { clientId, principal } = context;
   try {
-    const response = await forwardToController(ports, apis.CreateTopics, {
+    const response = await forwardToController(deps, apis.CreateTopics, {
       request,
       context: { apiVersion: createTopicsVersion, clientId, principal },
       timeoutMs: creationTimeoutMs,
@@ -252,8 +252,8 @@ async function createTopics(
       .filter(({ errorCode: code }) => code === ErrorCode.NONE || code === ErrorCode.TOPIC_ALREADY_EXISTS)
       .map(({ name }) => name);
     const isThere = (): boolean =>
-      created.every((name) => topicByName(ports.metadata.image, name) !== undefined);
-    await waitForImage(ports, isThere, appliedTimeoutMs);
+      created.every((name) => topicByName(deps.metadata.image, name) !== undefined);
+    await waitForImage(deps, isThere, appliedTimeoutMs);
   } catch (error) {
     // The Metadata response then says that the topic is unknown, and the client asks again.
     if (!(error instanceof BrokerError)) throw error;

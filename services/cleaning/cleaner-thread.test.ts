@@ -39,7 +39,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function stage() {
+async function fixture() {
   const env = { ...realEnv({ processMetrics: false }), log: quiet, metrics: new MemoryMetrics() };
   const failures: string[] = [];
   const onFailed = (reason: string): void => void failures.push(reason);
@@ -73,7 +73,7 @@ async function stage() {
 
 describe("cleaning in a thread", () => {
   it("leaves the last values, in fewer bytes", { timeout: 30_000 }, async () => {
-    const { directory, log, values } = await stage();
+    const { directory, log, values } = await fixture();
     const before = values();
     const bytes = log.sizeBytes;
     const report = await cleanLog(log, { executor, policy, mapBytes: 1e6, secret });
@@ -85,7 +85,7 @@ describe("cleaning in a thread", () => {
   });
 
   it("keeps to its rate", { timeout: 30_000 }, async () => {
-    const { directory, log } = await stage();
+    const { directory, log } = await fixture();
     executor.setRate(4 * log.sizeBytes);
     const began = performance.now();
     await cleanLog(log, { executor, policy, mapBytes: 1e6, secret });
@@ -95,7 +95,7 @@ describe("cleaning in a thread", () => {
   });
 
   it("reports damage, after which the directory is given up", { timeout: 30_000 }, async () => {
-    const { directory, log, failures } = await stage();
+    const { directory, log, failures } = await fixture();
     const [first] = log.segments;
     truncateSync(first!.path, first!.size - 10);
     await expect(cleanLog(log, { executor, policy, mapBytes: 1e6, secret })).rejects.toThrow(/the file ends/);
@@ -104,7 +104,7 @@ describe("cleaning in a thread", () => {
   });
 
   it("is aborted by a stop, and can run again after it", { timeout: 30_000 }, async () => {
-    const { directory, log } = await stage();
+    const { directory, log } = await fixture();
     executor.setRate(1_000);
     const cleaning = cleanLog(log, { executor, policy, mapBytes: 1e6, secret });
     executor.stop();

@@ -32,7 +32,7 @@ function failing(fail: () => Error) {
 const cleaningError = (kind: "full" | "unreadable" | "ended", path: string) =>
   new CleaningError({ kind, path, position: 0, what: "as the test wants it" });
 
-async function stage(batches = 60) {
+async function fixture(batches = 60) {
   const model = new CompactionModel({ seed: 1 });
   await model.open();
   model.append(batches);
@@ -57,7 +57,7 @@ async function stage(batches = 60) {
 
 describe("the cleaner", () => {
   it.each(["full", "ended"] as const)("tries a log once a round while its pass is %s", async (kind) => {
-    const { model, start } = await stage();
+    const { model, start } = await fixture();
     const { executor, begun } = failing(() => cleaningError(kind, model.log.segments[0]!.path));
     start(executor, [model.log], [model.policy]);
     await model.world.runFor(5 * backoffMs + 500);
@@ -65,7 +65,7 @@ describe("the cleaner", () => {
   });
 
   it("tries a log once a round after an unexpected error", async () => {
-    const { model, start } = await stage();
+    const { model, start } = await fixture();
     const { executor, begun } = failing(() => new RangeError("no such luck"));
     start(executor, [model.log], [model.policy]);
     await model.world.runFor(3 * backoffMs + 500);
@@ -73,7 +73,7 @@ describe("the cleaner", () => {
   });
 
   it("does not retry a log that cannot be read, and counts it", async () => {
-    const { model, start } = await stage();
+    const { model, start } = await fixture();
     const { executor, begun } = failing(() => cleaningError("unreadable", model.log.segments[0]!.path));
     start(executor, [model.log], [model.policy]);
     await model.world.runFor(5 * backoffMs + 500);
@@ -83,9 +83,9 @@ describe("the cleaner", () => {
   });
 
   it("begins with an overdue log, and skips logs that are not compacted", async () => {
-    const first = await stage(60);
-    const second = await stage(100);
-    const third = await stage(140);
+    const first = await fixture(60);
+    const second = await fixture(100);
+    const third = await fixture(140);
     const { executor, begun } = failing(() => cleaningError("ended", ""));
     const logs = [first, second, third].map(({ model }) => model.log);
     const { policy } = first.model;

@@ -18,7 +18,7 @@ import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
 import { isRegistryTopic } from "../../cluster/metadata/schema-registry.ts";
-import type { PartitionConfig } from "../../cluster/replication/replication-ports.ts";
+import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, ConfigError, plainText, string, type ValueType } from "./setting-types.ts";
 import {

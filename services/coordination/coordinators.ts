@@ -7,7 +7,7 @@ import { GroupCoordinator } from "../../cluster/coordinator/group-coordinator.ts
 import type { ProducerIdentity } from "../../cluster/coordinator/shard/coordinator-topic.ts";
 import type { LedLog } from "../../cluster/coordinator/shard/partition-journal.ts";
 import { CoordinatorFullError } from "../../cluster/coordinator/shard/shard-store.ts";
-import { TransactionCoordinator } from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
+import { TransactionCoordinator } from "../../cluster/coordinator/transactions/coordinator.ts";
 import { DiskFullError } from "../../cluster/log/directories/directory-health.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { transactionsTopic } from "../../cluster/metadata/internal-topics.ts";

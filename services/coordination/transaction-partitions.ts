@@ -2,7 +2,7 @@
 // partition does that before the first write of the transaction, so that every partition with its records
 // gets its marker.
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
-import type { TransactionCoordinator } from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
+import type { TransactionCoordinator } from "../../cluster/coordinator/transactions/coordinator.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";

@@ -16,7 +16,7 @@ export type BrokerState = "starting" | "running" | "paused" | "stopping" | "kill
 /** Whom an isolated broker is cut off from. */
 export type IsolatedFrom = "brokers" | "clients" | "everyone";
 
-interface BrokerParts {
+interface EmbeddedBrokerDeps {
   readonly machine: BrokerMachine;
   readonly host: string;
   readonly links: LocalNetwork;
@@ -26,11 +26,11 @@ interface BrokerParts {
 
 export class EmbeddedBroker {
   readonly id: number;
-  readonly #parts: BrokerParts;
+  readonly #parts: EmbeddedBrokerDeps;
   #busy: "starting" | "stopping" | null = null;
   #isPaused = false;
 
-  constructor(parts: BrokerParts) {
+  constructor(parts: EmbeddedBrokerDeps) {
     this.id = parts.machine.id;
     this.#parts = parts;
   }

@@ -18,7 +18,7 @@ class Peer {
 }
 
 /** Two machines with a virtual clock, so that waits take no time. */
-class Stage {
+class Fixture {
   readonly world: VirtualWorld = createVirtualWorld({ seed: 1 });
   readonly clock: Clock = this.world.addNode("clock").start().clock;
   readonly network = new LocalNetwork(this.clock);
@@ -53,145 +53,145 @@ const send = (link: Link, ...texts: string[]): void => {
 
 describe("links between embedded brokers", () => {
   it("carry messages both ways in order, never within the call", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
     send(client.link, "one", "two");
-    expect(stage.accepted).toEqual([]);
-    await stage.run();
-    const [server] = stage.accepted;
+    expect(fixture.accepted).toEqual([]);
+    await fixture.run();
+    const [server] = fixture.accepted;
     expect(server!.link.remote).toBe("a");
     send(server!.link, "three");
     send(client.link, "four");
-    await stage.run();
+    await fixture.run();
     expect(server!.peer.events).toEqual(["one", "two", "four"]);
     expect(client.peer.events).toEqual(["three"]);
   });
 
   it("deliver a single message that is larger than the limit of the queue", async () => {
-    const stage = new Stage();
+    const fixture = new Fixture();
     const lengths: number[] = [];
     const onMessage = ({ length }: Uint8Array): void => void lengths.push(length);
-    stage.network.linksOf(stage.b).listen("raft", (link) => link.start({ onMessage, onClose: () => {} }));
-    const { link, peer } = stage.open();
+    fixture.network.linksOf(fixture.b).listen("raft", (link) => link.start({ onMessage, onClose: () => {} }));
+    const { link, peer } = fixture.open();
     const large = new Uint8Array(limits.peerStreamQueuedBytesMax + 1);
     expect([link.send(large), link.send(new Uint8Array(1))]).toEqual([true, true]);
-    await stage.run();
+    await fixture.run();
     expect([lengths, peer.events]).toEqual([[large.length, 1], []]);
   });
 
   it("end once at both ends, after all sent messages", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
     send(client.link, "last");
     client.link.end();
     client.link.end();
     send(client.link, "too late");
-    await stage.run();
-    expect(stage.accepted[0]!.peer.events).toEqual(["last", "closed"]);
+    await fixture.run();
+    expect(fixture.accepted[0]!.peer.events).toEqual(["last", "closed"]);
     expect(client.peer.events).toEqual(["closed"]);
   });
 
   it("are closed with an error at the other end by destroy", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
-    await stage.run();
-    stage.accepted[0]!.link.destroy();
-    await stage.run();
-    expect(stage.accepted[0]!.peer.events).toEqual(["closed"]);
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
+    await fixture.run();
+    fixture.accepted[0]!.link.destroy();
+    await fixture.run();
+    expect(fixture.accepted[0]!.peer.events).toEqual(["closed"]);
     expect(client.peer.events).toEqual(["error: the other end closed the link"]);
   });
 
   it("are refused where no machine listens, and time out where none accepts", async () => {
-    const stage = new Stage();
-    const refused = stage.open();
-    await stage.run();
+    const fixture = new Fixture();
+    const refused = fixture.open();
+    await fixture.run();
     expect(refused.peer.events).toEqual(["error: connect to b: nothing is listening there"]);
-    stage.listen();
-    stage.b.pause();
-    const late = stage.open();
-    await stage.run(999);
+    fixture.listen();
+    fixture.b.pause();
+    const late = fixture.open();
+    await fixture.run(999);
     expect(late.peer.events).toEqual([]);
-    await stage.run(10);
+    await fixture.run(10);
     expect(late.peer.events).toEqual(["error: connect to b: no answer within 1000 ms"]);
-    stage.b.resume();
-    await stage.run();
-    expect(stage.accepted).toEqual([]);
+    fixture.b.resume();
+    await fixture.run();
+    expect(fixture.accepted).toEqual([]);
   });
 
   it("of a broker that ends are reset, and it gets no further messages", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
-    await stage.run();
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
+    await fixture.run();
     send(client.link, "unheard");
-    void stage.b.end(killed);
-    await stage.run();
-    expect(stage.accepted[0]!.peer.events).toEqual([]);
+    void fixture.b.end(killed);
+    await fixture.run();
+    expect(fixture.accepted[0]!.peer.events).toEqual([]);
     expect(client.peer.events).toEqual(["error: the other end closed the link"]);
-    const again = stage.open();
-    await stage.run();
+    const again = fixture.open();
+    await fixture.run();
     expect(again.peer.events).toEqual(["error: connect to b: nothing is listening there"]);
   });
 
   it("deliver messages after a short isolation", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
-    await stage.run();
-    stage.network.setCutOff("b", true);
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
+    await fixture.run();
+    fixture.network.setCutOff("b", true);
     send(client.link, "held");
-    const opening = stage.open();
-    await stage.run(900);
-    expect(stage.accepted[0]!.peer.events).toEqual([]);
-    stage.network.setCutOff("b", false);
-    await stage.run();
-    expect(stage.accepted[0]!.peer.events).toEqual(["held"]);
-    expect(stage.accepted).toHaveLength(2);
+    const opening = fixture.open();
+    await fixture.run(900);
+    expect(fixture.accepted[0]!.peer.events).toEqual([]);
+    fixture.network.setCutOff("b", false);
+    await fixture.run();
+    expect(fixture.accepted[0]!.peer.events).toEqual(["held"]);
+    expect(fixture.accepted).toHaveLength(2);
     expect(opening.peer.events).toEqual([]);
   });
 
   it("close after a long isolation, for the sender first", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
-    await stage.run();
-    stage.network.setCutOff("a", true);
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
+    await fixture.run();
+    fixture.network.setCutOff("a", true);
     send(client.link, "lost");
-    await stage.run(4_100);
+    await fixture.run(4_100);
     expect(client.peer.events).toEqual(["error: nothing that was sent was taken for 4000 ms"]);
-    expect(stage.accepted[0]!.peer.events).toEqual([]);
-    stage.network.setCutOff("a", false);
-    await stage.run();
-    expect(stage.accepted[0]!.peer.events.at(-1)).toMatch(/^error: /);
+    expect(fixture.accepted[0]!.peer.events).toEqual([]);
+    fixture.network.setCutOff("a", false);
+    await fixture.run();
+    expect(fixture.accepted[0]!.peer.events.at(-1)).toMatch(/^error: /);
   });
 
   it("keep messages in order for a paused broker", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
-    await stage.run();
-    stage.b.pause();
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
+    await fixture.run();
+    fixture.b.pause();
     send(client.link, "one", "two");
-    await stage.run(100);
-    stage.b.resume();
+    await fixture.run(100);
+    fixture.b.resume();
     send(client.link, "three");
-    await stage.run();
-    expect(stage.accepted[0]!.peer.events).toEqual(["one", "two", "three"]);
+    await fixture.run();
+    expect(fixture.accepted[0]!.peer.events).toEqual(["one", "two", "three"]);
   });
 
   it("close when too many bytes wait", async () => {
-    const stage = new Stage();
-    stage.listen();
-    const client = stage.open();
-    await stage.run();
-    stage.b.pause();
+    const fixture = new Fixture();
+    fixture.listen();
+    const client = fixture.open();
+    await fixture.run();
+    fixture.b.pause();
     const piece = Buffer.alloc(16 * 1024 * 1024);
     const took = Array.from({ length: 9 }, () => client.link.send(piece));
     expect(took).toEqual([...Array(8).fill(true), false]);
-    await stage.run();
+    await fixture.run();
     expect(client.peer.events[0]).toMatch(/closed|error/);
   });
 });

@@ -45,7 +45,7 @@ function produced(errorCode: number): ResponseOf<"Produce"> {
   return { ...response, responses: [{ name: "t", partitionResponses: [partition] }] };
 }
 
-interface Stage {
+interface Fixture {
   world: VirtualWorld;
   env: Env;
   broker: FakeBroker;
@@ -57,7 +57,7 @@ interface Stage {
 const worlds: VirtualWorld[] = [];
 afterEach(() => void worlds.splice(0));
 
-async function stage(options: Partial<KafkaListenerOptions> = {}): Promise<Stage> {
+async function fixture(options: Partial<KafkaListenerOptions> = {}): Promise<Fixture> {
   const world = createVirtualWorld({ seed: 1 });
   worlds.push(world);
   const env = world.addNode("broker").start();
@@ -88,7 +88,7 @@ const until = (world: VirtualWorld, condition: () => boolean) =>
 
 describe("a client over its quota", () => {
   it("gets its response at once, and no request starts until the throttle time is over", async () => {
-    const { world, broker, connect } = await stage({ connectionIdleMs: 1_000 });
+    const { world, broker, connect } = await fixture({ connectionIdleMs: 1_000 });
     const meter = {
       throttleTimeMs: 5_000,
       fetchBytesMax: 0,
@@ -110,7 +110,7 @@ describe("a client over its quota", () => {
 
 describe("the order of responses", () => {
   it("is that of the requests, while several Produce are handled at once", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, -1), produce(2, -1), produce(3, 1));
     await until(world, () => broker.calls.length === 3);
@@ -124,7 +124,7 @@ describe("the order of responses", () => {
   });
 
   it("is kept when a later Produce is answered without a promise", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     broker.immediate = (_, body) => ((body as RequestOf<"Produce">).acks === -1 ? undefined : produced(0));
     const client = await connect();
     client.send(produce(1, 1), produce(2, -1), produce(3, 1), produce(4, 0), produce(5, 1));
@@ -136,7 +136,7 @@ describe("the order of responses", () => {
   });
 
   it("starts other requests only after earlier ones were answered", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(request("Fetch", 1), request("Metadata", 2), produce(3, 1));
     await world.runFor(10);
@@ -150,7 +150,7 @@ describe("the order of responses", () => {
   });
 
   it("handles several OffsetCommit at once, but not beside a Produce", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     const commit = (correlationId: number) => request("OffsetCommit", correlationId, { version: 8 });
     client.send(commit(1), commit(2), produce(3, -1), commit(4));
@@ -170,7 +170,7 @@ describe("the order of responses", () => {
   });
 
   it("reads requests cut into single bytes", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     for (const byte of request("Fetch", 7)) client.send(Uint8Array.of(byte));
     await until(world, () => broker.calls.length === 1);
@@ -182,7 +182,7 @@ describe("the order of responses", () => {
   });
 
   it("sends no response to acks=0, and closes when such a Produce fails", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, 0), produce(2, 1));
     await until(world, () => broker.calls.length === 2);
@@ -214,7 +214,7 @@ describe("an invalid request", () => {
   ];
   for (const [what, bytes, text] of cases) {
     it(`closes the connection, and no other, on ${what}`, async () => {
-      const { world, broker, connect, logs } = await stage();
+      const { world, broker, connect, logs } = await fixture();
       const bad = await connect();
       const good = await connect();
       bad.send(bytes);
@@ -229,7 +229,7 @@ describe("an invalid request", () => {
   }
 
   it("is not one with bytes after its body, which are ignored", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     // This is how librdkafka requests all topics in version 4.
     client.send(frame(0, 3, 0, 4, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0));
@@ -241,7 +241,7 @@ describe("an invalid request", () => {
   });
 
   it("is answered after earlier requests, by closing", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(request("Metadata", 1), frame(0x03, 0xe7, 0, 0, 0, 0, 0, 1, 0xff, 0xff));
     await until(world, () => broker.calls.length === 1);
@@ -251,7 +251,7 @@ describe("an invalid request", () => {
   });
 
   it("for an unknown version of ApiVersions gets version 0 and its own row", async () => {
-    const { world, connect } = await stage();
+    const { world, connect } = await fixture();
     const client = await connect();
     const bytes = Buffer.from(request("ApiVersions", 9, { version: 3 }));
     bytes.writeInt16BE(77, 6);
@@ -264,7 +264,7 @@ describe("an invalid request", () => {
   });
 
   it("that throws a BrokerError gets the error response of its API", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, -1));
     await until(world, () => broker.calls.length === 1);
@@ -279,7 +279,7 @@ describe("an invalid request", () => {
   });
 
   it("closes the connection on a NETWORK_EXCEPTION, and logs why", async () => {
-    const { world, broker, connect, logs } = await stage();
+    const { world, broker, connect, logs } = await fixture();
     const client = await connect();
     client.send(request("DescribeCluster", 1));
     await until(world, () => broker.calls.length === 1);
@@ -290,7 +290,7 @@ describe("an invalid request", () => {
   });
 
   it("gives clients of old versions only error codes that they know", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, 1, 3));
     await until(world, () => broker.calls.length === 1);
@@ -301,7 +301,7 @@ describe("an invalid request", () => {
   });
 
   it("does not show the text of an unexpected error, which is logged", async () => {
-    const { world, broker, connect, logs } = await stage();
+    const { world, broker, connect, logs } = await fixture();
     const client = await connect();
     client.send(request("InitProducerId", 1));
     await until(world, () => broker.calls.length === 1);
@@ -315,7 +315,7 @@ describe("an invalid request", () => {
 
 describe("back-pressure", () => {
   it("stops starting and reading when too many requests wait", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     const count = limits.requestsInFlightPerConnectionMax * 3;
     for (let id = 0; id < count; id++) client.send(produce(id, -1));
@@ -330,7 +330,7 @@ describe("back-pressure", () => {
   });
 
   it("starts no Produce while the record intake is closed, and then all in order", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const first = await connect();
     const second = await connect();
     broker.intake.isClosed = true;
@@ -355,7 +355,7 @@ describe("back-pressure", () => {
   });
 
   it("appends what waits with acks=0 when its client closes, and then frees the connection", async () => {
-    const { world, broker, connect } = await stage({ connectionsMax: 1 });
+    const { world, broker, connect } = await fixture({ connectionsMax: 1 });
     const client = await connect();
     broker.intake.isClosed = true;
     client.send(produce(1, 0), request("Metadata", 2), produce(3, -1), produce(4, 0));
@@ -374,7 +374,7 @@ describe("back-pressure", () => {
     [-1, 100],
     [0, 31_000],
   ])("frees a connection that was closed with acks=%i waiting, within %i ms", async (acks, waitMs) => {
-    const { world, broker, connect } = await stage({ connectionsMax: 1 });
+    const { world, broker, connect } = await fixture({ connectionsMax: 1 });
     const client = await connect();
     broker.intake.isClosed = true;
     client.send(produce(1, acks));
@@ -387,7 +387,7 @@ describe("back-pressure", () => {
   });
 
   it("serves each waiting connection once before the first gets another turn", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const greedy = await connect();
     const modest = await connect();
     broker.intake.isClosed = true;
@@ -407,7 +407,7 @@ describe("back-pressure", () => {
   });
 
   it("starts nothing for a client that does not read its responses", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     let served = 0;
     const large = { ...defaultMessage(apis.Fetch.response), responses: [largeTopic(256 * 1024)] };
     broker.immediate = () => {
@@ -450,7 +450,7 @@ describe("back-pressure", () => {
 
 describe("connections", () => {
   it("are refused over the limit, all together and from one address", async () => {
-    const { world, connect, listeners } = await stage({ connectionsMax: 2 });
+    const { world, connect, listeners } = await fixture({ connectionsMax: 2 });
     const first = await connect();
     await connect();
     const third = await connect();
@@ -462,7 +462,7 @@ describe("connections", () => {
     await world.runFor(100);
     expect(fourth.isClosed).toBe(false);
 
-    const strict = await stage({ connectionsPerAddressMax: 1 });
+    const strict = await fixture({ connectionsPerAddressMax: 1 });
     await strict.connect();
     const second = await strict.connect();
     await until(strict.world, () => second.isClosed);
@@ -470,7 +470,7 @@ describe("connections", () => {
   });
 
   it("are closed when idle, but not while a request waits", async () => {
-    const { world, broker, connect } = await stage({ connectionIdleMs: 1000 });
+    const { world, broker, connect } = await fixture({ connectionIdleMs: 1000 });
     const idle = await connect();
     const busy = await connect();
     busy.send(request("Fetch", 1));
@@ -483,7 +483,7 @@ describe("connections", () => {
   });
 
   it("are not idle while a request arrives in pieces", async () => {
-    const { world, broker, connect } = await stage({ connectionIdleMs: 1000 });
+    const { world, broker, connect } = await fixture({ connectionIdleMs: 1000 });
     broker.immediate = () => produced(0);
     const client = await connect();
     const frame = produce(1, 1);
@@ -496,7 +496,7 @@ describe("connections", () => {
   });
 
   it("cancel their requests when the client disconnects", async () => {
-    const { world, broker, connect } = await stage();
+    const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(request("Fetch", 1));
     await until(world, () => broker.calls.length === 1);
@@ -509,7 +509,7 @@ describe("connections", () => {
   });
 
   it("are drained at a stop: started requests are answered, then they close", async () => {
-    const { world, broker, connect, listeners } = await stage();
+    const { world, broker, connect, listeners } = await fixture();
     const client = await connect();
     const stuck = await connect();
     client.send(produce(1, -1));

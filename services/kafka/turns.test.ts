@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import type { Clock } from "../../base/ports/clock.ts";
 import { ConnectionTurns, Turns, turnMs } from "./turns.ts";
 
-function stage() {
+function fixture() {
   let nowMs = 0;
   const jobs: (() => void)[] = [];
   let done = "";
@@ -30,7 +30,7 @@ function stage() {
 }
 
 it("is over once requests have used the turn, and begins again in the next", () => {
-  const { connection, work, run } = stage();
+  const { connection, work, run } = fixture();
   const one = connection("A");
   expect(one.isOver).toBe(false);
   work("a", turnMs - 1);
@@ -42,7 +42,7 @@ it("is over once requests have used the turn, and begins again in the next", () 
 });
 
 it("alternates between connections, and leaves a turn free after each long one", async () => {
-  const { connection, work, run } = stage();
+  const { connection, work, run } = fixture();
   const one = connection("A");
   const results = one.mapLater(["a", "b"], (name) => {
     work(name);
@@ -56,13 +56,13 @@ it("alternates between connections, and leaves a turn free after each long one",
 });
 
 it("makes progress although other work fills every turn", () => {
-  const { connection, work, run } = stage();
+  const { connection, work, run } = fixture();
   void connection("A").mapLater(["a", "b"], work);
   expect(run(() => work("")).join("")).toBe("abA");
 });
 
 it("rejects with the error of a job, and runs the next", async () => {
-  const { connection, work, run } = stage();
+  const { connection, work, run } = fixture();
   const one = connection("A");
   const failed = one.mapLater([1], () => {
     throw new Error("failed");

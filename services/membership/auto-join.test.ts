@@ -11,7 +11,7 @@ const directories = ["b3sGHfLvQEaWm5NKXaYw2A", "c3sGHfLvQEaWm5NKXaYw2A", "d3sGHf
 const [old, own, others] = directories;
 
 /** Node 3, with directory `own`. */
-function stage() {
+function fixture() {
   const { world, env } = virtualEnv({ seed: 1 });
   const quorum = {
     voters: new Map<number, string>([
@@ -99,14 +99,14 @@ const added = `add 3 ${own} CONTROLLER://n3:9093`;
 
 describe("a controller that is not a voter", () => {
   it("becomes one with one request", async () => {
-    const { world, join, asked } = stage();
+    const { world, join, asked } = fixture();
     join.start();
     await world.runFor(2_000);
     expect(asked).toEqual([added]);
   });
 
   it("first removes the voter that it was with its previous disk", async () => {
-    const { world, join, quorum, asked } = stage();
+    const { world, join, quorum, asked } = fixture();
     quorum.voters.set(3, old);
     join.start();
     await world.runFor(2_000);
@@ -114,7 +114,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("retries when the leader refuses or none is known", async () => {
-    const { world, join, quorum, state, failures, asked } = stage();
+    const { world, join, quorum, state, failures, asked } = fixture();
     quorum.voters.set(3, old);
     state.leaderId = -1;
     failures.push("REQUEST_TIMED_OUT");
@@ -127,7 +127,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("waits while another node uses its id, and until its broker is registered", async () => {
-    const { world, join, quorum, state, asked } = stage();
+    const { world, join, quorum, state, asked } = fixture();
     quorum.voters.set(3, old);
     quorum.observers.clear();
     join.start();
@@ -144,7 +144,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("does not join after it was removed, nor before a set of voters is committed", async () => {
-    const { world, join, quorum, state, asked } = stage();
+    const { world, join, quorum, state, asked } = fixture();
     state.recorded = false;
     join.start();
     await world.runFor(1_000);
@@ -159,7 +159,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("does not join after it was added and removed between two checks", async () => {
-    const { world, join, state, asked } = stage();
+    const { world, join, state, asked } = fixture();
     join.start();
     state.lastVoterOffset = 10;
     await world.runFor(1_000);
@@ -167,7 +167,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("does not join after it was removed and the log was truncated before the next check", async () => {
-    const { world, join, quorum, asked } = stage();
+    const { world, join, quorum, asked } = fixture();
     join.start();
     await world.runFor(110);
     expect(asked).toEqual([added]);
@@ -178,7 +178,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("joins when only records from before its start have it as a voter", async () => {
-    const { world, join, state, asked } = stage();
+    const { world, join, state, asked } = fixture();
     state.lastVoterOffset = 9;
     join.start();
     await world.runFor(1_000);
@@ -186,7 +186,7 @@ describe("a controller that is not a voter", () => {
   });
 
   it("sends no request after it was stopped", async () => {
-    const { world, join, asked } = stage();
+    const { world, join, asked } = fixture();
     join.start();
     join.stop();
     await world.runFor(1_000);

@@ -16,7 +16,7 @@ import type { RaftStatus } from "../../cluster/raft/driver/raft-status.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
-import type { ControllerPort } from "../broker/ports.ts";
+import type { ControllerPort } from "../broker/deps.ts";
 import type { HostPort } from "../config/listeners.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { metadataTopic } from "../storage/replica-logs.ts";

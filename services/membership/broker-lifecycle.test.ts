@@ -32,7 +32,7 @@ const registration: RegisterBrokerRequest = {
   versionMax: 2,
 };
 
-function stage(options: Partial<LifecycleOptions> = {}) {
+function fixture(options: Partial<LifecycleOptions> = {}) {
   const { world, env } = virtualEnv({ seed: 1 });
   const seen: { registrations: number; beats: SessionBeat[]; refusals: string[]; changes: number } = {
     registrations: 0,
@@ -122,7 +122,7 @@ const answer = (name: ErrorName): SessionAnswer => ({
 describe("a broker's registration and session", () => {
   for (const leader of [1, 2]) {
     it(`is registered, then beats and is unfenced, at controller ${leader} (this node is 1)`, async () => {
-      const { lifecycle, hasSession, broker, seen, now, until, world } = stage();
+      const { lifecycle, hasSession, broker, seen, now, until, world } = fixture();
       now.leader = leader;
       lifecycle.start(registration);
       await until(() => hasSession());
@@ -136,7 +136,7 @@ describe("a broker's registration and session", () => {
   }
 
   it("waits until a controller is known", async () => {
-    const { lifecycle, hasSession, seen, now, until, world } = stage();
+    const { lifecycle, hasSession, seen, now, until, world } = fixture();
     now.leader = -1;
     lifecycle.start(registration);
     await world.runFor(1000);
@@ -147,7 +147,7 @@ describe("a broker's registration and session", () => {
   });
 
   it("sends a heartbeat at once when it applies metadata while fenced", async () => {
-    const { lifecycle, hasSession, seen, now, controller, until } = stage({
+    const { lifecycle, hasSession, seen, now, controller, until } = fixture({
       heartbeatIntervalMs: 5000,
       sessionTimeoutMs: 20_000,
     });
@@ -166,7 +166,7 @@ describe("a broker's registration and session", () => {
   });
 
   it("retries after temporary errors, and stops after final ones", async () => {
-    const { lifecycle, seen, controller, until } = stage();
+    const { lifecycle, seen, controller, until } = fixture();
     let name: ErrorName = "DUPLICATE_BROKER_REGISTRATION";
     controller.register = async () => ({
       ...answer(name),
@@ -183,7 +183,7 @@ describe("a broker's registration and session", () => {
   });
 
   it("registers again when the controller does not know it", async () => {
-    const { lifecycle, hasSession, broker, seen, controller, until } = stage();
+    const { lifecycle, hasSession, broker, seen, controller, until } = fixture();
     lifecycle.start(registration);
     await until(() => hasSession());
     const good = controller.answer;
@@ -195,7 +195,7 @@ describe("a broker's registration and session", () => {
   });
 
   it("keeps its registration and connects at once when the controller changes", async () => {
-    const { lifecycle, hasSession, seen, now, controller, until, world } = stage();
+    const { lifecycle, hasSession, seen, now, controller, until, world } = fixture();
     lifecycle.start(registration);
     await until(() => hasSession());
     const good = controller.answer;
@@ -210,7 +210,7 @@ describe("a broker's registration and session", () => {
   });
 
   it("reconnects in time when the stream closes or is silent", async () => {
-    const { lifecycle, hasSession, controller, until } = stage();
+    const { lifecycle, hasSession, controller, until } = fixture();
     lifecycle.start(registration);
     await until(() => hasSession());
     controller.streams[0]!.close();
@@ -225,7 +225,7 @@ describe("a broker's registration and session", () => {
 
   it("records when its session begins and why it ends", async () => {
     const events: object[] = [];
-    const { lifecycle, hasSession, controller, now, until } = stage({
+    const { lifecycle, hasSession, controller, now, until } = fixture({
       onEvent: (event) => void events.push(event),
     });
     lifecycle.start(registration);
@@ -257,7 +257,7 @@ describe("a broker's registration and session", () => {
   });
 
   it("shuts down once the controller allows it, or after the timeout", async () => {
-    const first = stage();
+    const first = fixture();
     first.lifecycle.start(registration);
     await first.until(() => first.hasSession());
     first.controller.answer = ({ wantShutdown }) => ({
@@ -271,7 +271,7 @@ describe("a broker's registration and session", () => {
     await first.world.runFor(1000);
     expect(first.seen.beats).toHaveLength(length);
 
-    const second = stage();
+    const second = fixture();
     second.lifecycle.start(registration);
     await second.until(() => second.hasSession());
     expect(await second.world.run(second.lifecycle.shutDown({ timeoutMs: 1000 }))).toBe(false);

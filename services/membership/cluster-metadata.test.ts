@@ -17,7 +17,7 @@ function deltaOf(topics: number, brokers: number[] = []): MetadataDelta {
 }
 
 /** `topicsToApply`: how many the broker applies of each image; by default those that changed. */
-function stage(topicsToApply?: number) {
+function fixture(topicsToApply?: number) {
   const { world, env } = virtualEnv({ seed: 1 });
   const events: string[] = [];
   const applied = new Map<number, string[]>();
@@ -37,7 +37,7 @@ function stage(topicsToApply?: number) {
 }
 
 it("applies a small change at once", () => {
-  const { events, add } = stage();
+  const { events, add } = fixture();
   add(1, 1, [7]);
   add(2, 0);
   expect(events).toEqual([
@@ -49,7 +49,7 @@ it("applies a small change at once", () => {
 });
 
 it("applies a large change in steps, and later changes after it", async () => {
-  const { world, events, applied, add } = stage();
+  const { world, events, applied, add } = fixture();
   add(1, 6, [7]);
   add(2, 1);
   expect(events).toEqual(["1: 250 partitions, 1 brokers"]);
@@ -66,7 +66,7 @@ it("applies a large change in steps, and later changes after it", async () => {
 });
 
 it("applies a small change in steps when the broker has to apply more than that", async () => {
-  const { world, events, add } = stage(4);
+  const { world, events, add } = fixture(4);
   add(1, 1);
   expect(events).toEqual(["1: 250 partitions, 0 brokers"]);
   await world.runFor(10);
@@ -74,7 +74,7 @@ it("applies a small change in steps when the broker has to apply more than that"
 });
 
 it("lets at most a hundred images wait", () => {
-  const { events, add } = stage();
+  const { events, add } = fixture();
   add(1, 6);
   for (let end = 2; end <= 150; end++) add(end, 0);
   expect(events.filter((line) => line.endsWith("topics"))).toHaveLength(50);

@@ -20,7 +20,7 @@ import {
 import { MetadataPublisher } from "../../cluster/metadata/publisher.ts";
 import type { RaftNode } from "../../cluster/raft/driver/raft-node.ts";
 import type { Peers } from "../../proto/peer/peer-api.ts";
-import type { MetadataPort } from "../broker/ports.ts";
+import type { MetadataPort } from "../broker/deps.ts";
 import { controllerSettings } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { refusesConnections } from "../peer/probe.ts";

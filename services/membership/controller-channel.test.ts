@@ -21,7 +21,7 @@ const not = async (): Promise<ForwardResponse> => ({
 const never: Forward = () => new Promise(() => {});
 const request = { apiKey: 19, apiVersion: 7, clientId: "c", body: new Uint8Array(0), timeoutMs: 2000 };
 
-function stage(forwards: Record<number, Forward>) {
+function fixture(forwards: Record<number, Forward>) {
   const { world, env } = virtualEnv({ seed: 1 });
   const asked: number[] = [];
   const now = { leader: 2 };
@@ -49,7 +49,7 @@ function stage(forwards: Record<number, Forward>) {
 
 describe("the channel to the controller", () => {
   it("calls this node directly when it is the controller", async () => {
-    const { world, channel, now, asked } = stage({ 1: ok, 2: ok });
+    const { world, channel, now, asked } = fixture({ 1: ok, 2: ok });
     now.leader = 1;
     expect([...(await world.run(channel.forward(request)))]).toEqual([7]);
     expect(asked).toEqual([1]);
@@ -58,7 +58,7 @@ describe("the channel to the controller", () => {
   });
 
   it("calls a new controller as soon as it is known", async () => {
-    const { world, channel, now, env } = stage({ 3: ok });
+    const { world, channel, now, env } = fixture({ 3: ok });
     now.leader = -1;
     let knownMs = 0;
     env.clock.after(1000, () => {
@@ -71,7 +71,7 @@ describe("the channel to the controller", () => {
   });
 
   it("retries until there is a controller", async () => {
-    const { world, channel, now, asked, env } = stage({ 2: not, 3: ok });
+    const { world, channel, now, asked, env } = fixture({ 2: not, 3: ok });
     env.clock.after(500, () => {
       now.leader = -1;
     });
@@ -84,7 +84,7 @@ describe("the channel to the controller", () => {
   });
 
   it("does not wait for an old controller once there is a new one", async () => {
-    const { world, channel, now, asked, env } = stage({ 2: never, 3: ok });
+    const { world, channel, now, asked, env } = fixture({ 2: never, 3: ok });
     env.clock.after(100, () => {
       now.leader = 3;
     });
@@ -95,7 +95,7 @@ describe("the channel to the controller", () => {
   });
 
   it("retries when the connection fails, and reports that after its timeout", async () => {
-    const { world, channel, asked, env } = stage({
+    const { world, channel, asked, env } = fixture({
       2: async () => Promise.reject(new Error("connection refused")),
     });
     const before = env.clock.monotonicMs();
@@ -114,7 +114,7 @@ describe("the channel to the controller", () => {
       body: new Uint8Array(0),
       metadataEnd: 0,
     });
-    const { world, channel, asked } = stage({ 2: refuse });
+    const { world, channel, asked } = fixture({ 2: refuse });
     await world.run(expect(channel.forward(request)).rejects.toMatchObject({ errorName: "INVALID_REQUEST" }));
     expect(asked).toEqual([2]);
   });

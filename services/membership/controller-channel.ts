@@ -14,7 +14,7 @@ import type {
   PeerApi,
   PeerCaller,
 } from "../../proto/peer/peer-api.ts";
-import type { ControllerPort, ForwardedChange } from "../broker/ports.ts";
+import type { ControllerPort, ForwardedChange } from "../broker/deps.ts";
 
 type ControllerCalls = Pick<PeerCaller, "forward" | "alterPartition" | "allocateProducerIds">;
 
@@ -79,7 +79,7 @@ export class ControllerChannel implements ControllerPort {
     });
   }
 
-  /** Tries once: the proposer has to check the in-sync set again before another attempt. */
+  /** Tries once: the proposer has to check the ISR again before another attempt. */
   alterPartition(request: AlterPartitionRequest): Promise<AlterPartitionResponse> {
     return this.#attempt(alterPartitionTimeoutMs, (controller, timeoutMs) =>
       controller.alterPartition(request, { timeoutMs }),

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { virtualEnv } from "../../base/virtual/world.ts";
 import { emptyImage, type MetadataImage } from "../../cluster/metadata/image.ts";
 import type { LeaderEpochsRequest, LeaderEpochsResponse } from "../../proto/peer/peer-api.ts";
-import type { LedPartition } from "../broker/ports.ts";
+import type { LedPartition } from "../broker/deps.ts";
 import { LeadershipCheck } from "./leadership-check.ts";
 
 const leaderEpoch = 5;

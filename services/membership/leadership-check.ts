@@ -17,7 +17,7 @@ import { waitForChange, withTimeout } from "../../base/with-timeout.ts";
 import { findPartition, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { LeaderEpochsRequest, LeaderEpochsResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
-import type { ControllerPort, LedPartition, MetadataPort } from "../broker/ports.ts";
+import type { ControllerPort, LedPartition, MetadataPort } from "../broker/deps.ts";
 
 /** How long the replicas have to answer before the controller is asked too. */
 const replicasFirstMs = 100;

@@ -84,11 +84,11 @@ function setup() {
 }
 
 async function withOpenStream(): Promise<ReturnType<typeof setup>> {
-  const stage = setup();
-  await stage.step(0);
-  stage.unary.length = 0;
-  stage.outcomes.clear();
-  return stage;
+  const fixture = setup();
+  await fixture.step(0);
+  fixture.unary.length = 0;
+  fixture.outcomes.clear();
+  return fixture;
 }
 
 function respond({ key, resolve }: ServedCall): void {

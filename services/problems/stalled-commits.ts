@@ -1,5 +1,5 @@
 // shell: finds the partitions that this broker leads but cannot commit to. It watches the high watermarks
-// themselves, so it needs no list of causes: a follower with a full or hung disk can stay in the in-sync set,
+// themselves, so it needs no list of causes: a follower with a full or hung disk can stay in the ISR,
 // or rejoin it at once, while every write times out.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { LeaderRole } from "../../cluster/replication/leader-role.ts";

@@ -2,7 +2,7 @@
 import type { Env } from "../../base/ports/env.ts";
 import type { ReplicaSet } from "../../cluster/replication/replica-set.ts";
 import type { PeerCaller } from "../../proto/peer/peer-api.ts";
-import type { ControllerPort, MetadataPort } from "../broker/ports.ts";
+import type { ControllerPort, MetadataPort } from "../broker/deps.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { LeadershipCheck } from "../membership/leadership-check.ts";
 import type { Audit } from "../security/audit-event.ts";

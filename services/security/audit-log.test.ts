@@ -25,7 +25,7 @@ const change = (what: string): AuditEvent => ({
 });
 const resolve = (...settings: string[]) => resolveConfig({ overrides: ["node.id=1", ...settings] });
 
-function stage(...settings: string[]) {
+function fixture(...settings: string[]) {
   const world = createVirtualWorld({ seed: 1 });
   const { clock, disk } = world.addNode("n1").start();
   const log = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn(), child: () => log };
@@ -44,7 +44,7 @@ function stage(...settings: string[]) {
 }
 
 test("an event is written at once, its repeats are counted, and changes keep their order", async () => {
-  const { audit, open, lines, pass } = stage(inFile);
+  const { audit, open, lines, pass } = fixture(inFile);
   for (const event of [failed("a\nb"), failed("a\nb"), change("x"), change("y"), change("x"), failed("a\nb")])
     audit.add(event);
   await pass(1);
@@ -65,7 +65,7 @@ test("an event is written at once, its repeats are counted, and changes keep the
 });
 
 test("a flood of one kind is cut short, and does not crowd out the others", () => {
-  const { audit, lines } = stage(inFile);
+  const { audit, lines } = fixture(inFile);
   audit.add(failed("u".repeat(30_000)));
   for (let user = 1; user < 2_500; user++) audit.add(failed(String(user)));
   audit.add({ ...origin, kind: "login", principal: "User:a", mechanism: "PLAIN" });
@@ -78,7 +78,7 @@ test("a flood of one kind is cut short, and does not crowd out the others", () =
 });
 
 test("a full file is renamed", async () => {
-  const { audit, lines, pass } = stage(inFile, "ottla.audit.log.max.bytes=1024");
+  const { audit, lines, pass } = fixture(inFile, "ottla.audit.log.max.bytes=1024");
   for (const letter of "abc") {
     audit.add(change(letter.repeat(600)));
     await pass(1);
@@ -87,7 +87,7 @@ test("a full file is renamed", async () => {
 });
 
 test("while the file fails, events go to the node's log", async () => {
-  const { audit, disk, log, lines, pass } = stage(inFile, "ottla.audit.log.max.bytes=1024");
+  const { audit, disk, log, lines, pass } = fixture(inFile, "ottla.audit.log.max.bytes=1024");
   const rename = vi.spyOn(disk, "rename").mockImplementation(() => {
     throw new Error("EIO");
   });
@@ -103,7 +103,7 @@ test("while the file fails, events go to the node's log", async () => {
 
 test("without a file, only a node with security settings logs events", () => {
   const logged = (...settings: string[]): unknown[] => {
-    const { audit, log } = stage(...settings);
+    const { audit, log } = fixture(...settings);
     audit.add(change("x"));
     return log.info.mock.calls;
   };
@@ -112,7 +112,7 @@ test("without a file, only a node with security settings logs events", () => {
 });
 
 test("settings that cannot be honoured stop the start", () => {
-  expect(() => stage("ottla.audit.log.file=/missing/audit.log")).toThrow("its folder must exist");
+  expect(() => fixture("ottla.audit.log.file=/missing/audit.log")).toThrow("its folder must exist");
   expect(() => resolve("authorizer.class.name=com.example.Mine")).toThrow("cannot load Java classes");
   expect(() => resolve("ottla.authorizer.mode=enforce")).toThrow("set authorizer.class.name");
   for (const users of ["admin", "User:a,User:b"])

@@ -19,7 +19,7 @@ import {
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
-import type { ControllerPort } from "../broker/ports.ts";
+import type { ControllerPort } from "../broker/deps.ts";
 
 interface DirectoryAssignmentsOptions {
   readonly clock: Clock;

@@ -5,7 +5,7 @@ import type { Refusal } from "../../cluster/log/directories/directory-health.ts"
 import type { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { DiskTrouble } from "./disk-trouble.ts";
 
-function stage() {
+function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const { clock, log } = world.addNode("n1").start();
   const directoryOf = (directoryId: string) => ({
@@ -28,7 +28,7 @@ function stage() {
 }
 
 it("stays strained after its syncs resume, while others may still report the stall", async () => {
-  const { first, after } = stage();
+  const { first, after } = fixture();
   first.syncStalledMs = 3_000;
   expect(await after(1_100)).toEqual({ stalled: "", strained: "a" });
   first.syncStalledMs = 5_000;
@@ -39,13 +39,13 @@ it("stays strained after its syncs resume, while others may still report the sta
 });
 
 it("stalls all directories once the backlog of a hung one stops the producers", async () => {
-  const { first, after } = stage();
+  const { first, after } = fixture();
   Object.assign(first, { syncStalledMs: 5_000, backlog: { isClosed: true } });
   expect((await after(1_100)).stalled).toBe("a,b");
 });
 
 it("is stalled by writes that keep being refused although space is free, but not by one", async () => {
-  const { first, after, clock } = stage();
+  const { first, after, clock } = fixture();
   const refuse = (): void => {
     first.lastRefusal = { what: "no inodes", atMs: clock.monotonicMs() };
   };

@@ -7,7 +7,7 @@ import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
 import type { RegisterBrokerRequest } from "../../proto/peer/peer-api.ts";
-import type { LogDirState } from "../broker/ports.ts";
+import type { LogDirState } from "../broker/deps.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { layoutOf, lockAndSurvey } from "./directory-layout.ts";
 

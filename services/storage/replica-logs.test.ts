@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
 import type { PartitionLog } from "../../cluster/log/partition-log.ts";
-import type { ReplicaPlace, TopicIdPartition } from "../../cluster/replication/replication-ports.ts";
+import type { ReplicaPlace, TopicIdPartition } from "../../cluster/replication/replication-deps.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { key, logConfig, openDirectory, topicId } from "../../test/support/log/log-model.ts";
 import { BrokerLogs } from "./replica-logs.ts";

@@ -24,7 +24,7 @@ import type {
   ReplicaLogs,
   ReplicaPlace,
   TopicIdPartition,
-} from "../../cluster/replication/replication-ports.ts";
+} from "../../cluster/replication/replication-deps.ts";
 import { BrokerError } from "../../proto/errors.ts";
 
 /** The topic of the metadata log. Its log is also in a log directory, but is not a replica. */

@@ -2,7 +2,7 @@
 // The types make sure that it has exactly the kinds that the code records.
 import type { ControllerEvent } from "../../cluster/controller/controller-events.ts";
 import type { RaftTimelineEvent } from "../../cluster/raft/driver/raft-settings.ts";
-import type { ReplicationEvent } from "../../cluster/replication/replication-ports.ts";
+import type { ReplicationEvent } from "../../cluster/replication/replication-deps.ts";
 
 /** Kinds recorded by the node itself. */
 type NodeEventKind = "started" | "stopping" | "elected" | "controller-lost";

@@ -4,7 +4,7 @@
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
-import type { ReplicationEvent } from "../../cluster/replication/replication-ports.ts";
+import type { ReplicationEvent } from "../../cluster/replication/replication-deps.ts";
 import type { TimelineKind } from "./timeline-kinds.ts";
 
 type Detail = Readonly<Record<string, unknown>>;

@@ -39,7 +39,7 @@ export interface TableNode {
   /** Materializes the table, because an operator reads it. */
   need(): void;
   /** Makes the buffers upstream keep the timestamps of entries, because a function reads them. */
-  readonly needTimestamps?: () => void;
+  readonly requireTimestamps?: () => void;
 }
 
 /** A grouped stream or table: equal keys are in the same partition. */

@@ -245,9 +245,9 @@ export function joinTables(
     stores: [...left.stores, ...right.stores],
     isVersioned: false,
     need: () => {},
-    needTimestamps: () => {
-      left.needTimestamps?.();
-      right.needTimestamps?.();
+    requireTimestamps: () => {
+      left.requireTimestamps?.();
+      right.requireTimestamps?.();
     },
   };
 }

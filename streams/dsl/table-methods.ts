@@ -39,7 +39,7 @@ export class TableMethods implements Methods {
 
   #follow(added: ReturnType<typeof tableFilterOperator>, run: OverRecord<unknown>, value: NodeCodec): object {
     const input = this.#node;
-    if (mayReadRecord(run)) input.needTimestamps?.();
+    if (mayReadRecord(run)) input.requireTimestamps?.();
     const need = (): void => {
       added.need();
       input.need();
@@ -133,12 +133,18 @@ export class TableMethods implements Methods {
     const value = suppressCodec(codecFor(this.#node.value, "value", name));
     const store = { name, kind: "table", key, value, isResident: true, changelog: "own" } as const;
     const { definition, view, keepTimes } = suppressOperator(this.#node, store, readSuppressOptions(options));
-    const needTimestamps = (): void => {
+    const requireTimestamps = (): void => {
       keepTimes();
-      this.#node.needTimestamps?.();
+      this.#node.requireTimestamps?.();
     };
     const origin = this.#node.windowed;
     const windowed = origin && { ...origin, buffers: [...origin.buffers, name], isFinal: false };
-    return this.#table({ ...this.#node, operator: topology.add(definition), view, windowed, needTimestamps });
+    return this.#table({
+      ...this.#node,
+      operator: topology.add(definition),
+      view,
+      windowed,
+      requireTimestamps,
+    });
   }
 }

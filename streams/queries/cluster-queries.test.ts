@@ -14,7 +14,7 @@ import { UndoLog } from "../state/undo-log.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import { ClusterQueries } from "./cluster-queries.ts";
 import { LocalQueries, type QueriedInstance, unavailable } from "./local-queries.ts";
-import type { QueryHandler, QueryPorts } from "./query-protocol.ts";
+import type { QueryDeps, QueryHandler } from "./query-protocol.ts";
 import { QueryResponder } from "./query-responder.ts";
 import { type QueryTarget, resolveTarget } from "./query-target.ts";
 import { RangeQuery } from "./range-query.ts";
@@ -65,7 +65,7 @@ async function startGroup(define: (app: Streams) => object) {
   const disk = await memoryDisks().open("state");
   const partitions = [0, 1, 2].map((partition) => new Partition(target, partition, disk));
   const handlers = new Map<string, QueryHandler>();
-  const ports: QueryPorts = {
+  const ports: QueryDeps = {
     serve: () => Promise.reject(new Error("not used")),
     ask: (address, request) =>
       handlers.get(address)?.(request, signal) ?? Promise.reject(unavailable(`${address} is down`)),

@@ -11,7 +11,7 @@ import { type LocalQueries, type Lookup, type QueriedInstance, unavailable } fro
 import {
   decodeValue,
   fromBase64,
-  type QueryPorts,
+  type QueryDeps,
   type QueryResponse,
   readLookupResponse,
   readScanResponse,
@@ -28,7 +28,7 @@ export interface ClusterQueriesDeps {
   readonly instance: Pick<QueriedInstance, "orders" | "isAssigned" | "isOtherVersionActive">;
   readonly local: LocalQueries;
   /** Null: other instances cannot be reached. */
-  readonly ports: QueryPorts | null;
+  readonly ports: QueryDeps | null;
   readonly ownAddress: string | null;
   readonly topology: string;
 }

@@ -24,7 +24,7 @@ export interface QueryResponse {
 export type QueryHandler = (request: QueryRequest, signal: AbortSignal) => Promise<QueryResponse>;
 
 /** The transport between instances. */
-export interface QueryPorts {
+export interface QueryDeps {
   /** Resolves once it listens, with a function that stops it. */
   serve(address: string, handler: QueryHandler): Promise<() => Promise<void>>;
   /** Rejects with `StreamsError` STORE_UNAVAILABLE if there is no response in time. */

@@ -40,7 +40,7 @@ export class InputEnds {
     this.#unstable = null;
   }
 
-  /** See `InputPorts.caughtUpMs`. */
+  /** See `InputDeps.caughtUpMs`. */
   caughtUpMs(queue: InputQueue, wantedMs = never): number {
     let timeMs = this.#times.get(queue);
     if (timeMs === undefined) {

@@ -9,7 +9,7 @@ import type { Windowed } from "../operators/windows.ts";
 import { describeOperators, draw, type PictureFormat } from "../plan/picture.ts";
 import { ClusterQueries } from "../queries/cluster-queries.ts";
 import { LocalQueries } from "../queries/local-queries.ts";
-import type { QueryPorts } from "../queries/query-protocol.ts";
+import type { QueryDeps } from "../queries/query-protocol.ts";
 import { QueryResponder } from "../queries/query-responder.ts";
 import {
   bindTarget,
@@ -91,7 +91,7 @@ export class RunningStreams implements AsyncDisposable {
     disks: StateDisks,
     app: StreamsDefinition,
     settings: StreamsSettings,
-    ports: QueryPorts | null = null,
+    ports: QueryDeps | null = null,
   ) {
     const { clock } = env;
     const { queryAddress: ownAddress } = settings;
@@ -113,7 +113,7 @@ export class RunningStreams implements AsyncDisposable {
     this.#started.promise.catch(() => {});
   }
 
-  async #run(ports: QueryPorts | null, address: string | null, responder: QueryResponder): Promise<void> {
+  async #run(ports: QueryDeps | null, address: string | null, responder: QueryResponder): Promise<void> {
     let stopServing: (() => Promise<void>) | null = null;
     try {
       if (ports !== null && address !== null)

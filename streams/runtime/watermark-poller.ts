@@ -95,7 +95,7 @@ export class WatermarkPoller {
     });
   }
 
-  /** See `InputPorts.progressOfLink`. */
+  /** See `InputDeps.progressOfLink`. */
   progressOfLink(stream: InputQueue, link: InputQueue): LinkProgress {
     const wait = this.#waitOf(stream);
     if (wait === null) this.#wanted.wake();

@@ -49,7 +49,7 @@ export class Hold implements ResultHold {
 }
 
 type Releasable = Pick<Hold, "value" | "time" | "sources" | "earlier">;
-type HoldsPorts = Pick<InputChoice, "oldestOf" | "progressOf">;
+type HoldsDeps = Pick<InputChoice, "oldestOf" | "progressOf">;
 
 /** A step towards letting stream times catch up: `time.reach(timestamp)`. */
 export interface Advance {
@@ -72,7 +72,7 @@ export class Holds {
   readonly waitsForItself: boolean;
   readonly #operators: readonly Operator[];
   readonly #flow: Flow;
-  readonly #ports: HoldsPorts;
+  readonly #ports: HoldsDeps;
   /** Only those that limit something. */
   readonly #holds = new Map<Operator | SourceSpec, Hold>();
   readonly #limits = new Map<string, readonly HeldLimit[]>();
@@ -88,7 +88,7 @@ export class Holds {
     operators: readonly Operator[],
     flow: Flow,
     committed: ReadonlyMap<string, number>,
-    ports: HoldsPorts,
+    ports: HoldsDeps,
   ) {
     this.#operators = operators;
     this.#flow = flow;

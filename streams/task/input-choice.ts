@@ -29,7 +29,7 @@ export interface UnstableRange {
 
 export type LinkProgress = "received" | "written" | "pending";
 
-export interface InputPorts {
+export interface InputDeps {
   monotonicMs(): number;
   /**
    * The task has been given all records that could be read from the partition at this time. -Infinity if the
@@ -57,7 +57,7 @@ export class InputChoice {
   readonly #queues: readonly InputQueue[];
   readonly #flow: Flow;
   readonly #settings: IdleSettings & { readonly hasState: boolean };
-  readonly #ports: InputPorts;
+  readonly #ports: InputDeps;
   readonly #transactionWaits = new Map<InputQueue, TransactionWait>();
   #hasBegun = false;
   readonly #skippedWaits = new Set<SourceSpec>();
@@ -69,7 +69,7 @@ export class InputChoice {
     queues: readonly InputQueue[],
     flow: Flow,
     settings: IdleSettings & { readonly hasState: boolean },
-    ports: InputPorts,
+    ports: InputDeps,
   ) {
     this.#queues = queues;
     this.#flow = flow;
@@ -258,7 +258,7 @@ export class InputChoice {
     return queue.source.isInternal || this.#ports.unstableRange(queue) === null;
   }
 
-  /** The time up to which all queues are known to have been idle; see `InputPorts.caughtUpMs`. */
+  /** The time up to which all queues are known to have been idle; see `InputDeps.caughtUpMs`. */
   idleUntilMs(wantedMs?: number): number {
     if (!this.#queues.every((queue) => this.#isIdle(queue, 0))) return -never;
     return Math.min(...this.#queues.map((queue) => this.#ports.caughtUpMs(queue, wantedMs)));

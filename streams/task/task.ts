@@ -29,7 +29,7 @@ import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type FailedRecord, type Failure, type Unit } from "./executor.ts";
 import { type Advance, type Hold, Holds } from "./holds.ts";
 import { IdleClock } from "./idle-clock.ts";
-import { type IdleSettings, InputChoice, type InputPorts } from "./input-choice.ts";
+import { type IdleSettings, InputChoice, type InputDeps } from "./input-choice.ts";
 import { describe, type HeadRecord, InputQueue } from "./input-queue.ts";
 import type { Pace } from "./pace.ts";
 import { RecordView } from "./record-view.ts";
@@ -54,7 +54,7 @@ export interface TaskFailure {
   readonly error: Error;
 }
 
-export interface TaskPorts extends InputPorts {
+export interface TaskDeps extends InputDeps {
   /** Null if the application has no schema codecs. */
   readonly schemas: AppSchemas | null;
   /** `process`, `tick` and `flush` return early when its slice of time is over. */
@@ -116,13 +116,13 @@ export class Task implements TaskContext {
   readonly stores: Store[] = [];
   readonly dropped = new DropCounts();
   readonly holds: Holds;
-  readonly warn: TaskPorts["warn"];
+  readonly warn: TaskDeps["warn"];
   /** The number of input records processed. */
   count = 0;
   isReplaying = false;
   doubtsBuffers = false;
   readonly #settings: TaskSettings;
-  readonly #ports: TaskPorts;
+  readonly #ports: TaskDeps;
   readonly #undo = new UndoLog();
   readonly #timers = new Timers(this.#undo);
   readonly #executor: Executor;
@@ -146,7 +146,7 @@ export class Task implements TaskContext {
   #starting: Operator | null = null;
 
   /** Its stores must have been restored. */
-  constructor(settings: TaskSettings, ports: TaskPorts) {
+  constructor(settings: TaskSettings, ports: TaskDeps) {
     const { applicationId, id, onError } = settings;
     this.#settings = settings;
     this.#ports = ports;

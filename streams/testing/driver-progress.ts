@@ -38,7 +38,7 @@ export class DriverProgress {
     });
   }
 
-  /** See `InputPorts.progressOfLink`. What a task writes is in the link's queue at once. */
+  /** See `InputDeps.progressOfLink`. What a task writes is in the link's queue at once. */
   progressOfLink(tasks: readonly Task[], { head, isLoading }: InputQueue, link: InputQueue): LinkProgress {
     const links = this.flow.before([link.source]);
     const feeding = [...allUpstream([...links].flatMap((each) => this.flow.sinksOf(each)))];

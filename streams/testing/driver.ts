@@ -30,7 +30,7 @@ import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { RawRecord } from "../task/input-queue.ts";
 import { Pace } from "../task/pace.ts";
 import type { RecordHeader } from "../task/record-view.ts";
-import { type FailedRecord, Task, type TaskPorts } from "../task/task.ts";
+import { type FailedRecord, Task, type TaskDeps } from "../task/task.ts";
 import type { AnyCodec, OutputRecord, OutputTopic, SourceSpec } from "../topology/operator.ts";
 import { DriverProgress } from "./driver-progress.ts";
 import { DriverRegistry } from "./driver-registry.ts";
@@ -196,7 +196,7 @@ export class StreamsDriver {
     task.addQueue(source, topic, 0, position, this.#topicTimes.get(topic)).add(records, end);
   }
 
-  #ports(): TaskPorts {
+  #ports(): TaskDeps {
     const limits = { recordBytesMax: this.#options.maxRecordBytes, needsKey: false };
     return {
       schemas: this.#schemas,

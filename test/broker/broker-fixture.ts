@@ -9,7 +9,7 @@ import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../proto/e
 import { type ApiName, apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { defaultMessage } from "../../proto/kafka/codec.ts";
 import { createBroker } from "../../services/broker/broker.ts";
-import type { BrokerPorts, ControllerPort } from "../../services/broker/ports.ts";
+import type { BrokerDeps, ControllerPort } from "../../services/broker/deps.ts";
 import { ProducerIds } from "../../services/broker/producer-ids.ts";
 import { TopicConfigs } from "../../services/config/dynamic-settings.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
@@ -19,7 +19,7 @@ import { topicId, VirtualCluster } from "../support/replication/virtual-cluster.
 
 export const zero = "AAAAAAAAAAAAAAAAAAAAAA";
 
-export class Stage {
+export class Fixture {
   readonly cluster: VirtualCluster;
   readonly brokers = new Map<number, BrokerApi>();
   readonly forwarded: Parameters<ControllerPort["forward"]>[0][] = [];
@@ -29,7 +29,7 @@ export class Stage {
   /** Whether the brokers can confirm that they lead. */
   confirmsLeaders = true;
   /** Answers as the coordinator of transactions. */
-  confirm: BrokerPorts["transactionPartitions"]["ask"] = async ({ partitions }) =>
+  confirm: BrokerDeps["transactionPartitions"]["ask"] = async ({ partitions }) =>
     partitions.map((at) => ({ ...at, errorCode: ErrorCode.NONE, errorMessage: "" }));
   /** Replaces fields of the cluster's image. */
   changes: Partial<MetadataImage> = {};
@@ -95,7 +95,7 @@ export class Stage {
         count: 3,
       }),
     };
-    const ports: BrokerPorts = {
+    const deps: BrokerDeps = {
       nodeId,
       clusterId: "cluster",
       clock: this.cluster.env.clock,
@@ -145,7 +145,7 @@ export class Stage {
       transactionPartitions: { ask: (request) => this.confirm(request) },
       markerWriter: { write: refuse },
     };
-    return createBroker(ports);
+    return createBroker(deps);
   }
 
   context(change: Partial<RequestContext> = {}): RequestContext {
@@ -175,8 +175,8 @@ export class Stage {
   }
 }
 
-export async function stage(options: ConstructorParameters<typeof Stage>[0] = {}): Promise<Stage> {
-  const made = new Stage(options);
+export async function fixture(options: ConstructorParameters<typeof Fixture>[0] = {}): Promise<Fixture> {
+  const made = new Fixture(options);
   await made.cluster.world.runFor(2000);
   return made;
 }

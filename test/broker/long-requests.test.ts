@@ -10,11 +10,11 @@ import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { turnMs } from "../../services/kafka/turns.ts";
 import { topicId } from "../support/replication/virtual-cluster.ts";
-import { ask, type BatchOptions, clientBatch, fetchRequest, stage, values } from "./broker-fixture.ts";
+import { ask, type BatchOptions, clientBatch, fetchRequest, fixture, values } from "./broker-fixture.ts";
 import { FrameClient } from "./fake-broker.ts";
 
-async function slowStage(change: (work: () => void, broker: BrokerApi) => Partial<BrokerApi> = () => ({})) {
-  const made = await stage();
+async function slowFixture(change: (work: () => void, broker: BrokerApi) => Partial<BrokerApi> = () => ({})) {
+  const made = await fixture();
   const { world } = made.cluster;
   const env = world.addNode("listener").start();
   let workedMs = 0;
@@ -86,7 +86,7 @@ describe("Produce", () => {
     ["acks=all", { acks: -1 }, undefined],
     ["a transaction", { acks: -1, transactionalId: "t" }, inTransaction],
   ])("with %s appends slow batches in order, one per turn", async (_, fields, options) => {
-    const { world, connect, turns, stored, until } = await slowStage();
+    const { world, connect, turns, stored, until } = await slowFixture();
     const client = await connect();
     client.send(Buffer.concat(["012", "3", "45"].map((digits) => produce(digits, fields, options))));
     await until(() => client.frames.length === 3);
@@ -98,7 +98,7 @@ describe("Produce", () => {
   });
 
   it("with acks=0 loses nothing when the client closes its connection at once", async () => {
-    const { world, connect, stored } = await slowStage();
+    const { world, connect, stored } = await slowFixture();
     const client = await connect();
     client.send(Buffer.concat([produce("01", { acks: 0 }), produce("23", { acks: 0 })]));
     client.socket.end();
@@ -108,7 +108,7 @@ describe("Produce", () => {
 });
 
 it("refuses more bytes of group metadata or assignments than a coordinator stores", async () => {
-  const made = await stage();
+  const made = await fixture();
   const bytes = new Uint8Array(limits.groupRequestBytesMax + 1);
   const protocols = [{ name: "range", metadata: bytes }];
   const join = ask("JoinGroup", { groupId: "g", sessionTimeoutMs: 10_000, protocols });
@@ -121,7 +121,7 @@ describe("a request with a long list", () => {
   const groups = Array.from({ length: 1_600 }, (_, index) => `g${index}`);
 
   it.each([0, 5])("gets one response in version %i, although each slice takes a turn", async (version) => {
-    const { connect, turns, until } = await slowStage((work, broker) => ({
+    const { connect, turns, until } = await slowFixture((work, broker) => ({
       describeGroups(request, context) {
         work();
         return broker.describeGroups(request, context);
@@ -137,7 +137,7 @@ describe("a request with a long list", () => {
   });
 
   it("fails as a whole if a slice does", async () => {
-    const { connect, until } = await slowStage((_, broker) => ({
+    const { connect, until } = await slowFixture((_, broker) => ({
       async describeGroups(request, context) {
         if (request.groups.includes("g1000")) throw new BrokerError("COORDINATOR_LOAD_IN_PROGRESS");
         return await broker.describeGroups(request, context);

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import type { SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { postgresChanges } from "../../connect/connectors/postgres-changes/postgres-changes.ts";
-import { configTexts, needOptions } from "../../connect/options.ts";
+import { configTexts, requireOptions } from "../../connect/options.ts";
 import { type DatabaseServer, password, type TestDatabase } from "./servers/database-server.ts";
 
 export type Options = Readonly<Record<string, unknown>>;
@@ -41,7 +41,7 @@ export class ChangeReader implements AsyncDisposable {
     this.#usesSlot = entry === "read";
     this.offset = offset;
     this.#batches = postgresChanges.definition[entry]!({
-      options: needOptions(postgresChanges.options, configTexts(options)),
+      options: requireOptions(postgresChanges.options, configTexts(options)),
       offset,
       partition: {},
       connector: String(options.name ?? "shop"),

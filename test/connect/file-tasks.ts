@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import type { Source, SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { DataError } from "../../connect/errors.ts";
-import { configTexts, needOptions } from "../../connect/options.ts";
+import { configTexts, requireOptions } from "../../connect/options.ts";
 
 /** Removed when the test ends. */
 export function temporaryFolder(parent: string = tmpdir()): string {
@@ -29,7 +29,7 @@ export class PolledSource {
 
   constructor(source: Source, options: Readonly<Record<string, unknown>>, offset?: SourceOffset) {
     this.#source = source;
-    this.#options = needOptions(source.options, configTexts({ topic: "t", ...options }));
+    this.#options = requireOptions(source.options, configTexts({ topic: "t", ...options }));
     this.offset = offset ?? source.definition.start;
     onTestFinished(() => this.#stopping.abort());
   }

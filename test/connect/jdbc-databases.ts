@@ -2,7 +2,7 @@
 import { afterAll, beforeAll } from "vitest";
 import type { SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { jdbcSource } from "../../connect/connectors/jdbc/source/jdbc-source.ts";
-import { configTexts, needOptions } from "../../connect/options.ts";
+import { configTexts, requireOptions } from "../../connect/options.ts";
 import type { TestDatabase } from "./servers/database-server.ts";
 import { databaseKinds as allKinds, type Databases } from "./servers/databases.ts";
 import { missingMariadb, missingMysql, startMariadb, startMysql } from "./servers/mysql.ts";
@@ -50,7 +50,7 @@ export class Poller {
   constructor(database: TestDatabase, config: Readonly<Record<string, unknown>>) {
     const texts = configTexts({ ...database.configFor("reader"), "topic.prefix": "db.", ...config });
     this.#context = {
-      options: needOptions(jdbcSource.options, texts),
+      options: requireOptions(jdbcSource.options, texts),
       signal: this.stopping.signal,
       warn: (message: string) => void this.warnings.add(message),
     };

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest";
 import type { SinkWriter } from "../../connect/connector.ts";
 import { jdbcSink } from "../../connect/connectors/jdbc/jdbc-sink.ts";
-import { configTexts, needOptions } from "../../connect/options.ts";
+import { configTexts, requireOptions } from "../../connect/options.ts";
 import type { SinkRecord } from "../../connect/record.ts";
 import type { TestDatabase } from "./servers/database-server.ts";
 import type { DatabaseKind, Databases } from "./servers/databases.ts";
@@ -68,7 +68,7 @@ export class SinkFixture {
     const rejected: Record<number, string> = {};
     const warnings: string[] = [];
     const writer = await jdbcSink.definition.open!({
-      options: needOptions(
+      options: requireOptions(
         jdbcSink.options,
         configTexts({ ...this.db.configFor("writer"), "constraint.wait.ms": 0, ...options }),
       ),

@@ -180,7 +180,7 @@ describe("three brokers in containers", { ...skipWhen(found.missing), timeout: 9
     await expectIntact(load);
   });
 
-  it("add a broker without its volume to the in-sync set only after it has copied all", async () => {
+  it("add a broker without its volume to the ISR only after it has copied all", async () => {
     const name = await topic("volume-lost");
     const value = "x".repeat(10_000);
     await using producer = new Producer({ bootstrap: cluster.bootstrap });

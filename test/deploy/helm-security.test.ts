@@ -18,7 +18,7 @@ import { run } from "./tools.ts";
 const security = { enabled: true };
 const rack = { source: "none" };
 /** From an open cluster to a secured one. */
-const stages = [{}, ...["listener", "peers", ""].map((step) => ({ enabled: true, portOffset: 200, step }))];
+const fixtures = [{}, ...["listener", "peers", ""].map((step) => ({ enabled: true, portOffset: 200, step }))];
 
 function settingsIn(manifests: Manifests): Record<string, string> {
   const text = manifests.one("ConfigMap", "events-ottla-config").data["server.properties"];
@@ -119,7 +119,7 @@ describe("the secured chart", { ...skipWhen(missingHelm), timeout: 60_000 }, () 
       { security: { enabled: true, portOffset: 3 }, replicas: 4, external: { enabled: true, hosts: ["a"] } },
       "open node ports",
     ],
-    [{ security: stages[1], config: { "ottla.peer.tls.mode": "prefer" } }, "is set by the chart"],
+    [{ security: fixtures[1], config: { "ottla.peer.tls.mode": "prefer" } }, "is set by the chart"],
   ])("refuses %j", (values, message) => {
     expect(template(values)).toMatchObject({ status: 1, stderr: expect.stringContaining(message) });
   });
@@ -129,7 +129,7 @@ describe("the secured chart", { ...skipWhen(missingHelm), timeout: 60_000 }, () 
     const secrets = await initSecrets(join(scratch.path, "secrets"), ["kafka.example.org"]);
     const external = { enabled: true, hosts: ["kafka.example.org"] };
     const seen = [];
-    for (const security of stages) {
+    for (const security of fixtures) {
       const manifests = rendered({ security, rack, external, networkPolicy: { enabled: true } });
       const pod = new Pod(manifests, 1, { folder: scratch.path, fields: { "status.hostIP": "10.0.0.1" } });
       pod.mountSecrets(secrets);
@@ -158,17 +158,17 @@ describe("the secured chart", { ...skipWhen(missingHelm), timeout: 60_000 }, () 
   });
 
   it.each<[object, object, string | null, object?]>([
-    [stages[0]!, stages[1]!, null],
-    [stages[1]!, stages[2]!, null],
-    [stages[2]!, stages[3]!, null],
-    [stages[3]!, stages[2]!, null],
+    [fixtures[0]!, fixtures[1]!, null],
+    [fixtures[1]!, fixtures[2]!, null],
+    [fixtures[2]!, fixtures[3]!, null],
+    [fixtures[3]!, fixtures[2]!, null],
     [security, security, null],
     [{}, security, "go to security.step=listener next"],
     [security, {}, "--replicas=0"],
-    [stages[1]!, stages[3]!, "go to security.step=peers next"],
-    [stages[2]!, security, "portOffset=200"],
-    [stages[1]!, stages[2]!, "rollout status", { status: { updatedReplicas: 2 } }],
-    [stages[1]!, stages[0]!, null, { status: { updatedReplicas: 1 } }],
+    [fixtures[1]!, fixtures[3]!, "go to security.step=peers next"],
+    [fixtures[2]!, security, "portOffset=200"],
+    [fixtures[1]!, fixtures[2]!, "rollout status", { status: { updatedReplicas: 2 } }],
+    [fixtures[1]!, fixtures[0]!, null, { status: { updatedReplicas: 1 } }],
     [{}, security, null, { spec: { replicas: 0 } }],
   ])("upgrades running nodes from %j to %j, or refuses with: %s", async (from, to, refusal, state) => {
     await using kubernetes = await fakeKubernetes();

@@ -11,7 +11,7 @@ import { decodeResponse } from "../../proto/kafka/frames.ts";
 import {
   frameOf,
   knownGroup,
-  type RequestStage,
+  type RequestFixture,
   smallBatch,
   type User,
   wideTopic,
@@ -26,7 +26,7 @@ export interface CraftedCase {
   /** Every item has to succeed. Otherwise the broker would not do the expensive work. */
   readonly succeeds?: true;
   /** The requests, which are sent at once on one connection. */
-  frames(stage: RequestStage): Promise<Uint8Array[]> | Uint8Array[];
+  frames(fixture: RequestFixture): Promise<Uint8Array[]> | Uint8Array[];
 }
 
 const items = limits.requestItemsMax - 20;
@@ -119,8 +119,8 @@ const records: readonly CraftedCase[] = [
     api: "Produce",
     name: "such batches in a transaction",
     succeeds: true,
-    async frames(stage) {
-      using coordinator = await stage.connect("transactions");
+    async frames(fixture) {
+      using coordinator = await fixture.connect("transactions");
       const transactionalId = "zeros";
       const producer = await coordinator.call("InitProducerId", {
         transactionalId,
@@ -156,9 +156,9 @@ const records: readonly CraftedCase[] = [
     api: "ListOffsets",
     name: "lookups by time in batches of empty headers",
     succeeds: true,
-    async frames(stage) {
-      await stage.createTopics(["headers"], 8);
-      using leader = await stage.connect("controller");
+    async frames(fixture) {
+      await fixture.createTopics(["headers"], 8);
+      using leader = await fixture.connect("controller");
       const batch = manyHeaders();
       await leader.send(produce("headers", new Array(8).fill(batch), { acks: -1 }));
       return [2, -3].map((timestamp) => {
@@ -217,8 +217,8 @@ const groups: readonly CraftedCase[] = [
   {
     api: "JoinGroup",
     name: "the same metadata of the largest size twice",
-    async frames(stage) {
-      using coordinator = await stage.connect("groups");
+    async frames(fixture) {
+      using coordinator = await fixture.connect("groups");
       const protocols = [{ name: "range", metadata: Buffer.alloc(limits.groupRequestBytesMax) }];
       const joined = await coordinator.send(join("large", "one", protocols));
       const { memberId } = decodeResponse(apis.JoinGroup, apis.JoinGroup.offered.max, joined!).body;
@@ -238,8 +238,8 @@ const groups: readonly CraftedCase[] = [
     api: "SyncGroup",
     name: "an assignment of the largest size",
     succeeds: true,
-    async frames(stage) {
-      using coordinator = await stage.connect("groups");
+    async frames(fixture) {
+      using coordinator = await fixture.connect("groups");
       const groupId = "assigned";
       const joined = await coordinator.send(join(groupId, "one", [{ name: "range" }]));
       const { memberId, generationId } = decodeResponse(
@@ -260,10 +260,10 @@ const groups: readonly CraftedCase[] = [
     api: "ConsumerGroupHeartbeat",
     name: "a regular expression that is slow to match",
     succeeds: true,
-    async frames(stage) {
+    async frames(fixture) {
       const longName = (index: number): string =>
         (index * 2_654_435_761).toString(2).repeat(8).slice(0, 240) + index;
-      await stage.createTopics(times(6, longName), 1);
+      await fixture.createTopics(times(6, longName), 1);
       return [subscribe("match", `${"(.?){1000}".repeat(2)}.*1.{100}x`)];
     },
   },
@@ -345,8 +345,8 @@ const administration: readonly CraftedCase[] = [
   {
     api: "DeleteAcls",
     name: "filters that have to read every ACL",
-    async frames(stage) {
-      using admin = await stage.connect("controller");
+    async frames(fixture) {
+      using admin = await fixture.connect("controller");
       const count = limits.securityChangesPerRequestMax;
       const acl = { resourceType: 2, resourcePatternType: 3, host: "*", operation: 3, permissionType: 3 };
       const creations = times(count, (index) => ({

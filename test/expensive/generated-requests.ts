@@ -8,7 +8,7 @@ import {
   frameOf,
   knownGroup,
   knownTransaction,
-  type RequestStage,
+  type RequestFixture,
   type Role,
   smallBatch,
   wideTopic,
@@ -123,7 +123,7 @@ export const apiCases: Readonly<Partial<Record<ApiName, ApiCase>>> = {
   DescribeUserScramCredentials: {},
 };
 
-function commonValues({ producer, brokers }: RequestStage): Values {
+function commonValues({ producer, brokers }: RequestFixture): Values {
   const topic = wideTopic.name;
   return {
     ...producer,
@@ -211,10 +211,10 @@ const longTextsMax = 150;
 const topicNameBytesMax = 249;
 const longNamesMax = Math.floor(limits.requestPartitionNamesMax / topicNameBytesMax);
 
-export function buildRequest(stage: RequestStage, generated: GeneratedCase): Uint8Array {
+export function buildRequest(fixture: RequestFixture, generated: GeneratedCase): Uint8Array {
   const { api, version } = generated;
-  const values = { ...commonValues(stage), ...apiCases[api]?.values };
-  const body = new RequestBuilder(generated, values, stage.wideTopicId).struct(apis[api].request, "", 0);
+  const values = { ...commonValues(fixture), ...apiCases[api]?.values };
+  const body = new RequestBuilder(generated, values, fixture.wideTopicId).struct(apis[api].request, "", 0);
   return frameOf(api, body, version);
 }
 

@@ -17,7 +17,7 @@ import {
   types,
   wide,
 } from "./expensive-schemas.ts";
-import type { Answer, HttpStage, Listener } from "./http-fixture.ts";
+import type { Answer, HttpFixture, Listener } from "./http-fixture.ts";
 
 export interface HttpCase {
   readonly name: string;
@@ -250,7 +250,7 @@ export const monitoringCases: Readonly<Record<string, readonly HttpCase[]>> = {
 
 /** Returns the answers to all copies, but not those to pipelined requests. */
 export async function sendCase(
-  stage: HttpStage,
+  fixture: HttpFixture,
   listener: Listener,
   route: string,
   one: HttpCase,
@@ -258,7 +258,7 @@ export async function sendCase(
   const what = `${route.split(" ")[0]} ${one.path}`;
   const value = one.body?.();
   const body = value === undefined || Buffer.isBuffer(value) ? value : Buffer.from(JSON.stringify(value));
-  const answers = await Promise.all(times(one.copies ?? 1, () => stage.send(listener, what, body)));
-  if (one.pipelined !== undefined) await stage.pipeline(listener, what, one.pipelined);
+  const answers = await Promise.all(times(one.copies ?? 1, () => fixture.send(listener, what, body)));
+  if (one.pipelined !== undefined) await fixture.pipeline(listener, what, one.pipelined);
   return answers;
 }

@@ -33,7 +33,7 @@ const settings = {
   "allow.everyone.if.no.acl.found": "true",
 };
 
-export class HttpStage implements AsyncDisposable {
+export class HttpFixture implements AsyncDisposable {
   readonly holds: ThreadHolds;
   readonly running: RunningCluster;
   readonly #ports: Record<Listener, number>;
@@ -48,15 +48,15 @@ export class HttpStage implements AsyncDisposable {
     const holds = new ThreadHolds();
     const all = { ...options, settings: { ...settings, ...options.settings } };
     const running = await runCluster({ ...all, brokers: 3, environment: holds.environment });
-    const stage = new HttpStage(holds, running, await freePort());
+    const fixture = new HttpFixture(holds, running, await freePort());
     try {
-      await stage.#fill();
-      await stage.#turnRegistryOn();
+      await fixture.#fill();
+      await fixture.#turnRegistryOn();
     } catch (error) {
-      await stage[Symbol.asyncDispose]();
+      await fixture[Symbol.asyncDispose]();
       throw error;
     }
-    return stage;
+    return fixture;
   }
 
   get pids(): number[] {

@@ -8,30 +8,30 @@ import { allRoutes } from "../../registry/core/routes.ts";
 import { until } from "../support/until.ts";
 import { sharedIds } from "./expensive-schemas.ts";
 import { type HttpCase, monitoringCases, registryCases, sendCase } from "./http-cases.ts";
-import { HttpStage, type Listener, validatedTopic } from "./http-fixture.ts";
+import { HttpFixture, type Listener, validatedTopic } from "./http-fixture.ts";
 import { holdMaxMs } from "./thread-hold.ts";
 
 const slow = { timeout: 900_000 };
 const unavailable = 503;
-let stage: HttpStage;
+let fixture: HttpFixture;
 
 beforeAll(async () => {
-  stage = await HttpStage.start();
+  fixture = await HttpFixture.start();
 }, slow.timeout);
-afterAll(() => stage?.[Symbol.asyncDispose](), slow.timeout);
+afterAll(() => fixture?.[Symbol.asyncDispose](), slow.timeout);
 
 async function harmless(name: string, work: () => Promise<unknown>): Promise<void> {
-  const leaders = await stage.leaders();
-  const { heldMs } = await stage.holds.during(stage.pids, work);
+  const leaders = await fixture.leaders();
+  const { heldMs } = await fixture.holds.during(fixture.pids, work);
   expect(heldMs, `${name}: the longest hold in ms`).toBeLessThan(holdMaxMs);
-  expect(await stage.leaders(), `${name}: the leaders`).toEqual(leaders);
+  expect(await fixture.leaders(), `${name}: the leaders`).toEqual(leaders);
 }
 
 /** On a busy machine a request can miss its deadline, so it is sent again as clients would. */
 async function check(listener: Listener, route: string, one: HttpCase): Promise<void> {
   const expected = [one.status].flat();
   const isAnswered = async (): Promise<boolean> => {
-    const answers = await sendCase(stage, listener, route, one);
+    const answers = await sendCase(fixture, listener, route, one);
     for (const { status, text } of answers)
       expect([...expected, unavailable], `${one.name}: ${text}`).toContain(status);
     return answers.some(({ status }) => expected.includes(status));
@@ -41,7 +41,7 @@ async function check(listener: Listener, route: string, one: HttpCase): Promise<
 
 describe("expensive HTTP requests", slow, () => {
   it("have a case for every route", async () => {
-    const { text } = await stage.send("monitoring", "GET /none");
+    const { text } = await fixture.send("monitoring", "GET /none");
     const paths = text.split("the paths are")[1]!.match(/\/[\w/]+/g)!;
     const covered = (cases: Readonly<Record<string, readonly HttpCase[]>>): string[] =>
       Object.keys(cases)
@@ -78,7 +78,7 @@ describe("expensive HTTP requests", slow, () => {
       [Array(100).fill(foreign), ErrorCode.INVALID_RECORD],
     ] as const)
       await harmless(`error ${errorCode}`, async () => {
-        expect(await stage.produce(validatedTopic, batches)).toEqual(batches.map(() => errorCode));
+        expect(await fixture.produce(validatedTopic, batches)).toEqual(batches.map(() => errorCode));
       });
   });
 });

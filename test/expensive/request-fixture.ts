@@ -96,7 +96,7 @@ export class Connection implements Disposable {
   }
 }
 
-export class RequestStage implements AsyncDisposable {
+export class RequestFixture implements AsyncDisposable {
   readonly holds: ThreadHolds;
   readonly brokers: Record<Role, number> = { controller: 1, groups: 1, transactions: 1 };
   producer = { producerId: -1, producerEpoch: -1 };
@@ -117,15 +117,15 @@ export class RequestStage implements AsyncDisposable {
       settingsOf: ({ kafka }) => ({ listeners: `CLIENTS://${kafka}` }),
       environment: holds.environment,
     });
-    const stage = new RequestStage(holds, running);
+    const fixture = new RequestFixture(holds, running);
     try {
-      await stage.#createTopics();
-      await stage.#startCoordinators();
+      await fixture.#createTopics();
+      await fixture.#startCoordinators();
     } catch (error) {
-      await stage[Symbol.asyncDispose]();
+      await fixture[Symbol.asyncDispose]();
       throw error;
     }
-    return stage;
+    return fixture;
   }
 
   get pids(): number[] {

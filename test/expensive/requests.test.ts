@@ -7,13 +7,13 @@ import { type ApiDefinition, type ApiName, apis } from "../../proto/kafka/apis.t
 import { decodeResponse } from "../../proto/kafka/frames.ts";
 import { craftedCases } from "./crafted-requests.ts";
 import { apiCases, buildRequest, type GeneratedCase, generatedCases } from "./generated-requests.ts";
-import { RequestStage, type User } from "./request-fixture.ts";
+import { RequestFixture, type User } from "./request-fixture.ts";
 import { holdMaxMs } from "./thread-hold.ts";
 
 const served = (Object.keys(apis) as ApiName[]).filter((name) => apis[name].offered !== null);
 const runsAll = process.env.OTTLA_EXPENSIVE === "all";
 
-let stage: RequestStage;
+let fixture: RequestFixture;
 let leaders: string[];
 
 beforeAll(async () => {
@@ -26,17 +26,17 @@ beforeAll(async () => {
     "offsets.commit.timeout.ms": "30000",
     "replica.lag.time.max.ms": "30000",
   };
-  stage = await RequestStage.start({ settings: timeouts });
-  leaders = await stage.leaders();
+  fixture = await RequestFixture.start({ settings: timeouts });
+  leaders = await fixture.leaders();
 }, 300_000);
 
-afterAll(() => stage?.[Symbol.asyncDispose]());
+afterAll(() => fixture?.[Symbol.asyncDispose]());
 
 /** Returns the responses; null where the broker has closed the connection. */
 async function send(api: ApiName, user: User, frames: readonly Uint8Array[], what: string) {
-  using connection = await stage.connect(apiCases[api]?.to ?? "controller", user);
+  using connection = await fixture.connect(apiCases[api]?.to ?? "controller", user);
   const sendAll = () => Promise.all(frames.map((frame) => connection.send(frame)));
-  const { result, heldMs } = await stage.holds.during(stage.pids, sendAll);
+  const { result, heldMs } = await fixture.holds.during(fixture.pids, sendAll);
   if (process.env.OTTLA_EXPENSIVE !== undefined) console.log(`${api}, ${what}, ${user}: ${heldMs} ms`);
   expect.soft(heldMs, `${what}, from ${user}`).toBeLessThan(holdMaxMs);
   return result;
@@ -77,14 +77,14 @@ describe.each(served)("%s", { timeout: 600_000 }, (api) => {
     for (const [generated, users] of chosenCases(api)) {
       const { version, path, filling, itemsMax } = generated;
       const what = `version ${version}, ${filling} ${path.join(".") || "strings"}, up to ${itemsMax}`;
-      const frame = buildRequest(stage, generated);
+      const frame = buildRequest(fixture, generated);
       for (const user of users) expect.soft(await send(api, user, [frame], what), what).not.toContain(null);
     }
   });
 
   for (const crafted of craftedCases.filter((one) => one.api === api)) {
     it(`${crafted.isRefused ? "refuses" : "answers"} ${crafted.name}`, async () => {
-      const responses = await send(api, crafted.user ?? "admin", await crafted.frames(stage), crafted.name);
+      const responses = await send(api, crafted.user ?? "admin", await crafted.frames(fixture), crafted.name);
       expect(responses.includes(null)).toBe(crafted.isRefused === true);
       const definition: ApiDefinition = apis[api];
       for (const frame of crafted.succeeds ? responses : [])
@@ -94,6 +94,6 @@ describe.each(served)("%s", { timeout: 600_000 }, (api) => {
 });
 
 it("has moved no leader and logged no error", { timeout: 60_000 }, async () => {
-  expect(await stage.leaders()).toEqual(leaders);
-  expect(stage.loggedErrors()).toEqual([]);
+  expect(await fixture.leaders()).toEqual(leaders);
+  expect(fixture.loggedErrors()).toEqual([]);
 });

@@ -51,12 +51,12 @@ interface InstanceOptions {
 }
 
 function policyOf({ attempts, backoffMs, delaysMs, last }: Policy): FailurePolicy {
-  const stages = [
+  const fixtures = [
     ...(attempts > 1 ? [retry({ attempts, backoffMs, factor: 1 })] : []),
     ...(delaysMs.length > 0 ? [retryTopics({ delaysMs })] : []),
     { stop, skip, deadLetter }[last](),
   ];
-  return stages.reduce((policy, stage) => policy.orElse(stage));
+  return fixtures.reduce((policy, fixture) => policy.orElse(fixture));
 }
 
 export class Instance {

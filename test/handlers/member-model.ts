@@ -341,22 +341,22 @@ export class MemberModel {
     const { delaysMs, last } = group.plan.policy;
     const { level, topic } = entry.log;
     const original = topic.replace(/-retry-\d+$/, "");
-    const stage = level < delaysMs.length ? "retryTopics" : last;
+    const fixture = level < delaysMs.length ? "retryTopics" : last;
     const targets = {
       retryTopics: `${original}-retry-${level + 1}`,
       deadLetter: `${original}-dlq`,
       skip: null,
     };
-    if (stage === "stop" || to !== targets[stage])
+    if (fixture === "stop" || to !== targets[fixture])
       this.fail("the policy is followed", `${place} went to ${to}`);
-    this.#history.saw(`policy: ${stage}`);
+    this.#history.saw(`policy: ${fixture}`);
     group.logs.refresh();
     const isThere = (copy: Entry): boolean =>
-      copy.id === entry.id && (stage === "deadLetter" || group.owes(copy));
+      copy.id === entry.id && (fixture === "deadLetter" || group.owes(copy));
     if (to !== null && isRun(group.plan) && !group.logs.entriesOf(to).some(isThere))
       this.fail("a moved record is in its new topic", nameOf(entry));
-    if (stage === "retryTopics") group.retried.add(entry.id);
-    if (stage === "deadLetter") group.deadLetters.add(entry.id);
+    if (fixture === "retryTopics") group.retried.add(entry.id);
+    if (fixture === "deadLetter") group.deadLetters.add(entry.id);
     group.finished.add(entry);
     group.withoutResult.add(entry);
     if (!this.#isOvertaken(call) && call.tenure.state === "owned") call.tenure.done.set(entry, "disposed");

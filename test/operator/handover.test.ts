@@ -20,7 +20,11 @@ function partitionOf(cluster: VirtualBrokers, topic = "t") {
 const logOf = ({ world }: VirtualBrokers): string => world.logs.tail(800);
 
 /** Broker `sick` leads topic "t", and the other two follow. */
-async function stage(role: "controller" | "broker", more: Record<string, string | number> = {}, minIsr = 2) {
+async function fixture(
+  role: "controller" | "broker",
+  more: Record<string, string | number> = {},
+  minIsr = 2,
+) {
   const cluster = await VirtualBrokers.start(3, { ...settings, ...more });
   const controller = controllerOf(cluster);
   const sick = role === "controller" ? controller : (controller % 3) + 1;
@@ -75,7 +79,7 @@ describe("a leader that its followers cannot connect to", () => {
     ["broker", "refuse"],
     ["broker", "drop"],
   ] as const)("hands over as %s when its port does %s, and fences nobody", async (role, rule) => {
-    const { cluster, sick, others, firewall } = await stage(role);
+    const { cluster, sick, others, firewall } = await fixture(role);
     const fenced = new Set<number>();
     cluster.world.scheduler.afterEvent.push(() => {
       for (const { running } of cluster.nodes)
@@ -105,14 +109,14 @@ describe("a leader that its followers cannot connect to", () => {
   });
 
   it("is not said to be running while no controller can tell", async () => {
-    const { cluster, sick, others } = await stage("broker");
+    const { cluster, sick, others } = await fixture("broker");
     for (const id of others) cluster.node(id).crash({ kind: "process" });
     await cluster.world.runFor(10_000);
     expect(cluster.node(sick).running!.problems.warnings().join()).not.toContain("is running");
   });
 
   it("gets its leadership back only after the port has opened", async () => {
-    const { cluster, sick, firewall } = await stage("broker");
+    const { cluster, sick, firewall } = await fixture("broker");
     firewall("refuse");
     await msUntilWritten(cluster);
     await expectStable(cluster, sick, 35_000);
@@ -121,14 +125,14 @@ describe("a leader that its followers cannot connect to", () => {
   });
 
   it("hands over before it is the only in-sync replica", async () => {
-    const { cluster, sick, firewall } = await stage("broker", {}, 1);
+    const { cluster, sick, firewall } = await fixture("broker", {}, 1);
     firewall("drop");
     await msUntilWritten(cluster);
     expect(partitionOf(cluster).leader).not.toBe(sick);
   });
 
-  it("hands over to an eligible replica after it has shrunk the in-sync set to itself", async () => {
-    const { cluster, sick, firewall } = await stage("broker", { "replica.lag.time.max.ms": 500 });
+  it("hands over to an eligible replica after it has shrunk the ISR to itself", async () => {
+    const { cluster, sick, firewall } = await fixture("broker", { "replica.lag.time.max.ms": 500 });
     firewall("drop");
     void cluster.write("t", 10).catch(() => {});
     await cluster.until("it is alone", () => partitionOf(cluster).isr.join() === String(sick));
@@ -137,7 +141,7 @@ describe("a leader that its followers cannot connect to", () => {
   });
 
   it("keeps records with acks=1 if only one follower is cut off", async () => {
-    const { cluster, sick, others, firewall } = await stage("broker");
+    const { cluster, sick, others, firewall } = await fixture("broker");
     const controller = controllerOf(cluster);
     const cutOff = others.find((id) => id !== controller)!;
     await cluster.run(
@@ -157,7 +161,7 @@ describe("a leader that its followers cannot connect to", () => {
   });
 
   it("stays if neither of two replicas can connect to the other, after one attempt at most", async () => {
-    const { cluster, sick, others, firewall } = await stage("broker");
+    const { cluster, sick, others, firewall } = await fixture("broker");
     const other = others.find((id) => id !== controllerOf(cluster))!;
     await cluster.run(cluster.admin.createTopics([{ name: "pair", replicaAssignments: [[sick, other]] }]));
     firewall("refuse", [other]);
@@ -169,7 +173,7 @@ describe("a leader that its followers cannot connect to", () => {
 
 describe("a leader that cannot connect to the other brokers", () => {
   it("hands over, because it cannot ask their transaction coordinators", async () => {
-    const { cluster, sick, others } = await stage("controller");
+    const { cluster, sick, others } = await fixture("controller");
     const replicaAssignments = others.map((id) => [id, sick]);
     await cluster.run(cluster.admin.createTopics([{ name: "followed", replicaAssignments }]));
     await cluster.world.runFor(1_000);
@@ -219,7 +223,7 @@ describe("a disk whose fsync hangs", () => {
   it.each(["controller", "broker"] as const)(
     "costs the %s its leaderships until it works again",
     async (role) => {
-      const { cluster, sick, hungPaths } = await stage(role);
+      const { cluster, sick, hungPaths } = await fixture(role);
       hungPaths.add("/");
       expect(await msUntilWritten(cluster)).toBeLessThan(15_000);
       await cluster.until("another controller", () => ![sick, -1].includes(controllerOf(cluster)));
@@ -235,7 +239,7 @@ describe("a disk whose fsync hangs", () => {
   );
 
   it("on a follower delays writes once", async () => {
-    const { cluster, sick, others } = await stage("controller");
+    const { cluster, sick, others } = await fixture("controller");
     cluster.node(others[0]!).machine.disk.faults.hungPaths.add("/");
     expect(await msUntilWritten(cluster)).toBeLessThan(7_000);
     for (let round = 0; round < 3; round++) {
@@ -246,7 +250,7 @@ describe("a disk whose fsync hangs", () => {
   });
 
   it("keeps the leadership of the only in-sync copy, and loses nothing", async () => {
-    const { cluster, sick, others, hungPaths } = await stage("broker", {}, 1);
+    const { cluster, sick, others, hungPaths } = await fixture("broker", {}, 1);
     await cluster.run(cluster.admin.createTopics([{ name: "one", replicaAssignments: [[sick]] }]));
     expect(await cluster.write("one", 10)).toBe(true);
     hungPaths.add("/");
@@ -260,7 +264,7 @@ describe("a disk whose fsync hangs", () => {
   });
 
   it("moves nothing if all disks hang together, or if one is only slow", async () => {
-    const { cluster, sick } = await stage("controller");
+    const { cluster, sick } = await fixture("controller");
     const disks = cluster.nodes.map(({ machine }) => machine.disk.faults);
     for (const { hungPaths } of disks) hungPaths.add("/");
     for (let round = 0; round < 4; round++) expect(await cluster.write("t", 10)).toBe(false);
@@ -274,7 +278,7 @@ describe("a disk whose fsync hangs", () => {
 
 describe("a full disk", () => {
   it("costs a broker its leaderships if the others have room", async () => {
-    const { cluster, sick } = await stage("broker");
+    const { cluster, sick } = await fixture("broker");
     cluster.leaveFree(sick, 100_000);
     await cluster.world.runFor(200);
     expect(await msUntilWritten(cluster)).toBeLessThan(15_000);
@@ -282,7 +286,7 @@ describe("a full disk", () => {
   });
 
   it("passes a leadership around only once if no disk has room for a large batch", async () => {
-    const { cluster } = await stage("broker", { "message.max.bytes": 8_000_000 });
+    const { cluster } = await fixture("broker", { "message.max.bytes": 8_000_000 });
     for (const id of [1, 2, 3]) cluster.leaveFree(id, 18 * 1024 * 1024);
     const options = { bootstrap: cluster.bootstrap, maxRequestBytes: 8_000_000, deliveryTimeoutMs: 45_000 };
     const producer = new ProducerClient(cluster.env, options);
@@ -293,7 +297,7 @@ describe("a full disk", () => {
   });
 
   it("moves nothing if all are full", async () => {
-    const { cluster, sick } = await stage("broker");
+    const { cluster, sick } = await fixture("broker");
     for (const id of [1, 2, 3]) cluster.leaveFree(id, 100_000);
     await cluster.world.runFor(10_000);
     expect(partitionOf(cluster)).toMatchObject({ leader: sick, leaderEpoch: 0 });

@@ -6,7 +6,7 @@ import { HealthWatch } from "../../operations/status/health-watch.ts";
 import { clusterStatus } from "../../operations/status/inspect-cluster.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
-/** No follower leaves the in-sync set, and no leader hands over, while a test runs. */
+/** No follower leaves the ISR, and no leader hands over, while a test runs. */
 const patient = { "replica.lag.time.max.ms": 600_000, "ottla.log.dir.reserve.bytes": 0 };
 
 /** Brokers 4 and 5 are no voters, so their disks do not affect the controllers. */

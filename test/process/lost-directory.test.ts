@@ -42,7 +42,7 @@ it("a lost log directory: its replicas move to the other one", { timeout: 180_00
   expect((await directoriesOf2()).map(({ count }) => count)).toEqual([4, 4]);
   writeFileSync(broken, "");
   await load.progress(500);
-  // First the broker leaves the in-sync sets. Wait for the log message, since `inSync` alone could be too
+  // First the broker leaves the ISRs. Wait for the log message, since `inSync` alone could be too
   // early.
   const log = (): string => readFileSync(cluster.folder.logPath(2), "utf8");
   const deadline = performance.now() + 30_000;

@@ -10,7 +10,7 @@ import { avroRecords } from "../../connect/connectors/storage/avro-files.ts";
 import { findFormat, formatOptions } from "../../connect/connectors/storage/file-formats.ts";
 import type { Schema } from "../../connect/data/schema.ts";
 import { DataError } from "../../connect/errors.ts";
-import { needOptions } from "../../connect/options.ts";
+import { requireOptions } from "../../connect/options.ts";
 
 const schema: Schema = {
   type: "struct",
@@ -24,7 +24,7 @@ const rows = (count: number) =>
   Array.from({ length: count }, (_, id) => ({ id, note: id % 2 === 0 ? null : "é".repeat(id) }));
 
 async function formatWith(codec: string) {
-  const options = needOptions(formatOptions, { "avro.codec": codec });
+  const options = requireOptions(formatOptions, { "avro.codec": codec });
   const format = findFormat("io.confluent.connect.s3.format.avro.AvroFormat", "format.class", options, null);
   await format.load!();
   return format;

@@ -11,7 +11,7 @@ import { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { mayShareLogin } from "../../client/schemas/registry-location.ts";
 import { openSchemaCache } from "../../client/schemas/schema-cache.ts";
 import * as framing from "../../proto/schemas/framing.ts";
-import { answer, SchemaStage } from "../support/fakes/schema-fixture.ts";
+import { answer, SchemaFixture } from "../support/fakes/schema-fixture.ts";
 
 it("writes and reads message indexes", () => {
   const hex = (indexes: number[]): string =>
@@ -59,13 +59,13 @@ it.each([
 });
 
 it("never gives the cluster's login to a registry in the option, and tries the next URL", async () => {
-  const stage = new SchemaStage();
+  const fixture = new SchemaFixture();
   const sasl = { mechanism: "plain", username: "u", password: "p" } as const;
   const schemaRegistry = "http://a.test/,http://b.test/base";
-  using client = new RegistryClient(stage.env, { ...stage.connection, sasl, schemaRegistry });
-  stage.fault = ({ url }) => (url.includes("a.test") ? "silent" : null);
-  for (const id of [1, 2]) await stage.world.run(client.schema(id));
-  expect(stage.calls.map(({ url, headers }) => [url, headers.authorization])).toEqual([
+  using client = new RegistryClient(fixture.env, { ...fixture.connection, sasl, schemaRegistry });
+  fixture.fault = ({ url }) => (url.includes("a.test") ? "silent" : null);
+  for (const id of [1, 2]) await fixture.world.run(client.schema(id));
+  expect(fixture.calls.map(({ url, headers }) => [url, headers.authorization])).toEqual([
     ["http://a.test/schemas/ids/1", undefined],
     ["http://b.test/base/schemas/ids/1", undefined],
     ["http://b.test/base/schemas/ids/2", undefined],
@@ -80,38 +80,38 @@ it("does not quote a wrong option", () => {
 });
 
 it("asks the brokers for the URL, and again when the registry has moved", async () => {
-  const stage = new SchemaStage();
+  const fixture = new SchemaFixture();
   let value = "http://old.test";
-  stage.cluster.fault = ({ api, body }) => {
+  fixture.cluster.fault = ({ api, body }) => {
     if (api !== "DescribeConfigs") return null;
     const configs = [{ name: "ottla.schemas.url", value }];
     return { kind: "answer", body: { results: [{ ...body.resources[0], configs }] } };
   };
-  using cache = openSchemaCache(stage.env, { bootstrap: stage.cluster.bootstrap });
-  await stage.world.run(cache.load(1)!);
-  stage.fault = ({ url }) => (url.includes("old.test") ? "away" : null);
+  using cache = openSchemaCache(fixture.env, { bootstrap: fixture.cluster.bootstrap });
+  await fixture.world.run(cache.load(1)!);
+  fixture.fault = ({ url }) => (url.includes("old.test") ? "away" : null);
   value = "";
   const loading = cache.load(2)!;
-  await stage.pass(10_000);
+  await fixture.pass(10_000);
   value = "http://new.test";
-  await stage.world.run(loading);
+  await fixture.world.run(loading);
   expect(cache.known(2)?.text).toBe("second");
 });
 
 it("asks twice before an id is unknown, and fetches references in the order of their use", async () => {
-  const stage = new SchemaStage();
+  const fixture = new SchemaFixture();
   const reference = (name: string) => ({ name, subject: name, version: 1 });
   const stored = (schema: string, ...names: string[]) =>
     answer(200, { schema, id: 1, subject: schema, version: 1, references: names.map(reference) });
-  stage.fault = ({ url }) => {
-    if (stage.calls.length === 1) return null;
+  fixture.fault = ({ url }) => {
+    if (fixture.calls.length === 1) return null;
     if (url.includes("/ids/")) return stored("root", "a", "b");
     return url.includes("/a/") ? stored("a", "b") : stored("b", "a");
   };
-  using cache = openSchemaCache(stage.env, stage.connection);
-  await stage.world.run(Promise.all([cache.load(7), cache.load(7)]));
+  using cache = openSchemaCache(fixture.env, fixture.connection);
+  await fixture.world.run(Promise.all([cache.load(7), cache.load(7)]));
   expect(cache.known(7)?.imports.map(({ name }) => name)).toEqual(["b", "a"]);
-  expect(stage.calls.length).toBe(4);
+  expect(fixture.calls.length).toBe(4);
 });
 
 it("logs in over HTTP, follows no redirect, and bounds answers and time", async () => {

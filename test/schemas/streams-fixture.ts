@@ -13,27 +13,27 @@ import { planReport } from "../../streams/inspect/plan-report.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { patience, Stage } from "../streams/cluster/runtime-fixture.ts";
+import { Fixture, patience } from "../streams/cluster/runtime-fixture.ts";
 
-export class Scene implements AsyncDisposable {
+export class StreamsFixture implements AsyncDisposable {
   readonly registry = new MemoryRegistry((data) => realHashes.hash("md5", data));
   readonly events: StreamsEvent[] = [];
-  readonly stage: Stage;
+  readonly fixture: Fixture;
   isAway = false;
   readonly #running: RunningStreams[] = [];
 
-  constructor(stage: Stage) {
-    this.stage = stage;
+  constructor(fixture: Fixture) {
+    this.fixture = fixture;
   }
 
-  static async open(topics: readonly string[], partitions = 1): Promise<Scene> {
-    const stage = await Stage.open();
-    await Promise.all(topics.map((each) => stage.topic(each, { "cleanup.policy": "compact" }, partitions)));
-    return new Scene(stage);
+  static async open(topics: readonly string[], partitions = 1): Promise<StreamsFixture> {
+    const fixture = await Fixture.open();
+    await Promise.all(topics.map((each) => fixture.topic(each, { "cleanup.policy": "compact" }, partitions)));
+    return new StreamsFixture(fixture);
   }
 
   get connection(): { bootstrap: string; schemaRegistry: string } {
-    return { bootstrap: this.stage.cluster.bootstrap, schemaRegistry: "http://registry.invalid" };
+    return { bootstrap: this.fixture.cluster.bootstrap, schemaRegistry: "http://registry.invalid" };
   }
 
   /** The test's own clients always reach the registry. */
@@ -61,7 +61,7 @@ export class Scene implements AsyncDisposable {
       return (bound ?? to[part]).encode(given);
     };
     const record = { key: await encode("key", key), value: await encode("value", value) };
-    await this.stage.producer.send({ topic: to.name, ...record });
+    await this.fixture.producer.send({ topic: to.name, ...record });
   }
 
   start(app: Streams, options: Partial<StreamsOptions> = {}, disks = memoryDisks()): RunningStreams {
@@ -100,6 +100,6 @@ export class Scene implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#running.map((running) => running.close()));
-    await this.stage[Symbol.asyncDispose]();
+    await this.fixture[Symbol.asyncDispose]();
   }
 }

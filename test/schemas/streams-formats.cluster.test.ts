@@ -7,11 +7,11 @@ import { string, topic } from "../../client/index.ts";
 import { ProtobufSchema } from "../../registry/formats/protobuf/protobuf-schema.ts";
 import { avro, jsonSchema, protobuf, registered } from "../../registry/index.ts";
 import { Streams, type StreamsOptions, type Table } from "../../streams/index.ts";
-import { queryPorts } from "../../streams/runtime/query-ports.ts";
+import { queryDeps } from "../../streams/runtime/query-deps.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { patience, Stage } from "../streams/cluster/runtime-fixture.ts";
+import { Fixture, patience } from "../streams/cluster/runtime-fixture.ts";
 import { protoText } from "./proto-files.ts";
 
 const text = { key: string(), value: string() };
@@ -23,15 +23,15 @@ const protoUser = protobuf(new ProtobufSchema(protoFile, true).message("User")) 
 const compact = { "cleanup.policy": "compact" };
 const names = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
-function start(stage: Stage, app: Streams, options: Partial<StreamsOptions> = {}): RunningStreams {
-  const settings = readStreamsOptions("start", { bootstrap: stage.cluster.bootstrap, ...options });
+function start(fixture: Fixture, app: Streams, options: Partial<StreamsOptions> = {}): RunningStreams {
+  const settings = readStreamsOptions("start", { bootstrap: fixture.cluster.bootstrap, ...options });
   const env = realClientEnv();
-  return new RunningStreams(env, memoryDisks(), app, settings, queryPorts(env, settings));
+  return new RunningStreams(env, memoryDisks(), app, settings, queryDeps(env, settings));
 }
 
 describe("with the brokers' registry", { timeout: 60_000 }, () => {
   it("instances answer each other's queries, or say that a codec may not write", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const app = new Streams("app");
     const strict = avro({ ...userSchema, doc: "not registered" }, { register: false });
     const cases = {
@@ -43,15 +43,15 @@ describe("with the brokers' registry", { timeout: 60_000 }, () => {
     };
     const tables: Table<string, { name: string }>[] = [];
     for (const [name, [written, read]] of Object.entries(cases)) {
-      await stage.topic(name, compact, 2);
+      await fixture.topic(name, compact, 2);
       const to = topic(name, { key: string(), value: written as unknown as typeof user });
-      await Promise.all(names.map((key) => stage.producer.send({ topic: to, key, value: { name: key } })));
+      await Promise.all(names.map((key) => fixture.producer.send({ topic: to, key, value: { name: key } })));
       tables.push(app.table(topic(name, { key: string(), value: read as unknown as typeof user }), { name }));
     }
     const mapped = tables[3]!.mapValues((value) => value);
     const address = async (): Promise<string> => `127.0.0.1:${await freeFirstPort("127.0.0.1", 1)}`;
-    await using one = start(stage, app, { queryAddress: await address() });
-    await using other = start(stage, app, { queryAddress: await address() });
+    await using one = start(fixture, app, { queryAddress: await address() });
+    await using other = start(fixture, app, { queryAddress: await address() });
     await vi.waitFor(() => {
       expect([one, other].map((each) => each.tasks().filter((task) => !task.isRestoring).length)).toEqual([
         5, 5,
@@ -71,30 +71,30 @@ describe("with the brokers' registry", { timeout: 60_000 }, () => {
   });
 
   it.for([user, zodUser, protoUser])("seeds a table with $name keys and values", async (codec) => {
-    await using stage = await Stage.open();
-    const raw = await stage.topic("users", compact);
+    await using fixture = await Fixture.open();
+    const raw = await fixture.topic("users", compact);
     const users = topic("users", { key: codec, value: codec });
-    await stage.producer.send({ topic: users, key: { name: "a" }, value: { name: "Ada" } });
+    await fixture.producer.send({ topic: users, key: { name: "a" }, value: { name: "Ada" } });
     const before = new Streams("app");
     before
       .table(users)
       .toStream()
       .forEach(() => {});
-    await using first = start(stage, before);
-    await stage.untilCommitted(before, raw, 1);
+    await using first = start(fixture, before);
+    await fixture.untilCommitted(before, raw, 1);
     await first.close();
     const app = new Streams("app");
     const table = app.table(users, { name: "users" });
-    await using running = start(stage, app);
+    await using running = start(fixture, app);
     await running.ready();
     expect(running.get(table, { name: "a" })).toMatchObject({ name: "Ada" });
   });
 
   it("does not seed a partitioned table with a key that has another id", async () => {
-    await using stage = await Stage.open();
-    const raw = await stage.topic("users", compact, 2);
+    await using fixture = await Fixture.open();
+    const raw = await fixture.topic("users", compact, 2);
     const key = avro({ ...userSchema, doc: "another id" });
-    await stage.producer.send({
+    await fixture.producer.send({
       topic: topic("users", { ...text, key }),
       partition: 0,
       key: { name: "a" },
@@ -106,12 +106,12 @@ describe("with the brokers' registry", { timeout: 60_000 }, () => {
       .table(users)
       .toStream()
       .forEach(() => {});
-    await using first = start(stage, before);
-    await stage.untilCommitted(before, raw, 1);
+    await using first = start(fixture, before);
+    await fixture.untilCommitted(before, raw, 1);
     await first.close();
     const app = new Streams("app");
     app.table(users, { name: "users" });
-    const running = start(stage, app);
+    const running = start(fixture, app);
     const ended = expect(running.ended).rejects.toThrow(/the key has the schema id 1/);
     await running.ready().then(
       () => running.close(),

@@ -5,7 +5,7 @@ import { deadLetter, retry, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { patience } from "../streams/cluster/runtime-fixture.ts";
-import { Scene } from "./streams-fixture.ts";
+import { StreamsFixture } from "./streams-fixture.ts";
 
 const amount = { name: "amount", type: "int" } as const;
 const note = { name: "note", type: "string", default: "" } as const;
@@ -14,7 +14,7 @@ const v2 = avro({ type: "record", name: "Sale", fields: [amount, note] });
 const sales = topic("sales", { key: string(), value: v1 });
 
 it("nothing is skipped while the registry is away for a minute", { timeout: 150_000 }, async () => {
-  await using scene = await Scene.open(["sales", "totals"], 2);
+  await using streams = await StreamsFixture.open(["sales", "totals"], 2);
   const app = new Streams("app");
   const totals = app
     .stream(sales)
@@ -27,25 +27,25 @@ it("nothing is skipped while the registry is away for a minute", { timeout: 150_
     .mapValues((total) => total!)
     .to(() => topic("totals", sales));
   const onError = retry({ attempts: 3 }).orElse(deadLetter());
-  const running = scene.start(app, { guarantee: "exactlyOnce", onError });
-  await scene.send(sales, "first", { amount: 1 });
+  const running = streams.start(app, { guarantee: "exactlyOnce", onError });
+  await streams.send(sales, "first", { amount: 1 });
   await vi.waitFor(() => expect(running.get(totals, "all")).toEqual({ amount: 1 }), patience);
-  scene.isAway = true;
+  streams.isAway = true;
   for (let second = 0; second < 60; second++) {
     const from = second < 10 ? sales : topic("sales", { key: string(), value: second % 2 === 0 ? v1 : v2 });
-    await scene.send(from, `k${second}`, { amount: 1 });
+    await streams.send(from, `k${second}`, { amount: 1 });
     await new Promise((resolve) => setTimeout(resolve, 1_000));
   }
   const raw = topic("sales", { key: string(), value: string() });
-  expect(await scene.stage.committed(app, raw)).toBeLessThan(15);
-  scene.isAway = false;
-  await scene.stage.untilCommitted(app, raw, 61);
+  expect(await streams.fixture.committed(app, raw)).toBeLessThan(15);
+  streams.isAway = false;
+  await streams.fixture.untilCommitted(app, raw, 61);
   // 61 as a zigzag varint.
   await vi.waitFor(
-    async () => expect((await scene.stage.values("totals")).at(-1)?.slice(5)).toBe("z"),
+    async () => expect((await streams.fixture.values("totals")).at(-1)?.slice(5)).toBe("z"),
     patience,
   );
   expect(running.get(totals, "all")).toEqual({ amount: 61 });
-  expect([scene.count("recordFailed"), scene.count("restarted")]).toEqual([0, 0]);
-  expect(scene.count("registryUnavailable")).toBeGreaterThan(10);
+  expect([streams.count("recordFailed"), streams.count("restarted")]).toEqual([0, 0]);
+  expect(streams.count("registryUnavailable")).toBeGreaterThan(10);
 });

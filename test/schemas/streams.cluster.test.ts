@@ -7,7 +7,7 @@ import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { guarantees, patience } from "../streams/cluster/runtime-fixture.ts";
-import { Scene } from "./streams-fixture.ts";
+import { StreamsFixture } from "./streams-fixture.ts";
 
 const name = { name: "name", type: "string" } as const;
 const team = { name: "team", type: "string" } as const;
@@ -42,38 +42,38 @@ describe("evolution", { timeout: 60_000 }, () => {
   it.for(["its state folder", "a restore", "a standby replica"])(
     "old entries are read after %s",
     async (how) => {
-      await using scene = await Scene.open(["users", "teams"], 2);
+      await using streams = await StreamsFixture.open(["users", "teams"], 2);
       const disks = memoryDisks();
-      await scene.send(topic("users", { key: id, value: v1 }), { id: 1 }, ada);
-      await scene.send(topic("teams", text), "red", "Bob");
+      await streams.send(topic("users", { key: id, value: v1 }), { id: 1 }, ada);
+      await streams.send(topic("teams", text), "red", "Bob");
       const before = defineTeams(v1);
-      const first = scene.start(before.app, { copies: 1 }, disks);
+      const first = streams.start(before.app, { copies: 1 }, disks);
       await vi.waitFor(() => expect(first.get(before.joined, { id: 1 })).toBe("Ada with Bob"), patience);
       await vi.waitFor(() => expect(first.get(before.last, "red")).toEqual(ada), patience);
-      expect(scene.subjects).toEqual(["users-key", "users-value"]);
+      expect(streams.subjects).toEqual(["users-key", "users-value"]);
       const { app, users, last, joined } = defineTeams(v2);
-      const standby = how === "a standby replica" ? scene.start(app, { copies: 1 }) : null;
+      const standby = how === "a standby replica" ? streams.start(app, { copies: 1 }) : null;
       await standby?.ready();
       await first.close();
       if (how === "its state folder") {
         for (const query of ["", "?permanent=true"])
-          scene.registry.call("DELETE", `/subjects/users-value${query}`);
-        expect(scene.registry.call("GET", "/schemas/ids/2").status).toBe(404);
+          streams.registry.call("DELETE", `/subjects/users-value${query}`);
+        expect(streams.registry.call("GET", "/schemas/ids/2").status).toBe(404);
       }
-      const second = standby ?? scene.start(app, {}, how === "a restore" ? memoryDisks() : disks);
+      const second = standby ?? streams.start(app, {}, how === "a restore" ? memoryDisks() : disks);
       await vi.waitFor(() => {
         expect(second.tasks().filter(({ isRestoring }) => !isRestoring).length).toBeGreaterThanOrEqual(6);
       }, patience);
       await second.ready();
-      scene.isAway = true;
+      streams.isAway = true;
       expect(second.get(users, { id: 1 })).toEqual({ ...ada, city: "?" });
       expect(await Array.fromAsync(second.entries(users))).toEqual([[{ id: 1 }, { ...ada, city: "?" }]]);
       expect(await second.find(last, "red")).toEqual({ ...ada, city: "?" });
       // The subscription was made with the old schema.
-      await scene.send(topic("teams", text), "red", "Cy");
+      await streams.send(topic("teams", text), "red", "Cy");
       await vi.waitFor(() => expect(second.get(joined, { id: 1 })).toBe("Ada with Cy"), patience);
-      expect(scene.count("recordFailed")).toBe(0);
-      expect(scene.registry.call("GET", "/subjects/users-value/versions/2").status).toBe(404);
+      expect(streams.count("recordFailed")).toBe(0);
+      expect(streams.registry.call("GET", "/subjects/users-value/versions/2").status).toBe(404);
     },
   );
 });
@@ -89,38 +89,38 @@ describe("keys", { timeout: 60_000 }, () => {
   };
 
   it("a changed id is reported by plan, which registers nothing, and prevents a start", async () => {
-    await using scene = await Scene.open(["in"]);
-    const running = scene.start(counting(id).app);
+    await using streams = await StreamsFixture.open(["in"]);
+    const running = streams.start(counting(id).app);
     await running.ready();
     await running.close();
-    const records = scene.registry.records.length;
-    expect(await scene.problems(counting(id).app)).toEqual([]);
+    const records = streams.registry.records.length;
+    expect(await streams.problems(counting(id).app)).toEqual([]);
     const { app } = counting(otherId);
-    expect(await scene.problems(app)).toEqual([
+    expect(await streams.problems(app)).toEqual([
       expect.stringMatching(/key schema.* was 1 and is now a new one/),
     ]);
-    expect(scene.registry.records.length).toBe(records);
-    await expect(scene.start(app).started()).rejects.toThrow(/key schema.* was 1 and is now 2/);
-    scene.isAway = true;
-    await expect(scene.problems(app)).rejects.toMatchObject({ code: "REGISTRY_UNAVAILABLE" });
+    expect(streams.registry.records.length).toBe(records);
+    await expect(streams.start(app).started()).rejects.toThrow(/key schema.* was 1 and is now 2/);
+    streams.isAway = true;
+    await expect(streams.problems(app)).rejects.toMatchObject({ code: "REGISTRY_UNAVAILABLE" });
   });
 
   it("another id in a record stops the application, unless it repartitions", async () => {
-    await using scene = await Scene.open(["in"], 4);
-    for (const key of [id, otherId]) await scene.send(topic("in", { ...text, key }), { id: 1 }, "x");
-    const stopped = scene.start(counting(id).app);
+    await using streams = await StreamsFixture.open(["in"], 4);
+    for (const key of [id, otherId]) await streams.send(topic("in", { ...text, key }), { id: 1 }, "x");
+    const stopped = streams.start(counting(id).app);
     await expect(stopped.ended).rejects.toThrow(/the key has the schema id 2.*repartition/);
     const { app, counts } = counting(id, true);
-    const running = scene.start(app);
+    const running = streams.start(app);
     await vi.waitFor(() => expect(running.get(counts, { id: 1 })).toBe(2), patience);
   });
 
   it("a join of topics with different key schemas is refused", async () => {
-    await using scene = await Scene.open(["left", "right"], 2);
+    await using streams = await StreamsFixture.open(["left", "right"], 2);
     const app = new Streams("app");
     const right = app.table(topic("right", { ...text, key: otherId }));
     app.stream(topic("left", { ...text, key: id })).join(right, (one) => one);
-    await expect(scene.start(app).started()).rejects.toThrow(/keys of .* have different schemas/);
+    await expect(streams.start(app).started()).rejects.toThrow(/keys of .* have different schemas/);
   });
 });
 
@@ -128,31 +128,31 @@ describe("a registry that is away", { timeout: 150_000 }, () => {
   const users = topic("users", { key: string(), value: v1 });
 
   it.for(guarantees)("makes input wait, with %s", async (guarantee) => {
-    await using scene = await Scene.open(["users", "out"]);
+    await using streams = await StreamsFixture.open(["users", "out"]);
     const app = new Streams("app");
     app
       .stream(users)
       .mapValues(({ name }) => name)
       .to(topic("out", text));
-    scene.start(app, { guarantee });
-    await scene.send(users, "k", ada);
-    await scene.stage.untilValues("out", ["Ada"]);
-    scene.isAway = true;
-    await scene.send(users, "k", { ...ada, name: "Bob" });
-    await scene.send(topic("users", { ...users, value: v2 }), "k", { ...ada, name: "Cy" });
-    await scene.send(users, "k", { ...ada, name: "Di" });
-    await scene.stage.untilValues("out", ["Ada", "Bob"]);
-    await scene.untilRetried();
-    expect(await scene.stage.committed(app, topic("users", text))).toBe(2);
-    scene.isAway = false;
-    await scene.stage.untilValues("out", ["Ada", "Bob", "Cy", "Di"]);
+    streams.start(app, { guarantee });
+    await streams.send(users, "k", ada);
+    await streams.fixture.untilValues("out", ["Ada"]);
+    streams.isAway = true;
+    await streams.send(users, "k", { ...ada, name: "Bob" });
+    await streams.send(topic("users", { ...users, value: v2 }), "k", { ...ada, name: "Cy" });
+    await streams.send(users, "k", { ...ada, name: "Di" });
+    await streams.fixture.untilValues("out", ["Ada", "Bob"]);
+    await streams.untilRetried();
+    expect(await streams.fixture.committed(app, topic("users", text))).toBe(2);
+    streams.isAway = false;
+    await streams.fixture.untilValues("out", ["Ada", "Bob", "Cy", "Di"]);
     expect(
-      ["recordFailed", "restarted", "registryAvailable"].map((kind) => scene.count(kind as never)),
+      ["recordFailed", "restarted", "registryAvailable"].map((kind) => streams.count(kind as never)),
     ).toEqual([0, 0, 1]);
   });
 
   it("makes results for a new topic wait, even if a processor catches the error", async () => {
-    await using scene = await Scene.open(["in", "red", "blue"]);
+    await using streams = await StreamsFixture.open(["in", "red", "blue"]);
     const app = new Streams("app");
     const input = app.stream(topic("in", text));
     input
@@ -174,21 +174,21 @@ describe("a registry that is away", { timeout: 150_000 }, () => {
       .toStream()
       .mapValues((count) => ({ name: `${count}`, team: "blue" }))
       .to(({ team }) => topic(team, users));
-    await scene.start(app).ready();
-    scene.isAway = true;
-    await scene.send(topic("in", text), "k", "Ada");
-    await scene.untilRetried();
-    expect(await scene.stage.committed(app, topic("in", text))).toBe(0);
-    scene.isAway = false;
-    await scene.stage.untilValues("red", ["\0\0\0\0\x01\x06Ada\x06red"]);
-    await scene.stage.untilValues("blue", ["\0\0\0\0\x01\x021\x08blue"]);
-    expect(scene.count("recordFailed") + scene.count("restarted")).toBe(0);
+    await streams.start(app).ready();
+    streams.isAway = true;
+    await streams.send(topic("in", text), "k", "Ada");
+    await streams.untilRetried();
+    expect(await streams.fixture.committed(app, topic("in", text))).toBe(0);
+    streams.isAway = false;
+    await streams.fixture.untilValues("red", ["\0\0\0\0\x01\x06Ada\x06red"]);
+    await streams.fixture.untilValues("blue", ["\0\0\0\0\x01\x021\x08blue"]);
+    expect(streams.count("recordFailed") + streams.count("restarted")).toBe(0);
   });
 
   it.for(["start", "input", "result", "restore", "global table"])(
     "does not hold up closing: %s",
     async (what) => {
-      await using scene = await Scene.open(["users", "out"]);
+      await using streams = await StreamsFixture.open(["users", "out"]);
       const app = new Streams("app");
       if (what === "global table") {
         app.globalTable(users);
@@ -198,29 +198,29 @@ describe("a registry that is away", { timeout: 150_000 }, () => {
         const counts = app.stream(topic("users")).groupByKey().count("counts").toStream();
         counts.mapValues(() => ada).to(() => topic("out", { value: v1 }));
       } else app.table(users, { name: "users" });
-      await scene.send(users, "k", ada);
+      await streams.send(users, "k", ada);
       if (what === "restore") {
-        const first = scene.start(app);
-        await scene.stage.untilCommitted(app, topic("users", text), 1);
+        const first = streams.start(app);
+        await streams.fixture.untilCommitted(app, topic("users", text), 1);
         await first.close();
       }
-      scene.isAway = true;
-      const running = scene.start(app, { closeTimeoutMs: 3_600_000 });
-      await scene.untilRetried();
+      streams.isAway = true;
+      const running = streams.start(app, { closeTimeoutMs: 3_600_000 });
+      await streams.untilRetried();
       await running.close();
       await running.ended;
-      expect(scene.count("recordFailed")).toBe(0);
-      expect(await scene.stage.committed(app, topic("users", text))).toBe(what === "restore" ? 1 : 0);
+      expect(streams.count("recordFailed")).toBe(0);
+      expect(await streams.fixture.committed(app, topic("users", text))).toBe(what === "restore" ? 1 : 0);
     },
   );
 
   it("is not the same as one that refuses a schema, which stops the application", async () => {
-    await using scene = await Scene.open(["users", "out"]);
-    await scene.send(topic("out", { key: string(), value: id }), "k", { id: 1 });
-    await scene.send(users, "k", ada);
+    await using streams = await StreamsFixture.open(["users", "out"]);
+    await streams.send(topic("out", { key: string(), value: id }), "k", { id: 1 });
+    await streams.send(users, "k", ada);
     const app = new Streams("app");
     app.stream(users).to(() => topic("out", users));
-    await expect(scene.start(app).ended).rejects.toMatchObject({ code: "SCHEMA_REFUSED" });
-    expect(await scene.stage.committed(app, topic("users", text))).toBe(0);
+    await expect(streams.start(app).ended).rejects.toMatchObject({ code: "SCHEMA_REFUSED" });
+    expect(await streams.fixture.committed(app, topic("users", text))).toBe(0);
   });
 });

@@ -8,9 +8,9 @@ import { accessInLine } from "../../operations/access/learn.ts";
 import { Cluster, type Settings } from "../../testing/index.ts";
 import { type MainEnd, runMain } from "../support/commands/run-main.ts";
 
-export type Login = ReturnType<CommandsStage["connectionAs"]>;
+export type Login = ReturnType<CommandsFixture["connectionAs"]>;
 
-export class CommandsStage {
+export class CommandsFixture {
   readonly cluster: Cluster;
   readonly folder: string;
   readonly auditLog: string;
@@ -26,7 +26,7 @@ export class CommandsStage {
     this.#adminFile = this.write("admin.properties", clientProperties(connection, login));
   }
 
-  static async start(settings: Settings = {}): Promise<CommandsStage> {
+  static async start(settings: Settings = {}): Promise<CommandsFixture> {
     const folder = mkdtempSync(join(tmpdir(), "ottla-access-"));
     const cluster = await Cluster.start({
       brokers: 1,
@@ -39,7 +39,7 @@ export class CommandsStage {
         ...settings,
       },
     });
-    return new CommandsStage(cluster, folder);
+    return new CommandsFixture(cluster, folder);
   }
 
   /** Returns the path. */

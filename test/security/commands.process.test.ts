@@ -5,23 +5,23 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest
 import { Admin } from "../../client/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { runMain } from "../support/commands/run-main.ts";
-import { CommandsStage } from "./commands-fixture.ts";
+import { CommandsFixture } from "./commands-fixture.ts";
 
-let stage: CommandsStage;
+let fixture: CommandsFixture;
 
 beforeAll(async () => {
-  stage = await CommandsStage.start();
-  await stage.cluster.createTopic("orders", { partitions: 1 });
+  fixture = await CommandsFixture.start();
+  await fixture.cluster.createTopic("orders", { partitions: 1 });
 });
 afterEach(async () => {
   vi.unstubAllEnvs();
-  await using admin = stage.cluster.admin();
+  await using admin = fixture.cluster.admin();
   await admin.deleteAcls([{}]);
 });
-afterAll(() => stage?.stop());
+afterAll(() => fixture?.stop());
 
 async function canLogIn(name: string, password: string): Promise<boolean> {
-  await using admin = new Admin(stage.connectionAs(name, password));
+  await using admin = new Admin(fixture.connectionAs(name, password));
   return await admin.describeCluster().then(
     () => true,
     (error: { code?: string }) => (error.code === "AUTHENTICATION_FAILED" ? false : Promise.reject(error)),
@@ -32,21 +32,21 @@ const failure = (code: number, text: string) => ({ code, err: expect.stringConta
 
 describe("ottla user", () => {
   it("prints settings with which the new user can do what its role allows", async () => {
-    const { out, err } = await stage.run("user add shop --role producer:orders");
+    const { out, err } = await fixture.run("user add shop --role producer:orders");
     expect(err).toContain("+ User:shop allow write topic:orders");
-    const file = stage.write("shop.properties", out);
-    expect(await stage.out("topic list --names --command-config", file)).toBe("orders");
-    expect(await stage.run("user add eve --command-config", file)).toMatchObject(failure(1, "User:shop"));
-    expect(await stage.out("user list")).toMatch(/^shop +SCRAM-SHA-256 SCRAM-SHA-512$/m);
-    expect(await stage.run("user add shop")).toMatchObject(failure(1, "already exists"));
-    await stage.out("topic list --command-config", file);
+    const file = fixture.write("shop.properties", out);
+    expect(await fixture.out("topic list --names --command-config", file)).toBe("orders");
+    expect(await fixture.run("user add eve --command-config", file)).toMatchObject(failure(1, "User:shop"));
+    expect(await fixture.out("user list")).toMatch(/^shop +SCRAM-SHA-256 SCRAM-SHA-512$/m);
+    expect(await fixture.run("user add shop")).toMatchObject(failure(1, "already exists"));
+    await fixture.out("topic list --command-config", file);
   });
 
   it("saves a chosen password in a private file, whatever its characters, and never prints it", async () => {
     const password = ` "quoted\\" \${env:HOME} é=;#😀 `;
-    const file = join(stage.folder, "odd.properties");
-    const source = stage.write("password", `${password}\r\n`);
-    const { code, out, err } = await stage.run(
+    const file = join(fixture.folder, "odd.properties");
+    const source = fixture.write("password", `${password}\r\n`);
+    const { code, out, err } = await fixture.run(
       "user add",
       "o,d=d é",
       "--new-password-file",
@@ -56,194 +56,199 @@ describe("ottla user", () => {
     );
     expect([code, out, err.includes("quoted"), statSync(file).mode & 0o777]).toEqual([0, "", false, 0o600]);
     expect(await canLogIn("o,d=d é", password)).toBe(true);
-    await stage.out("topic list --command-config", file);
-    const shown = await stage.run("user add other --new-password-file", source);
+    await fixture.out("topic list --command-config", file);
+    const shown = await fixture.run("user add other --new-password-file", source);
     expect(shown.out + shown.err).not.toContain("quoted");
   });
 
   it("changes nothing if the file cannot be saved, and leaves no file if the cluster refuses", async () => {
-    const taken = stage.write("taken.properties", "mine");
-    expect(await stage.run("user add late --role admin --save", taken)).toMatchObject(
+    const taken = fixture.write("taken.properties", "mine");
+    expect(await fixture.run("user add late --role admin --save", taken)).toMatchObject(
       failure(2, "it exists"),
     );
-    expect([readFileSync(taken, "utf8"), await stage.out("acl list")]).toEqual(["mine", ""]);
-    const viewer = join(stage.folder, "viewer.properties");
-    const file = join(stage.folder, "late.properties");
-    await stage.out("user add viewer --role observer --save", viewer);
-    expect(await stage.run("user add late --save", file, "--command-config", viewer)).toMatchObject({
+    expect([readFileSync(taken, "utf8"), await fixture.out("acl list")]).toEqual(["mine", ""]);
+    const viewer = join(fixture.folder, "viewer.properties");
+    const file = join(fixture.folder, "late.properties");
+    await fixture.out("user add viewer --role observer --save", viewer);
+    expect(await fixture.run("user add late --save", file, "--command-config", viewer)).toMatchObject({
       code: 1,
     });
-    expect([existsSync(file), (await stage.out("user list")).includes("late")]).toEqual([false, false]);
+    expect([existsSync(file), (await fixture.out("user list")).includes("late")]).toEqual([false, false]);
   });
 
   it("replaces a password for the mechanisms that the user has", async () => {
-    const { password } = JSON.parse(await stage.out("user add ann --scram scram-sha-256 --json"));
+    const { password } = JSON.parse(await fixture.out("user add ann --scram scram-sha-256 --json"));
     vi.stubEnv("NEXT", "second-password");
-    const changed = JSON.parse(await stage.out("user password ann --new-password-env NEXT --json"));
+    const changed = JSON.parse(await fixture.out("user password ann --new-password-env NEXT --json"));
     expect(changed).toMatchObject({ mechanisms: ["SCRAM-SHA-256"], password: null });
     expect([await canLogIn("ann", password), await canLogIn("ann", "second-password")]).toEqual([
       false,
       true,
     ]);
-    expect(await stage.run("user password nobody")).toMatchObject(failure(1, "there is no user nobody"));
+    expect(await fixture.run("user password nobody")).toMatchObject(failure(1, "there is no user nobody"));
   });
 
   it("deletes a user with its ALLOWs, and keeps its DENYs", async () => {
-    const { password } = JSON.parse(await stage.out("user add bob --role consumer:orders --json"));
-    await stage.out("acl add bob read topic:salaries --deny");
-    expect(await stage.out("user delete User:bob")).toContain("kept User:bob deny read topic:salaries");
-    expect(await stage.out("acl list")).toBe("User:bob deny read topic:salaries");
+    const { password } = JSON.parse(await fixture.out("user add bob --role consumer:orders --json"));
+    await fixture.out("acl add bob read topic:salaries --deny");
+    expect(await fixture.out("user delete User:bob")).toContain("kept User:bob deny read topic:salaries");
+    expect(await fixture.out("acl list")).toBe("User:bob deny read topic:salaries");
     expect(await canLogIn("bob", password)).toBe(false);
-    expect(await stage.run("user delete bob")).toMatchObject(failure(1, "there is no user bob"));
-    expect(await stage.run("user delete admin")).toMatchObject(failure(2, "logs in as admin"));
+    expect(await fixture.run("user delete bob")).toMatchObject(failure(1, "there is no user bob"));
+    expect(await fixture.run("user delete admin")).toMatchObject(failure(2, "logs in as admin"));
   });
 });
 
 describe("ottla acl", () => {
   it("adds, lists and removes ACLs", async () => {
-    await stage.out("acl add bob read topic:ord* group:g");
-    await stage.out("acl add User:* describe topic:*");
-    await stage.out("acl add ann write topic:other --host ::1");
-    expect(await stage.out("acl add bob read group:g")).toBe("these ACLs already exist");
+    await fixture.out("acl add bob read topic:ord* group:g");
+    await fixture.out("acl add User:* describe topic:*");
+    await fixture.out("acl add ann write topic:other --host ::1");
+    expect(await fixture.out("acl add bob read group:g")).toBe("these ACLs already exist");
     const everyone = "User:* allow describe topic:*";
-    expect(await stage.out("acl list --resource topic:orders")).toBe(
+    expect(await fixture.out("acl list --resource topic:orders")).toBe(
       `${everyone}\nUser:bob allow read topic:ord*`,
     );
-    expect(await stage.out("acl list ann")).toBe(
+    expect(await fixture.out("acl list ann")).toBe(
       `${everyone}\nUser:ann allow write topic:other from 0:0:0:0:0:0:0:1`,
     );
-    await stage.out("acl remove ann write topic:other --host ::1");
-    await stage.out("acl remove bob --all");
-    expect(await stage.out("acl list")).toBe(everyone);
+    await fixture.out("acl remove ann write topic:other --host ::1");
+    await fixture.out("acl remove bob --all");
+    expect(await fixture.out("acl list")).toBe(everyone);
   });
 
   it("says when a change does not have the intended effect", async () => {
-    await stage.out("acl add bob read topic:orders topic:ord*");
-    expect(await stage.run("acl remove bob read topic:order")).toMatchObject(
+    await fixture.out("acl add bob read topic:orders topic:ord*");
+    expect(await fixture.run("acl remove bob read topic:order")).toMatchObject(
       failure(1, "no such ACL, only these"),
     );
-    const removed = await stage.run("acl remove bob read,write topic:orders");
+    const removed = await fixture.run("acl remove bob read,write topic:orders");
     expect(removed).toMatchObject(failure(0, '"User:bob allow read topic:ord*" still covers'));
     expect(removed.err).toContain('"User:bob allow write topic:orders" did not exist');
-    await stage.out("acl add bob read topic:ord");
-    expect(await stage.run("acl remove bob read topic:ord*")).toMatchObject({ code: 0, err: "" });
-    await stage.out("acl add User:* all topic:orders --deny");
-    expect(await stage.run("acl add ann --role producer:orders")).toMatchObject(failure(0, "overrides"));
-    await stage.cluster.createTopic("app-input", { partitions: 1 });
-    expect(await stage.run("acl add ann --role streams-app:app")).toMatchObject(failure(0, "also app-input"));
-    await stage.out("topic delete app-input");
+    await fixture.out("acl add bob read topic:ord");
+    expect(await fixture.run("acl remove bob read topic:ord*")).toMatchObject({ code: 0, err: "" });
+    await fixture.out("acl add User:* all topic:orders --deny");
+    expect(await fixture.run("acl add ann --role producer:orders")).toMatchObject(failure(0, "overrides"));
+    await fixture.cluster.createTopic("app-input", { partitions: 1 });
+    expect(await fixture.run("acl add ann --role streams-app:app")).toMatchObject(
+      failure(0, "also app-input"),
+    );
+    await fixture.out("topic delete app-input");
   });
 
   it("says when a revocation leaves an access open, or opens one", async () => {
-    await stage.out("acl add bob read topic:orders");
-    await stage.out("acl add bob read topic:orders --host 10.0.0.7");
-    expect(await stage.run("acl remove bob read topic:orders")).toMatchObject(
+    await fixture.out("acl add bob read topic:orders");
+    await fixture.out("acl add bob read topic:orders --host 10.0.0.7");
+    expect(await fixture.run("acl remove bob read topic:orders")).toMatchObject(
       failure(0, '"User:bob allow read topic:orders from 10.0.0.7" still'),
     );
-    await stage.out("acl add User:* read topic:*");
-    await stage.out("acl add bob read topic:salaries --deny");
-    expect(await stage.run("acl remove bob --all")).toMatchObject(
+    await fixture.out("acl add User:* read topic:*");
+    await fixture.out("acl add bob read topic:salaries --deny");
+    expect(await fixture.run("acl remove bob --all")).toMatchObject(
       failure(0, 'without "User:bob deny read topic:salaries", "User:* allow read topic:*" applies'),
     );
   });
 
   it("warns when a name with a colon is taken for another type of principal", async () => {
-    expect(await stage.run("acl add svc:billing read topic:orders --deny")).toMatchObject(
+    expect(await fixture.run("acl add svc:billing read topic:orders --deny")).toMatchObject(
       failure(0, "write User:svc:billing"),
     );
   });
 
   it("keeps the last administrator unless it is forced", async () => {
-    await stage.addUser("boss", "admin");
-    const other = stage.write("other.txt", "ann allow read topic:a");
-    const before = await stage.out("acl list");
+    await fixture.addUser("boss", "admin");
+    const other = fixture.write("other.txt", "ann allow read topic:a");
+    const before = await fixture.out("acl list");
     for (const line of [
       "acl remove boss --role admin",
       "acl add User:* alter cluster --deny",
       "user delete boss",
       `acl apply --delete ${other}`,
     ]) {
-      expect(await stage.run(line)).toMatchObject(failure(1, "only super users"));
+      expect(await fixture.run(line)).toMatchObject(failure(1, "only super users"));
     }
-    expect(await stage.out("acl list")).toBe(before);
-    await stage.out("acl remove boss --role admin --force");
+    expect(await fixture.out("acl list")).toBe(before);
+    await fixture.out("acl remove boss --role admin --force");
   });
 
   it("plans and applies files, and removes ACLs only with --delete", async () => {
-    await stage.out("acl add old read topic:a");
-    await stage.out("acl add shop read topic:b");
-    const file = stage.write("acls.txt", Buffer.from("\ufeffshop role producer:orders\r\n", "utf16le"));
-    const plan = await stage.run("acl plan --check", file);
+    await fixture.out("acl add old read topic:a");
+    await fixture.out("acl add shop read topic:b");
+    const file = fixture.write("acls.txt", Buffer.from("\ufeffshop role producer:orders\r\n", "utf16le"));
+    const plan = await fixture.run("acl plan --check", file);
     expect([plan.code, ...plan.out.trimEnd().split("\n")]).toEqual([
       1,
       "+ User:shop allow write topic:orders",
       "- User:old allow read topic:a",
       "- User:shop allow read topic:b",
     ]);
-    expect(await stage.run("acl apply", file)).toMatchObject(failure(0, "kept 2 ACLs"));
-    expect(await stage.out("acl apply --delete --principal shop", file)).toBe(
+    expect(await fixture.run("acl apply", file)).toMatchObject(failure(0, "kept 2 ACLs"));
+    expect(await fixture.out("acl apply --delete --principal shop", file)).toBe(
       "- User:shop allow read topic:b",
     );
-    expect(await stage.out("acl apply --delete", file)).toBe("- User:old allow read topic:a");
-    const listed = stage.write("listed.txt", await stage.out("acl list"));
-    expect(await stage.out("acl plan --check", listed)).toBe("the ACLs are up to date");
-    const empty = stage.write("empty.txt", "# nothing\n");
-    expect(await stage.run("acl apply --delete", empty)).toMatchObject(failure(2, "would remove every ACL"));
-    const bad = stage.write("bad.txt", "ann allow read topic:a\nann allow raed topic:b");
-    expect(await stage.run("acl apply", bad)).toMatchObject(failure(2, "bad.txt, line 2:"));
+    expect(await fixture.out("acl apply --delete", file)).toBe("- User:old allow read topic:a");
+    const listed = fixture.write("listed.txt", await fixture.out("acl list"));
+    expect(await fixture.out("acl plan --check", listed)).toBe("the ACLs are up to date");
+    const empty = fixture.write("empty.txt", "# nothing\n");
+    expect(await fixture.run("acl apply --delete", empty)).toMatchObject(
+      failure(2, "would remove every ACL"),
+    );
+    const bad = fixture.write("bad.txt", "ann allow read topic:a\nann allow raed topic:b");
+    expect(await fixture.run("acl apply", bad)).toMatchObject(failure(2, "bad.txt, line 2:"));
   });
 
   it("explains a decision, and suggests commands that allow the access", async () => {
-    await stage.out("acl add bob read topic:orders");
-    expect(await stage.out("acl why bob describe topic:orders")).toContain(
+    await fixture.out("acl add bob read topic:orders");
+    expect(await fixture.out("acl why bob describe topic:orders")).toContain(
       "  User:bob allow read topic:orders",
     );
-    expect(await stage.out("acl why admin alter cluster")).toContain("it is in super.users");
-    expect((await stage.run("acl why bob write topic:orders")).out).toContain(
+    expect(await fixture.out("acl why admin alter cluster")).toContain("it is in super.users");
+    expect((await fixture.run("acl why bob write topic:orders")).out).toContain(
       "other operation: User:bob allow read",
     );
-    await stage.out("acl add bob read topic:orders --deny --host 10.0.0.7");
-    expect(await stage.out("acl why bob read topic:orders")).toContain("note: it is denied from 10.0.0.7");
-    await stage.out("acl add User:* write topic:ord* --deny");
-    await stage.out("acl add bob all topic:orders --deny");
-    const denied = await stage.run("acl why bob write topic:orders --json");
+    await fixture.out("acl add bob read topic:orders --deny --host 10.0.0.7");
+    expect(await fixture.out("acl why bob read topic:orders")).toContain("note: it is denied from 10.0.0.7");
+    await fixture.out("acl add User:* write topic:ord* --deny");
+    await fixture.out("acl add bob all topic:orders --deny");
+    const denied = await fixture.run("acl why bob write topic:orders --json");
     const { reason, remedy } = JSON.parse(denied.out) as { reason: string; remedy: string[] };
     expect([denied.code, reason, remedy.length]).toEqual([1, "denyAcl", 3]);
-    const given = await stage.run("acl why eve write topic:a --bootstrap", stage.cluster.bootstrap);
-    expect(given.out).toContain(`--bootstrap ${stage.cluster.bootstrap}`);
-    for (const command of remedy) await stage.out(command.replace(/^(npx )?ottla /, "").replaceAll("'", ""));
-    await stage.out("acl why bob write topic:orders");
+    const given = await fixture.run("acl why eve write topic:a --bootstrap", fixture.cluster.bootstrap);
+    expect(given.out).toContain(`--bootstrap ${fixture.cluster.bootstrap}`);
+    for (const command of remedy)
+      await fixture.out(command.replace(/^(npx )?ottla /, "").replaceAll("'", ""));
+    await fixture.out("acl why bob write topic:orders");
   });
 
   it("does not add a learned prefix that covers other topics", async () => {
-    await stage.cluster.createTopic("pay-salaries", { partitions: 1 });
+    await fixture.cluster.createTopic("pay-salaries", { partitions: 1 });
     const event = { kind: "wouldDeny", principal: "User:eve", host: "10.0.0.7", operation: "READ" };
     const events = [
       { ...event, resourceType: "GROUP", resourceName: "pay" },
       { ...event, resourceType: "TOPIC", resourceName: "pay-x-changelog" },
     ];
-    const log = stage.write("eve.log", events.map((one) => JSON.stringify(one)).join("\n"));
-    expect(await stage.run("acl learn eve --execute --log", log)).toMatchObject(failure(1, "pay-salaries"));
-    expect(await stage.out("acl list")).toBe("");
-    expect(await stage.run("acl learn eve --log", log)).toMatchObject(failure(0, "every topic in pay-*"));
-    await stage.out("acl learn eve --exact --execute --log", log);
-    expect(await stage.out("acl list")).not.toContain("*");
-    await stage.out("topic delete pay-salaries");
+    const log = fixture.write("eve.log", events.map((one) => JSON.stringify(one)).join("\n"));
+    expect(await fixture.run("acl learn eve --execute --log", log)).toMatchObject(failure(1, "pay-salaries"));
+    expect(await fixture.out("acl list")).toBe("");
+    expect(await fixture.run("acl learn eve --log", log)).toMatchObject(failure(0, "every topic in pay-*"));
+    await fixture.out("acl learn eve --exact --execute --log", log);
+    expect(await fixture.out("acl list")).not.toContain("*");
+    await fixture.out("topic delete pay-salaries");
   });
 
   it("does not add a learned prefix that covers another principal's transactional id", async () => {
-    await stage.out("acl add ann write transactional-id:txn-billing");
+    await fixture.out("acl add ann write transactional-id:txn-billing");
     const event = { kind: "wouldDeny", principal: "User:eve", host: "10.0.0.7", operation: "WRITE" };
     const line = JSON.stringify({ ...event, resourceType: "TRANSACTIONAL_ID", resourceName: "txn-1" });
-    expect(await stage.run("acl learn eve --execute --log", stage.write("txn.log", line))).toMatchObject(
+    expect(await fixture.run("acl learn eve --execute --log", fixture.write("txn.log", line))).toMatchObject(
       failure(1, "User:ann allow write transactional-id:txn-billing"),
     );
   });
 
   it("learns from enforced denials only on request", async () => {
-    await using admin = new Admin(await stage.addUser("curious"));
+    await using admin = new Admin(await fixture.addUser("curious"));
     await expect(admin.describeTopics(["orders"])).rejects.toThrow("orders");
-    const learn = (flags: string) => stage.run(`acl learn ${flags} --log`, stage.auditLog);
+    const learn = (flags: string) => fixture.run(`acl learn ${flags} --log`, fixture.auditLog);
     expect(await learn("curious")).toMatchObject(failure(1, "--include-denied"));
     expect(await learn("curios")).toMatchObject(failure(1, "User:curious"));
     expect((await learn("curious --include-denied")).out).toBe("User:curious allow describe topic:orders\n");
@@ -251,48 +256,48 @@ describe("ottla acl", () => {
 });
 
 it("ottla quota sets, lists and deletes quotas", async () => {
-  await stage.out("quota set default-user producer_byte_rate=10M");
-  await stage.out("quota set user:bob client:a=b consumer-byte-rate=2M request_percentage=12.5");
-  await stage.out("quota set user:bob controller_mutation_rate=5");
-  await stage.out("quota set ip:10.0.0.7 connection_creation_rate=3 --validate-only");
-  expect((await stage.out("quota list")).split("\n").map((line) => line.split(/ {2,}/))).toEqual([
+  await fixture.out("quota set default-user producer_byte_rate=10M");
+  await fixture.out("quota set user:bob client:a=b consumer-byte-rate=2M request_percentage=12.5");
+  await fixture.out("quota set user:bob controller_mutation_rate=5");
+  await fixture.out("quota set ip:10.0.0.7 connection_creation_rate=3 --validate-only");
+  expect((await fixture.out("quota list")).split("\n").map((line) => line.split(/ {2,}/))).toEqual([
     ["for", "quota", "limit", "unit"],
     ["default-user", "producer_byte_rate", "10000000", "bytes/s"],
     ["user:bob", "controller_mutation_rate", "5", "partitions/s"],
     ["user:bob client:a=b", "consumer_byte_rate", "2000000", "bytes/s"],
     ["user:bob client:a=b", "request_percentage", "12.5", "% of a thread"],
   ]);
-  await stage.out("quota delete user:bob");
-  await stage.out("quota delete user:bob client:a=b request_percentage");
-  expect(JSON.parse(await stage.out("quota list user:bob --json"))).toEqual([
+  await fixture.out("quota delete user:bob");
+  await fixture.out("quota delete user:bob client:a=b request_percentage");
+  expect(JSON.parse(await fixture.out("quota list user:bob --json"))).toEqual([
     { entity: { user: "bob", clientId: "a=b" }, limits: { consumer_byte_rate: 2_000_000 } },
   ]);
-  expect(await stage.run("quota delete user:bob")).toMatchObject(failure(1, "user:bob has no quota"));
+  expect(await fixture.run("quota delete user:bob")).toMatchObject(failure(1, "user:bob has no quota"));
 });
 
 it("quotas take a principal, and a user that does not exist gets a note", async () => {
-  await stage.addUser("known");
-  expect(await stage.run("quota set user:User:known producer_byte_rate=1M")).toMatchObject({
+  await fixture.addUser("known");
+  expect(await fixture.run("quota set user:User:known producer_byte_rate=1M")).toMatchObject({
     code: 0,
     err: "",
   });
-  await stage.out("quota delete user:known");
+  await fixture.out("quota delete user:known");
   for (const line of [
     "quota set user:knwon producer_byte_rate=1M --validate-only",
     "acl add knwon read topic:a",
   ])
-    expect(await stage.run(line)).toMatchObject(failure(0, 'there is no user "knwon"'));
+    expect(await fixture.run(line)).toMatchObject(failure(0, 'there is no user "knwon"'));
 });
 
 it("the Connect workers of two teams cannot touch each other's groups and topics", async () => {
   const of = (team: string): string =>
     `connect-worker:${team},sinks=${team}-*,configs=${team}.c,offsets=${team}.o,status=${team}.s`;
-  await using red = new Admin(await stage.addUser("red", of("red")));
-  expect((await stage.run("user add blue --role", of("blue"))).err).not.toContain("warning");
+  await using red = new Admin(await fixture.addUser("red", of("red")));
+  expect((await fixture.run("user add blue --role", of("blue"))).err).not.toContain("warning");
   await expect(red.deleteGroups(["connect-blue-sink"])).rejects.toThrow(/User:red/);
   await expect(red.describeTopics(["blue.c"])).rejects.toThrow(/User:red/);
   for (const line of ["user add green", "acl add green"]) {
-    const end = await stage.run(`${line} --role connect-worker:green`);
+    const end = await fixture.run(`${line} --role connect-worker:green`);
     expect(end).toMatchObject(failure(0, "User:blue allow read,delete group:connect-blue-*"));
   }
 });
@@ -300,29 +305,29 @@ it("the Connect workers of two teams cannot touch each other's groups and topics
 describe("ottla security check", () => {
   // The nodes of this cluster share a process and use no TLS. dev.process.test.ts checks one that passes.
   it("finds an open peer port, an expiring certificate and a useless ACL", async () => {
-    expect(await stage.run("security check")).toMatchObject({
+    expect(await fixture.run("security check")).toMatchObject({
       out: "checked: brokers 1, certificates 1, ACLs 0\n",
       err: expect.stringMatching(/^ottla: broker 1: nodes talk to each other without TLS.*\n$/),
     });
-    await using admin = stage.cluster.admin();
+    await using admin = fixture.cluster.admin();
     const rule = { principal: "User:bob", host: "*", operation: "READ", permission: "DENY" } as const;
     await admin.createAcls([
       { ...rule, resourceType: "TOPIC", resourceName: "ord*", patternType: "LITERAL" },
     ]);
-    const { code, out } = await stage.run("security check --expiry-days 100000 --json");
+    const { code, out } = await fixture.run("security check --expiry-days 100000 --json");
     expect([code, ...JSON.parse(out).problems]).toEqual([
       1,
       expect.stringContaining("peer port"),
       expect.stringContaining("expires on"),
       expect.stringContaining("can never match"),
     ]);
-    await stage.out("acl remove bob read topic=ord* --deny");
+    await fixture.out("acl remove bob read topic=ord* --deny");
   });
 
   it("does not pass a cluster that it may not look at", async () => {
-    const file = join(stage.folder, "blind.properties");
-    await stage.out("user add blind --save", file);
-    const end = await stage.run("security check --command-config", file);
+    const file = join(fixture.folder, "blind.properties");
+    await fixture.out("user add blind --save", file);
+    const end = await fixture.run("security check --command-config", file);
     expect(end).toMatchObject(failure(1, "broker 1 could not be checked"));
   });
 });

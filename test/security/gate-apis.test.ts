@@ -4,11 +4,11 @@ import { beforeAll, expect, test } from "vitest";
 import { apiByKey, apis, isLoginApi, type ServedApiName } from "../../proto/kafka/apis.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { type GateCase, gateCases } from "./gate-cases.ts";
-import { allow, deny, errorsIn, GateStage, type Need } from "./gate-fixture.ts";
+import { allow, deny, errorsIn, GateFixture, type Need } from "./gate-fixture.ts";
 
-let stage: GateStage;
+let fixture: GateFixture;
 beforeAll(async () => {
-  stage = await GateStage.start("auto.create.topics.enable=true");
+  fixture = await GateFixture.start("auto.create.topics.enable=true");
 });
 
 const cases = Object.entries(gateCases).flatMap(([name, ofApi]) =>
@@ -20,7 +20,7 @@ const cases = Object.entries(gateCases).flatMap(([name, ofApi]) =>
 );
 
 test("every offered API has a case", async () => {
-  const { apiKeys } = (await stage.send("ApiVersions", {}, 0))!;
+  const { apiKeys } = (await fixture.send("ApiVersions", {}, 0))!;
   const offered = apiKeys.map(({ apiKey }) => apiByKey(apiKey)!);
   // The connection itself answers the requests of a login.
   const gated = offered.filter((api) => !isLoginApi(api)).map(({ name }) => name);
@@ -32,16 +32,16 @@ test.each(cases)(
   async ({ name, needs, or, errors = [], since, saysSince, request }) => {
     /** `refused`: the access that must be refused; null if none. */
     const check = async (acls: readonly Acl[], refused: Need | null): Promise<void> => {
-      await stage.setAcls(acls);
+      await fixture.setAcls(acls);
       const { serveFrom, max } = apis[name].offered;
       for (let version = since ?? serveFrom; version <= max; version++) {
-        const body = await request(version, stage);
-        const { end } = stage.node.image;
-        stage.events.length = 0;
-        const response = await stage.send(name, body, version);
+        const body = await request(version, fixture);
+        const { end } = fixture.node.image;
+        fixture.events.length = 0;
+        const response = await fixture.send(name, body, version);
         const where = `version ${version} with ${JSON.stringify(acls)}`;
         expect(response, where).not.toBeNull();
-        expect(stage.denials(), where).toEqual(refused === null ? [] : [refused]);
+        expect(fixture.denials(), where).toEqual(refused === null ? [] : [refused]);
         if (refused === null) {
           expect(errors, where).toEqual(expect.arrayContaining(errorsIn(response)));
           continue;
@@ -49,10 +49,10 @@ test.each(cases)(
         const expected = version < (saysSince ?? 0) ? [] : [`${refused[1]}_AUTHORIZATION_FAILED`];
         expect(errorsIn(response), where).toEqual(expected);
         expect(
-          stage.events.filter(({ kind }) => kind === "change"),
+          fixture.events.filter(({ kind }) => kind === "change"),
           where,
         ).toEqual([]);
-        expect(stage.node.image.end, where).toBe(end);
+        expect(fixture.node.image.end, where).toBe(end);
       }
     };
     const exactly = needs.map((need) => allow(need));

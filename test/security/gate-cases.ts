@@ -7,7 +7,7 @@ import { clientBatch } from "../broker/broker-fixture.ts";
 import {
   allow,
   type Body,
-  type GateStage,
+  type GateFixture,
   type Need,
   onCluster,
   onGroup,
@@ -25,7 +25,7 @@ export interface GateCase<Name extends ServedApiName> {
   readonly since?: number;
   /** The first version whose response can carry the denial. Earlier ones are answered empty. */
   readonly saysSince?: number;
-  request(version: number, stage: GateStage): Body<Name> | Promise<Body<Name>>;
+  request(version: number, fixture: GateFixture): Body<Name> | Promise<Body<Name>>;
 }
 
 const partitions = [{ partitionIndex: 0 }];
@@ -74,8 +74,8 @@ const alterConfigs: GateCase<"AlterConfigs" | "IncrementalAlterConfigs">[] = [
 const findCoordinator = (keyType: number, key: string) => (version: number) =>
   version < 4 ? { keyType, key } : { keyType, coordinatorKeys: [key] };
 
-async function doomedTopic(stage: GateStage): Promise<string> {
-  await stage.createTopics("doomed");
+async function doomedTopic(fixture: GateFixture): Promise<string> {
+  await fixture.createTopics("doomed");
   return "doomed";
 }
 
@@ -92,7 +92,9 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
   Fetch: [
     {
       needs: [onTopic("READ")],
-      request: (_, stage) => ({ topics: [{ topic: "t", topicId: stage.topicId("t"), partitions: [{}] }] }),
+      request: (_, fixture) => ({
+        topics: [{ topic: "t", topicId: fixture.topicId("t"), partitions: [{}] }],
+      }),
     },
   ],
   ListOffsets: [
@@ -116,12 +118,12 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
     {
       needs: [onTopic("DESCRIBE")],
       since: 12,
-      request: (_, stage) => ({ topics: [{ name: null, topicId: stage.topicId("t") }] }),
+      request: (_, fixture) => ({ topics: [{ name: null, topicId: fixture.topicId("t") }] }),
     },
     {
       needs: [onTopic("DESCRIBE", "new"), onTopic("CREATE", "new")],
-      request: async (_, stage) => {
-        await stage.call("DeleteTopics", { topics: [{ name: "new" }] });
+      request: async (_, fixture) => {
+        await fixture.call("DeleteTopics", { topics: [{ name: "new" }] });
         return { topics: [{ name: "new" }] };
       },
     },
@@ -139,8 +141,8 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
     {
       needs: [onTopic("DELETE", "doomed")],
       or: onCluster("DELETE"),
-      request: async (version, stage) => {
-        const name = await doomedTopic(stage);
+      request: async (version, fixture) => {
+        const name = await doomedTopic(fixture);
         return version < 6 ? { topicNames: [name] } : { topics: [{ name }] };
       },
     },
@@ -148,7 +150,7 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
       needs: [onTopic("DELETE", "doomed")],
       or: onCluster("DELETE"),
       since: 6,
-      request: async (_, stage) => ({ topics: [{ topicId: stage.topicId(await doomedTopic(stage)) }] }),
+      request: async (_, fixture) => ({ topics: [{ topicId: fixture.topicId(await doomedTopic(fixture)) }] }),
     },
   ],
   CreatePartitions: [

@@ -71,7 +71,7 @@ const noPeers: Peers = {
 };
 const within = { withinMs: 60_000 };
 
-export class GateStage {
+export class GateFixture {
   readonly world = createVirtualWorld({ seed: 1 });
   readonly events: AuditEvent[] = [];
   node!: RunningNode;
@@ -85,17 +85,17 @@ export class GateStage {
   }
 
   /** With the topics "t" and "hidden", and a coordinator for groups and transactions. */
-  static async start(...settings: string[]): Promise<GateStage> {
-    const stage = new GateStage(settings);
-    await stage.#open();
-    await stage.begin();
-    await stage.createTopics("t", "hidden");
-    for (const keyType of [0, 1]) await stage.call("FindCoordinator", { keyType, coordinatorKeys: ["g"] });
-    await stage.until(async () => {
-      const lists = [await stage.call("ListGroups", {}), await stage.call("ListTransactions", {})];
+  static async start(...settings: string[]): Promise<GateFixture> {
+    const fixture = new GateFixture(settings);
+    await fixture.#open();
+    await fixture.begin();
+    await fixture.createTopics("t", "hidden");
+    for (const keyType of [0, 1]) await fixture.call("FindCoordinator", { keyType, coordinatorKeys: ["g"] });
+    await fixture.until(async () => {
+      const lists = [await fixture.call("ListGroups", {}), await fixture.call("ListTransactions", {})];
       return errorsIn(lists).length === 0;
     });
-    return stage;
+    return fixture;
   }
 
   /** Kills the node, and starts it up to the point where it listens but has no metadata. */

@@ -55,10 +55,10 @@ export class FakeUsers {
   }
 }
 
-export type LoginStage = Awaited<ReturnType<typeof loginStage>>;
+export type LoginFixture = Awaited<ReturnType<typeof loginFixture>>;
 
 /** The listener CLIENTS has SASL_PLAINTEXT unless `settings` say otherwise, and the user alice. */
-export async function loginStage(settings: Record<string, string | number> = {}, seed = 1) {
+export async function loginFixture(settings: Record<string, string | number> = {}, seed = 1) {
   const world = createVirtualWorld({ seed });
   const env = world.addNode("broker").start();
   const all = {

@@ -84,8 +84,8 @@ it.each([
       },
     });
     await cluster.createTopic(`${name}.data`, { partitions: 1 });
-    const stage = await workerOf(name, denied, counter);
-    await using worker = stage.worker;
+    const fixture = await workerOf(name, denied, counter);
+    await using worker = fixture.worker;
     await worker.put(name, {
       topic: `${name}.data`,
       "errors.tolerance": "all",
@@ -96,9 +96,9 @@ it.each([
       return support === "required" ? values : [...new Set(values)];
     };
     await expect.poll(written).toEqual(upTo(5));
-    await stage.revoke();
-    await vi.waitUntil(() => available++ > 0 && stage.hasFailed(), patience);
-    await stage.resume();
+    await fixture.revoke();
+    await vi.waitUntil(() => available++ > 0 && fixture.hasFailed(), patience);
+    await fixture.resume();
     await expect.poll(written).toEqual(upTo(available));
   },
   100_000,
@@ -121,15 +121,15 @@ it.each([
       },
     });
     const feeder = await feederOf(`${name}.data`);
-    const stage = await workerOf(name, denied, store);
-    await using worker = stage.worker;
+    const fixture = await workerOf(name, denied, store);
+    await using worker = fixture.worker;
     const tolerant = { "errors.tolerance": "all", "errors.deadletterqueue.topic.name": `${name}.dead` };
     const converter = { "key.converter": "org.apache.kafka.connect.storage.StringConverter" };
     await worker.put(name, { topics: `${name}.data`, ...tolerant, ...converter });
     await feeder.until(async () => (await valuesOf(cluster, `${name}.dead`)).length > 1);
-    await stage.revoke();
-    await feeder.until(stage.hasFailed);
-    await stage.resume();
+    await fixture.revoke();
+    await feeder.until(fixture.hasFailed);
+    await fixture.resume();
     const handled = async () => new Set([...stored, ...(await valuesOf(cluster, `${name}.dead`))]);
     await expect.poll(handled).toEqual(new Set(upTo(feeder.count)));
   },

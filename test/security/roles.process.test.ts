@@ -16,32 +16,32 @@ import {
 import { sink, source } from "../../connect/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";
-import { CommandsStage, type Login } from "./commands-fixture.ts";
+import { CommandsFixture, type Login } from "./commands-fixture.ts";
 
-let stage: CommandsStage;
+let fixture: CommandsFixture;
 
 beforeAll(async () => {
-  stage = await CommandsStage.start();
+  fixture = await CommandsFixture.start();
 });
-afterAll(() => stage?.stop());
+afterAll(() => fixture?.stop());
 
 const textsIn = async (name: string): Promise<string[]> =>
-  (await recordsOf(stage.cluster, name)).map(({ value }) => String(value));
+  (await recordsOf(fixture.cluster, name)).map(({ value }) => String(value));
 
 async function send(name: string, ...values: string[]): Promise<void> {
-  await using producer = stage.cluster.producer();
+  await using producer = fixture.cluster.producer();
   await producer.sendBatch(values.map((value) => ({ topic: name, key: value, value })));
 }
 
 async function createTopics(...names: string[]): Promise<void> {
-  for (const name of names) await stage.cluster.createTopic(name, { partitions: 2 });
+  for (const name of names) await fixture.cluster.createTopic(name, { partitions: 2 });
 }
 
 it("a producer writes to its topic and to no other", async () => {
   await createTopics("sales", "salaries");
-  await using producer = new Producer(await stage.addUser("till", "producer:sales"));
+  await using producer = new Producer(await fixture.addUser("till", "producer:sales"));
   await producer.send({ topic: "sales", value: "tea" });
-  expect([await textsIn("sales"), stage.denials("till")]).toEqual([["tea"], []]);
+  expect([await textsIn("sales"), fixture.denials("till")]).toEqual([["tea"], []]);
   await expect(producer.send({ topic: "salaries", value: "x" })).rejects.toThrow("salaries");
   expect(await textsIn("salaries")).toEqual([]);
 });
@@ -49,7 +49,7 @@ it("a producer writes to its topic and to no other", async () => {
 it("a consumer creates and uses the topics of its failure policy", async () => {
   await createTopics("orders");
   await send("orders", "good", "bad");
-  const connection = await stage.addUser("billing", "consumer:orders,failure-topics");
+  const connection = await fixture.addUser("billing", "consumer:orders,failure-topics");
   await using consumer = new Consumer({ ...connection, groupId: "billing", offsetReset: "earliest" });
   await consumer.subscribe(["orders"]);
   const seen: string[] = [];
@@ -64,7 +64,7 @@ it("a consumer creates and uses the topics of its failure policy", async () => {
   await consumer.close();
   await run;
   expect(seen.sort()).toEqual(["orders bad", "orders good", "orders-retry-1 bad"]);
-  expect(stage.denials("billing")).toEqual([]);
+  expect(fixture.denials("billing")).toEqual([]);
 });
 
 it("a pipeline needs a consumer's and a producer's role", async () => {
@@ -73,7 +73,7 @@ it("a pipeline needs a consumer's and a producer's role", async () => {
   const roles = ["consumer:carts", "producer:invoices,transactional-id=invoicing-*"];
   const stop = new AbortController();
   const run = pipeline({
-    ...(await stage.addUser("invoicing", ...roles)),
+    ...(await fixture.addUser("invoicing", ...roles)),
     groupId: "invoicing",
     from: ["carts"],
     each: ({ value }, output) => output.send({ topic: "invoices", value }),
@@ -82,7 +82,7 @@ it("a pipeline needs a consumer's and a producer's role", async () => {
   await Promise.race([run, expect.poll(() => textsIn("invoices")).toEqual(["tea"])]);
   stop.abort();
   await run;
-  expect(stage.denials("invoicing")).toEqual([]);
+  expect(fixture.denials("invoicing")).toEqual([]);
 });
 
 /** Two instances with standby replicas count words exactly once; then one closes and the other continues. */
@@ -100,12 +100,12 @@ async function countWords(id: string, connection: Login, round = 1): Promise<voi
       .groupBy("words", (word) => word)
       .count("word-counts")
       .to(topic(counts, { key: string(), value: json<number>() }));
-    const stateFolder = join(stage.folder, `${id}-${round}-${instance}`);
+    const stateFolder = join(fixture.folder, `${id}-${round}-${instance}`);
     return app.start({ ...connection, guarantee: "exactlyOnce", copies: 1, stateFolder });
   };
   const totals = async () =>
     Object.fromEntries(
-      (await recordsOf(stage.cluster, counts)).map(({ key, value }) => [key, Number(value)]),
+      (await recordsOf(fixture.cluster, counts)).map(({ key, value }) => [key, Number(value)]),
     );
   const before = 2 * (round - 1);
   await using first = await start("a");
@@ -124,37 +124,37 @@ async function countWords(id: string, connection: Login, round = 1): Promise<voi
 
 it("Streams runs exactly once with its role, with repartitioning, standbys and dead letters", async () => {
   await createTopics("lines.words", "counts.words");
-  const connection = await stage.addUser("words", "streams-app:words,in=lines.words,out=counts.words");
+  const connection = await fixture.addUser("words", "streams-app:words,in=lines.words,out=counts.words");
   await countWords("words", connection);
   await countWords("words", connection, 2);
-  expect(stage.denials("words")).toEqual([]);
+  expect(fixture.denials("words")).toEqual([]);
 });
 
 it("Streams runs with its role if its id starts with that of another application", async () => {
   await createTopics("lines.shop-v2", "counts.shop-v2");
   await countWords(
     "shop-v2",
-    await stage.addUser("v2", "streams-app:shop-v2,in=lines.shop-v2,out=counts.shop-v2"),
+    await fixture.addUser("v2", "streams-app:shop-v2,in=lines.shop-v2,out=counts.shop-v2"),
   );
   // It asks whether an application "shop" owns its topics, and accepts that it may not know.
-  expect(stage.denials("v2").filter((denial) => !/^DESCRIBE GROUP shop(-|$)/.test(denial))).toEqual([]);
+  expect(fixture.denials("v2").filter((denial) => !/^DESCRIBE GROUP shop(-|$)/.test(denial))).toEqual([]);
 });
 
 it("Streams runs with the ACLs that were learned from an earlier run", async () => {
   await createTopics("lines.learner", "counts.learner");
-  const connection = await stage.addUser("learner");
-  await stage.out("config set ottla.authorizer.mode=audit --all-brokers");
+  const connection = await fixture.addUser("learner");
+  await fixture.out("config set ottla.authorizer.mode=audit --all-brokers");
   try {
     await countWords("learner", connection);
   } finally {
-    await stage.out("config set ottla.authorizer.mode=enforce --all-brokers");
+    await fixture.out("config set ottla.authorizer.mode=enforce --all-brokers");
   }
-  const proposed = await stage.out("acl learn learner --log", stage.auditLog);
-  expect(await stage.out("acl list learner")).toBe("");
+  const proposed = await fixture.out("acl learn learner --log", fixture.auditLog);
+  expect(await fixture.out("acl list learner")).toBe("");
   expect(proposed).toContain("User:learner allow write transactional-id:learner-*");
   expect(proposed).not.toMatch(/cluster|:\*| all |orders|\.words/);
-  await stage.out("acl learn learner --execute --log", stage.auditLog);
-  expect(await stage.out("acl list learner")).toBe(proposed);
+  await fixture.out("acl learn learner --execute --log", fixture.auditLog);
+  expect(await fixture.out("acl list learner")).toBe(proposed);
   await countWords("learner", connection, 2);
   await using admin = new Admin(connection);
   await expect(admin.deleteTopics(["lines.learner"])).rejects.toThrow("lines.learner");
@@ -170,7 +170,7 @@ it.each([
   const role = [`connect-worker:${group}`, ...own, `in=${data}`, `out=${name}.*`, `sinks=${name}-*`].join(
     ",",
   );
-  const { bootstrap: _bootstrap, ...login } = await stage.addUser(name, role);
+  const { bootstrap: _bootstrap, ...login } = await fixture.addUser(name, role);
   const stored: unknown[] = [];
   const connectors = {
     [`${name}-in`]: source({
@@ -195,12 +195,17 @@ it.each([
   };
   const tolerant = { "errors.tolerance": "all", "errors.deadletterqueue.topic.name": dead };
   {
-    await using worker = await TestWorker.start(stage.cluster, connectors, { ...topics, ...settings }, login);
+    await using worker = await TestWorker.start(
+      fixture.cluster,
+      connectors,
+      { ...topics, ...settings },
+      login,
+    );
     await worker.put(`${name}-in`, { topic: data, "exactly.once.support": "required" });
-    await expect.poll(() => valuesOf(stage.cluster, data)).toEqual([1, 2, 3]);
+    await expect.poll(() => valuesOf(fixture.cluster, data)).toEqual([1, 2, 3]);
     await worker.put(`${name}-out`, { topics: data, ...tolerant });
     await expect.poll(() => stored.toSorted()).toEqual([1, 3]);
-    await expect.poll(() => valuesOf(stage.cluster, dead)).toEqual([2]);
+    await expect.poll(() => valuesOf(fixture.cluster, dead)).toEqual([2]);
     for (const connector of Object.keys(connectors)) {
       await worker.stop(connector);
       expect(await worker.offsets(connector)).not.toEqual([]);
@@ -208,25 +213,25 @@ it.each([
       expect(await worker.offsets(connector)).toEqual([]);
     }
   }
-  expect(stage.denials(name)).toEqual([]);
+  expect(fixture.denials(name)).toEqual([]);
 });
 
 it("an observer checks the cluster, but reads no records", async () => {
   await createTopics("private");
   await send("private", "secret");
-  const file = join(stage.folder, "observer.properties");
-  await stage.out("user add monitor --role observer --save", file);
+  const file = join(fixture.folder, "observer.properties");
+  await fixture.out("user add monitor --role observer --save", file);
   for (const line of ["cluster status", "topic describe private", "group list", "transactions list"]) {
-    await stage.out(line, "--command-config", file);
+    await fixture.out(line, "--command-config", file);
   }
   for (const line of ["acl list", "user list", "quota list"]) {
-    await stage.out(line, "--command-config", file);
+    await fixture.out(line, "--command-config", file);
   }
-  expect((await stage.run("security check --command-config", file)).err).not.toContain(
+  expect((await fixture.run("security check --command-config", file)).err).not.toContain(
     "could not be checked",
   );
   // The status asks about open transactions, which needs READ, and notes that it could not check them.
-  expect(stage.denials("monitor").filter((denial) => !denial.startsWith("READ TOPIC"))).toEqual([]);
-  const read = await stage.run("consume private --from-beginning --max 1 --command-config", file);
+  expect(fixture.denials("monitor").filter((denial) => !denial.startsWith("READ TOPIC"))).toEqual([]);
+  const read = await fixture.run("consume private --from-beginning --max 1 --command-config", file);
   expect([read.code, read.out]).toEqual([1, ""]);
 });

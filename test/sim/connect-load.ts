@@ -14,7 +14,7 @@ import { readWorkerSettings } from "../../connect/config/worker-settings.ts";
 import { type Connector, sink, source } from "../../connect/connector.ts";
 import { retriable } from "../../connect/errors.ts";
 import { Herder } from "../../connect/runtime/herder.ts";
-import { HereHost } from "../../connect/runtime/here-host.ts";
+import { InProcessHost } from "../../connect/runtime/in-process-host.ts";
 import type { WorkerFacts } from "../../connect/runtime/start-task.ts";
 import { offsetRecord } from "../../connect/state/offset-table.ts";
 import { transforms } from "../../connect/transforms/known-transforms.ts";
@@ -28,7 +28,7 @@ import { isCausedByFaults } from "./workload.ts";
 const topic = "carried";
 const configTopic = "connect-configs";
 const offsetsTopic = "connect-offsets";
-const lookEveryMs = 100;
+const pollMs = 100;
 /** Limited, so that some tasks live long. */
 const strandingsMax = 2;
 /** How long the sink may take to store the last numbers before the source gets new last ones. */
@@ -110,7 +110,7 @@ export class ConnectLoad {
     const forMs = random.between(600, 1_200);
     world.fabric.partition(worker, `n${leader}`);
     this.#programs[this.machines.indexOf(worker)]!.crashAfter(forMs);
-    env.clock.after(forMs + lookEveryMs, () => {
+    env.clock.after(forMs + pollMs, () => {
       // Otherwise the requests that the cut held back would still arrive.
       world.fabric.reset(worker, `n${leader}`);
       world.fabric.heal(worker, `n${leader}`);
@@ -194,7 +194,7 @@ export class ConnectLoad {
       env,
       settings,
       facts,
-      host: new HereHost(env, facts),
+      host: new InProcessHost(env, facts),
       workerId: name,
       url: `http://${name}`,
       isRefused: async (url) => world.node(new URL(url).hostname)?.isUp === false,
@@ -227,7 +227,7 @@ export class ConnectLoad {
     await this.#configure(plan.tasks);
     if (!plan.startsEarly) return;
     this.#startWorkers();
-    while (!this.#hasRead) await sleep(env.clock, lookEveryMs);
+    while (!this.#hasRead) await sleep(env.clock, pollMs);
   }
 
   async #configure(tasks: number): Promise<void> {
@@ -295,7 +295,7 @@ export class ConnectLoad {
     const { clock } = this.#options.env;
     const waitFor = async (isReached: () => boolean, forMs: number): Promise<boolean> => {
       const untilMs = clock.monotonicMs() + forMs;
-      while (!isReached() && clock.monotonicMs() < untilMs) await sleep(clock, lookEveryMs);
+      while (!isReached() && clock.monotonicMs() < untilMs) await sleep(clock, pollMs);
       return isReached();
     };
     await this.#changing;

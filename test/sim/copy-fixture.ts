@@ -10,7 +10,7 @@ import type { TransactionPlan } from "./plan.ts";
 import { Program, type ProgramOptions } from "./program.ts";
 import { outcomeOfError } from "./transaction-writer.ts";
 
-export interface CopyStageOptions extends Pick<ProgramOptions, "clock" | "onError" | "onHang"> {
+export interface CopyFixtureOptions extends Pick<ProgramOptions, "clock" | "onError" | "onHang"> {
   readonly seed: string;
   readonly plan: TransactionPlan;
   readonly bootstrap: string;
@@ -22,16 +22,16 @@ export interface CopyStageOptions extends Pick<ProgramOptions, "clock" | "onErro
 /** A deliberate failure of the program, which aborts its transaction. */
 class ProgramError extends Error {}
 
-export class CopyStage {
+export class CopyFixture {
   readonly groupId: string;
   readonly from: string;
   readonly to: string;
   readonly programs: readonly Program[];
-  readonly #options: CopyStageOptions;
+  readonly #options: CopyFixtureOptions;
   /** Everything is copied. */
   isDone = false;
 
-  constructor(options: CopyStageOptions) {
+  constructor(options: CopyFixtureOptions) {
     const { seed, plan, from, to, clock, addMachine, onHang, onError } = options;
     this.#options = options;
     this.from = from;

@@ -48,7 +48,7 @@ export interface FaultsOptions {
   /** A replica's log as it is on the disk. */
   logOf: (node: SimNode, folder: string) => DiskLog;
   /**
-   * A broker lost its disk or unsynced records: until it registers again, in-sync sets may be wrong about
+   * A broker lost its disk or unsynced records: until it registers again, ISRs may be wrong about
    * it.
    */
   onLostRecords: (node: SimNode) => void;

@@ -20,14 +20,14 @@ export const invariants = [
   "metadata: all nodes have the same image at the same offset",
   "metadata: a leader is in sync and not fenced",
   "metadata: the replicas of a partition are on different machines",
-  "metadata: in-sync set and ELR contain only replicas",
-  "metadata: in-sync set and ELR are never both empty",
+  "metadata: ISR and ELR contain only replicas",
+  "metadata: ISR and ELR are never both empty",
   "metadata: every change raises the partition epoch",
   "metadata: every new leader raises the leader epoch",
   "metadata: removing a replica raises the leader epoch",
   "metadata: a registration raises the leader epoch of all partitions that the broker led",
-  "metadata: an in-sync set grows only by a request of its leader for this partition epoch",
-  "metadata: a replica joins an in-sync set only with the broker epoch that the leader named",
+  "metadata: an ISR grows only by a request of its leader for this partition epoch",
+  "metadata: a replica joins an ISR only with the broker epoch that the leader named",
 
   // Partitions.
   "partition: one leader per leader epoch",

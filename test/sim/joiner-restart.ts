@@ -1,5 +1,5 @@
 // test: the fault "joinerRestart": a replica dies while its leader asks the controller to add it to the
-// in-sync set, and registers again before the controller reads the request, which then has an old broker
+// ISR, and registers again before the controller reads the request, which then has an old broker
 // epoch (KIP-903). By chance this hardly ever happens, so this waits for such a request and delays it.
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import type { AlterPartitionRequest } from "../../proto/peer/peer-api.ts";

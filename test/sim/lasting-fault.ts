@@ -18,7 +18,7 @@ const steadyMs = 4_000;
 /** For restarts, elections, dead connections and the timeouts of clients. */
 const slackMs = 15_000;
 
-interface RunParts {
+interface RunDeps {
   readonly plan: Plan;
   readonly cluster: SimCluster;
   readonly checks: CheckCounts;
@@ -28,12 +28,12 @@ interface RunParts {
 }
 
 export class LastingFault {
-  readonly #run: RunParts;
+  readonly #run: RunDeps;
   readonly #describe: () => string;
   readonly #random: SeededRandom;
   readonly #probes: WriteProbes;
 
-  constructor(run: RunParts, describe: () => string) {
+  constructor(run: RunDeps, describe: () => string) {
     const { plan, cluster, ledger, checkers } = run;
     this.#run = run;
     this.#describe = describe;
@@ -62,7 +62,7 @@ export class LastingFault {
     // Connections that the earlier faults broke are replaced by then.
     await cluster.world.runFor(3_000);
     const outage = this.#begin();
-    // One lag time to notice a hung leader, and one to drop it from the in-sync sets.
+    // One lag time to notice a hung leader, and one to drop it from the ISRs.
     const noticedMs = 2 * Number(plan.settings["replica.lag.time.max.ms"]);
     const lastsUntilMs = scheduler.nowMs + noticedMs + steadyMs;
     const withinMs = noticedMs + slackMs + steadyMs;

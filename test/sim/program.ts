@@ -9,7 +9,7 @@ import { sleep } from "../../base/with-timeout.ts";
 
 /** A program that takes longer than this to shut down counts as hanging. */
 const endWithinMs = 60_000;
-const lookEveryMs = 50;
+const pollMs = 50;
 
 export interface ProgramOptions {
   readonly machine: VirtualNode;
@@ -96,7 +96,7 @@ export class Program {
   async #until(isSo: () => boolean, forMs: number): Promise<void> {
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + forMs;
-    while (!isSo() && clock.monotonicMs() < untilMs) await sleep(clock, lookEveryMs);
+    while (!isSo() && clock.monotonicMs() < untilMs) await sleep(clock, pollMs);
   }
 }
 

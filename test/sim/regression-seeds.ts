@@ -6,7 +6,7 @@
  */
 const bugs: Readonly<Record<string, string>> = {
   "42": "after a failed fsync the next process took records in the page cache for durable",
-  "43": "the same, and the replica stayed in the in-sync set",
+  "43": "the same, and the replica stayed in the ISR",
   "b-151": "a term that was read at the start was relied on before it was durable",
   "b-195": "a process that died before it registered hid from the next one that the machine had restarted",
   "mwtnxbu695-139":

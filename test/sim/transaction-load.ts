@@ -17,7 +17,7 @@ import {
 import type { GroupCheck } from "./checks/group-check.ts";
 import type { TransactionCheck } from "./checks/transaction-check.ts";
 import { CommittedReader } from "./committed-reader.ts";
-import { CopyStage } from "./copy-fixture.ts";
+import { CopyFixture } from "./copy-fixture.ts";
 import { type CheckCounts, Violation } from "./invariants.ts";
 import type { ReadRecord } from "./ledger.ts";
 import type { TransactionPlan } from "./plan.ts";
@@ -28,7 +28,7 @@ import { type WriterOptions, writeTransactions, writtenTopic } from "./transacti
 
 /** How much longer than its timeout a transaction may be open once there are no faults. */
 const endingMs = 15_000;
-const lookEveryMs = 100;
+const pollMs = 100;
 
 export interface TransactionLoadOptions {
   readonly seed: string;
@@ -60,7 +60,7 @@ export class TransactionLoad {
   readonly #writers: Program[] = [];
   /** Writers that are never crashed or stalled, because they must outlive their transactional id. */
   readonly #undisturbed = new Set<Program>();
-  readonly #stages: CopyStage[] = [];
+  readonly #fixtures: CopyFixture[] = [];
   readonly #along: AlongReader[];
   readonly #running: Promise<void>[] = [];
   readonly #copying: Promise<void>[][] = [];
@@ -81,7 +81,7 @@ export class TransactionLoad {
       const from = copy === 1 ? writtenTopic : copyTopic(copy - 1);
       const addMachine = (name: string): VirtualNode => this.#addMachine(name);
       const events = this.#eventsOf(`a copy of ${from}`);
-      this.#stages.push(new CopyStage({ ...options, ...events, from, to: copyTopic(copy), addMachine }));
+      this.#fixtures.push(new CopyFixture({ ...options, ...events, from, to: copyTopic(copy), addMachine }));
     }
     this.#along = this.#topics.map((topic) => {
       const found: ReadRecord[] = [];
@@ -91,11 +91,11 @@ export class TransactionLoad {
 
   get #topics(): string[] {
     const { accounts } = this.#options.plan;
-    return [writtenTopic, ...(accounts > 0 ? [accountsTopic] : []), ...this.#stages.map(({ to }) => to)];
+    return [writtenTopic, ...(accounts > 0 ? [accountsTopic] : []), ...this.#fixtures.map(({ to }) => to)];
   }
 
   get crashes(): number {
-    const programs = [...this.#writers, ...this.#stages.flatMap(({ programs }) => programs)];
+    const programs = [...this.#writers, ...this.#fixtures.flatMap(({ programs }) => programs)];
     return programs.reduce((sum, { crashes }) => sum + crashes, 0);
   }
 
@@ -191,9 +191,9 @@ export class TransactionLoad {
     const isOver = (): boolean => this.#isOver;
     for (const writer of this.#writers)
       this.#running.push(writer.keepRunning({ isCalm: () => this.#undisturbed.has(writer), isOver }));
-    for (const stage of this.#stages) {
-      const until = { isCalm: isOver, isOver: () => stage.isDone };
-      this.#copying.push(stage.programs.map((program) => program.keepRunning(until)));
+    for (const fixture of this.#fixtures) {
+      const until = { isCalm: isOver, isOver: () => fixture.isDone };
+      this.#copying.push(fixture.programs.map((program) => program.keepRunning(until)));
     }
     for (const { topic, reader } of this.#along) {
       const { onError } = this.#eventsOf(`a reader of ${topic}`);
@@ -207,11 +207,11 @@ export class TransactionLoad {
     await Promise.all(this.#along.map(({ reader }) => reader.stop()));
     await Promise.all(this.#running);
     await this.#untilEnded([writtenTopic, accountsTopic]);
-    for (const [index, stage] of this.#stages.entries()) {
-      await this.#untilCopied(stage);
-      stage.isDone = true;
+    for (const [index, fixture] of this.#fixtures.entries()) {
+      await this.#untilCopied(fixture);
+      fixture.isDone = true;
       await Promise.all(this.#copying[index]!);
-      await this.#untilEnded([stage.to]);
+      await this.#untilEnded([fixture.to]);
     }
   }
 
@@ -220,7 +220,7 @@ export class TransactionLoad {
     const { env, logs, plan, checks } = this.#options;
     const untilMs = env.clock.monotonicMs() + plan.timeoutMs + endingMs;
     const open = (): string[] => logs.openIn(topics);
-    while (open().length > 0 && env.clock.monotonicMs() < untilMs) await sleep(env.clock, lookEveryMs);
+    while (open().length > 0 && env.clock.monotonicMs() < untilMs) await sleep(env.clock, pollMs);
     checks.hold(
       "transactions: the last stable offset advances after the timeout",
       open().length === 0,
@@ -228,12 +228,12 @@ export class TransactionLoad {
     );
   }
 
-  async #untilCopied({ from, groupId }: CopyStage): Promise<void> {
+  async #untilCopied({ from, groupId }: CopyFixture): Promise<void> {
     const { env, groups } = this.#options;
     const ends = new Map((await this.#readAll(from)).map(({ partition, offset }) => [partition, offset + 1]));
     const isCopied = (): boolean =>
       [...ends].every(([partition, end]) => groups.committedOffset(groupId, from, partition) >= end);
-    while (!isCopied()) await sleep(env.clock, lookEveryMs);
+    while (!isCopied()) await sleep(env.clock, pollMs);
   }
 
   /** What a new reader reads, sorted by partition and offset. */
@@ -257,7 +257,7 @@ export class TransactionLoad {
       const accounts = found.get(accountsTopic) ?? [];
       this.model.verifyWhole(who, [...found.get(writtenTopic)!, ...accounts]);
       if (plan.accounts > 0) checkSum(balancesIn(accounts), { checks, accounts: plan.accounts, who });
-      for (const { from, to } of this.#stages) this.model.verifyCopy(byTopic.get(from)!, found.get(to)!);
+      for (const { from, to } of this.#fixtures) this.model.verifyCopy(byTopic.get(from)!, found.get(to)!);
     }
   }
 

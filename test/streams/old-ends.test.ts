@@ -38,17 +38,17 @@ function counter(bonus: number[] = []): Streams {
   return app;
 }
 
-class Stage implements AsyncDisposable {
+class Fixture implements AsyncDisposable {
   readonly cluster: Cluster;
 
   private constructor(cluster: Cluster) {
     this.cluster = cluster;
   }
 
-  static async open(): Promise<Stage> {
+  static async open(): Promise<Fixture> {
     const cluster = await Cluster.start({ brokers: 1 });
     for (const each of [clicks, counts]) await cluster.createTopic(each, { partitions: 1 });
-    return new Stage(cluster);
+    return new Fixture(cluster);
   }
 
   /** An instance without any local state. */
@@ -91,16 +91,16 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
   it.for(["exactlyOnce", "atLeastOnce"] as const)(
     "restores changes behind an old end, %s",
     async (guarantee) => {
-      await using stage = await Stage.open();
+      await using fixture = await Fixture.open();
       const bonus: number[] = [];
-      await using first = stage.start(realClientEnv(), { guarantee }, counter(bonus));
-      await stage.click();
-      await stage.results(1);
+      await using first = fixture.start(realClientEnv(), { guarantee }, counter(bonus));
+      await fixture.click();
+      await fixture.results(1);
       // This change is committed without a new input offset.
       bonus.push(10);
-      await stage.results(2);
+      await fixture.results(2);
       await first.close();
-      const admin = stage.cluster.admin();
+      const admin = fixture.cluster.admin();
       const ends = await admin.listOffsets({ topic: changelog, at: "latest" });
       const [committed] = await admin.listGroupOffsets("counter");
       // A transaction marker follows the last change.
@@ -108,17 +108,17 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
 
       const leaders = new DeposedLeaders();
       leaders.reportsOldEnds = true;
-      await using _second = stage.start(leaders.env, { guarantee });
-      await stage.click();
+      await using _second = fixture.start(leaders.env, { guarantee });
+      await fixture.click();
       await vi.waitFor(() => expect(leaders.oldEndsReported).toBeGreaterThan(0), patience);
       leaders.release();
-      expect(await stage.totals(3)).toEqual([1, 11, 12]);
+      expect(await fixture.totals(3)).toEqual([1, 11, 12]);
     },
   );
 
   it("ends with an error if a changelog stays shorter than what was committed", async () => {
-    await using stage = await Stage.open();
-    await stage.countOneClick();
+    await using fixture = await Fixture.open();
+    await fixture.countOneClick();
     const leaders = new DeposedLeaders();
     leaders.reportsOldEnds = true;
     const { clock } = leaders.env;
@@ -128,7 +128,7 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
       endOfTurn: (run) => clock.endOfTurn(run),
       after: (delayMs, run) => clock.after(delayMs === 250 ? 0 : delayMs, run),
     };
-    const running = stage.start({ ...leaders.env, clock: hurried }, {});
+    const running = fixture.start({ ...leaders.env, clock: hurried }, {});
     await expect(running.ended).rejects.toMatchObject({
       code: "STATE_UNUSABLE",
       message: expect.stringContaining(`${changelog}-0 ends at offset 0, but changes up to offset 1 were`),
@@ -136,27 +136,27 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
   });
 
   it("refuses to start if its changelog was deleted", async () => {
-    await using stage = await Stage.open();
-    await stage.countOneClick();
-    await stage.cluster.admin().deleteTopics([changelog]);
-    await expect(stage.start(realClientEnv(), {}).ended).rejects.toMatchObject({
+    await using fixture = await Fixture.open();
+    await fixture.countOneClick();
+    await fixture.cluster.admin().deleteTopics([changelog]);
+    await expect(fixture.start(realClientEnv(), {}).ended).rejects.toMatchObject({
       code: "STATE_UNUSABLE",
       message: expect.stringContaining(changelog),
     });
   });
 
   it("aborts a commit that was waiting for its writes when the group took its tasks", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const leaders = new DeposedLeaders();
-    await using running = stage.start(leaders.env, { guarantee: "exactlyOnce" });
+    await using running = fixture.start(leaders.env, { guarantee: "exactlyOnce" });
     await running.started();
     // The first commit writes positions, which must not be what is held.
-    await stage.click();
-    await stage.results(1);
+    await fixture.click();
+    await fixture.results(1);
     leaders.hold("Produce");
-    await stage.click();
+    await fixture.click();
     await vi.waitFor(() => expect(leaders.isHolding("Produce")).toBe(true), patience);
-    const admin = stage.cluster.admin();
+    const admin = fixture.cluster.admin();
     const describeGroup = async () => (await admin.describeGroups(["counter"]))[0]!;
     const { memberId } = (await describeGroup()).members[0]!;
     await admin.removeGroupMembers("counter", { members: [{ memberId }] });
@@ -164,6 +164,6 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
     await vi.waitFor(async () => expect(await describeGroup()).toMatchObject(hasRejoined), patience);
     leaders.release();
     // The first result and the aborted one, each with its marker, come before it.
-    expect((await stage.results(2))[1]).toEqual({ value: 2, offset: 4 });
+    expect((await fixture.results(2))[1]).toEqual({ value: 2, offset: 4 });
   });
 });

@@ -7,7 +7,7 @@ import { CompactionModel } from "../../../test/support/log/compaction-model.ts";
 import { key } from "../../../test/support/log/log-model.ts";
 import { findCleanable } from "./clean-log.ts";
 
-async function stage(options: Partial<ConstructorParameters<typeof CompactionModel>[0]> = {}) {
+async function fixture(options: Partial<ConstructorParameters<typeof CompactionModel>[0]> = {}) {
   const model = new CompactionModel({ seed: 1, ...options });
   await model.open();
   return model;
@@ -38,8 +38,8 @@ function tombstonesOf({ log, codecs }: CompactionModel): number[] {
 }
 
 /** The next pass purges tombstones. */
-async function stageWithExpiredTombstones(): Promise<CompactionModel> {
-  const model = await stage();
+async function fixtureWithExpiredTombstones(): Promise<CompactionModel> {
+  const model = await fixture();
   model.append(20, 40);
   await model.settle();
   await model.runClean();
@@ -51,7 +51,7 @@ async function stageWithExpiredTombstones(): Promise<CompactionModel> {
 
 describe("compaction of a log", () => {
   it("keeps the last value of each key at its offset, and little else", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.append(200);
     await model.settle();
     const before = model.log.sizeBytes;
@@ -71,7 +71,7 @@ describe("compaction of a log", () => {
   });
 
   it("syncs the new index files of a log that uses the sync journal", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.log.setConfig({ ...model.log.config, usesJournal: true });
     model.append(200);
     await model.settle();
@@ -82,7 +82,7 @@ describe("compaction of a log", () => {
 
   it("stores the purged end before a tombstone is lost, wherever the power fails", async () => {
     for (let operation = 1, hasCrashed = true; hasCrashed; operation++) {
-      const model = await stageWithExpiredTombstones();
+      const model = await fixtureWithExpiredTombstones();
       const tombstones = tombstonesOf(model);
       hasCrashed = await model.crashWhileCleaning(operation);
       const left = tombstonesOf(model);
@@ -94,7 +94,7 @@ describe("compaction of a log", () => {
   });
 
   it("purges nothing ahead of a follower that starts to read during the pass", async () => {
-    const model = await stageWithExpiredTombstones();
+    const model = await fixtureWithExpiredTombstones();
     const cleaning = model.clean();
     model.log.purges.hold({ nextOffset: 0 });
     expect((await model.world.run(cleaning, { withinMs: 60_000 })).outcome).toBe("changed");
@@ -106,7 +106,7 @@ describe("compaction of a log", () => {
   });
 
   it("leaves segments that begin where the one before ends", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.append(300);
     await model.settle();
     await model.runClean();
@@ -116,7 +116,7 @@ describe("compaction of a log", () => {
   });
 
   it("touches nothing that is not committed, is too young, or is written to", async () => {
-    const model = await stage({ policy: { minLagMs: 10_000 } });
+    const model = await fixture({ policy: { minLagMs: 10_000 } });
     model.append(100);
     await model.world.runFor(100);
     expect(findCleanable(model.log, model.policy).dirtyBytes).toBe(0);
@@ -131,7 +131,7 @@ describe("compaction of a log", () => {
   });
 
   it("keeps tombstones until their time is over, and then lets them go", async () => {
-    const model = await stage({ policy: { deleteRetentionMs: 5_000 } });
+    const model = await fixture({ policy: { deleteRetentionMs: 5_000 } });
     model.append(100);
     await model.settle();
     await model.runClean();
@@ -153,7 +153,7 @@ describe("compaction of a log", () => {
   });
 
   it("cleans in several passes what does not fit into its memory", async () => {
-    const model = await stage({ mapBytes: 24 * 6 });
+    const model = await fixture({ mapBytes: 24 * 6 });
     model.append(300, 50);
     await model.settle();
     const { end } = findCleanable(model.log, model.policy);
@@ -167,7 +167,7 @@ describe("compaction of a log", () => {
   });
 
   it("takes the next batch of every producer after a truncation and after a restart", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.append(200);
     await model.settle();
     await model.runClean();
@@ -181,7 +181,7 @@ describe("compaction of a log", () => {
 
   it("truncates within a gap to the end of the batch before it, also over a crash", async () => {
     for (let seed = 1; seed < 12; seed++) {
-      const model = await stage({ seed });
+      const model = await fixture({ seed });
       model.append(100);
       await model.settle();
       await model.runClean();
@@ -199,11 +199,11 @@ describe("compaction of a log", () => {
   });
 
   it("can be copied by a follower, gaps and all, which finds the same after a crash", async () => {
-    const leader = await stage();
+    const leader = await fixture();
     leader.append(200);
     await leader.settle();
     await leader.runClean();
-    const follower = await stage({ seed: 2 });
+    const follower = await fixture({ seed: 2 });
     for (let from = 0; from < leader.log.end; from = follower.log.end) {
       const bytes = leader.log.read({ from, upTo: leader.log.end, maxBytes: 900, minOneBatch: true });
       follower.log.appendAsFollower(bytes);
@@ -228,7 +228,7 @@ describe("compaction of a log", () => {
   });
 
   it.each([1, 300, 1e6])("gives clients records with every answer of up to %i bytes", async (maxBytes) => {
-    const model = await stage({ policy: { deleteRetentionMs: 0 } });
+    const model = await fixture({ policy: { deleteRetentionMs: 0 } });
     const { log } = model;
     model.append(200);
     await model.settle();
@@ -249,7 +249,7 @@ describe("compaction of a log", () => {
   });
 
   it("gives batches without records where nothing else is left", async () => {
-    const model = await stage();
+    const model = await fixture();
     const { log } = model;
     model.append(200);
     await model.settle();
@@ -261,7 +261,7 @@ describe("compaction of a log", () => {
   });
 
   it("gives up when the log loses segments meanwhile, and succeeds the next time", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.append(200);
     await model.settle();
     const cleaning = model.clean();
@@ -280,7 +280,7 @@ describe("compaction of a log", () => {
     for (const what of ["deleted", "cut"] as const) {
       let marked = 0;
       for (let afterMs = 1; ; afterMs++) {
-        const model = await stage();
+        const model = await fixture();
         // With unique keys nothing is removed.
         model.append(60, 1e9);
         await model.settle();
@@ -307,7 +307,7 @@ describe("compaction of a log", () => {
     let crashes = 0;
     for (let seed = 1; seed <= 3; seed++) {
       for (let at = 1; ; at++) {
-        const model = await stage({ seed: 100 * seed, policy: { deleteRetentionMs: 0 } });
+        const model = await fixture({ seed: 100 * seed, policy: { deleteRetentionMs: 0 } });
         model.append(60);
         await model.settle();
         await model.runClean();
@@ -331,7 +331,7 @@ describe("compaction of a log", () => {
   });
 
   it("keeps the cleaned end over a crash, and drops it with the log", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.append(100);
     await model.settle();
     const { cleanedEnd } = await model.runClean();

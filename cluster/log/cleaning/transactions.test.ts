@@ -7,7 +7,7 @@ import { CompactionModel } from "../../../test/support/log/compaction-model.ts";
 import { transactionsOf } from "../../../test/support/log/transaction-model.ts";
 import { findCleanable } from "./clean-log.ts";
 
-async function stage(options: Partial<ConstructorParameters<typeof CompactionModel>[0]> = {}) {
+async function fixture(options: Partial<ConstructorParameters<typeof CompactionModel>[0]> = {}) {
   const model = new CompactionModel({ seed: 1, hasTransactions: true, ...options });
   await model.open();
   return model;
@@ -17,7 +17,7 @@ describe("compaction of a log with transactions", () => {
   it.each(Array.from({ length: 20 }, (_, n) => n + 1))(
     "hides what was aborted and keeps the rest, over restarts and truncations, seed %i",
     async (seed) => {
-      const model = await stage({ seed, policy: { deleteRetentionMs: 2_000 } });
+      const model = await fixture({ seed, policy: { deleteRetentionMs: 2_000 } });
       const { random } = model.world;
       for (let round = 0; round < 12; round++) {
         model.append(10 + random.below(60));
@@ -44,7 +44,7 @@ describe("compaction of a log with transactions", () => {
   );
 
   it("removes what was aborted, and in the end the markers", async () => {
-    const model = await stage({ policy: { deleteRetentionMs: 100 } });
+    const model = await fixture({ policy: { deleteRetentionMs: 100 } });
     model.append(200);
     model.endTransactions();
     const { end } = model.log;
@@ -80,7 +80,7 @@ describe("compaction of a log with transactions", () => {
   });
 
   it("ends at the first segment with an open transaction, and is not tried again and again", async () => {
-    const model = await stage();
+    const model = await fixture();
     model.append(60);
     const open = transactionsOf(model.written).find(({ last }) => last === Number.POSITIVE_INFINITY)!;
     model.heldProducerId = open.producerId;
@@ -101,7 +101,7 @@ describe("compaction of a log with transactions", () => {
   it("survives a crash at any disk operation", { timeout: 240_000 }, async () => {
     let crashes = 0;
     for (let at = 1; ; at++) {
-      const model = await stage({ seed: 100, policy: { deleteRetentionMs: 0 } });
+      const model = await fixture({ seed: 100, policy: { deleteRetentionMs: 0 } });
       model.append(60);
       model.endTransactions();
       await model.settle();

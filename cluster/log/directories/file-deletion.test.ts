@@ -44,7 +44,7 @@ function watched(disk: Disk) {
   };
 }
 
-async function stage(config: Partial<typeof logConfig> = {}) {
+async function fixture(config: Partial<typeof logConfig> = {}) {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const start = async () => {
@@ -79,7 +79,7 @@ const ends: Record<string, (log: PartitionLog, directory: LogDirectory) => void>
 
 describe.each(Object.entries(ends))("when %s", (_, end) => {
   it("its files are deleted in the background, and block nothing", async () => {
-    const { world, log, directory, files, freedAtOnce, erased, underWay } = await stage();
+    const { world, log, directory, files, freedAtOnce, erased, underWay } = await fixture();
     const before = files();
     end(log, directory);
     await world.runFor(3_000);
@@ -97,7 +97,7 @@ describe.each(Object.entries(ends))("when %s", (_, end) => {
     "what a crash leaves is deleted after the next start: %s",
     async (kind) => {
       for (let afterMs = 1; afterMs < 30; afterMs += 2) {
-        const { world, node, log, directory, start, files } = await stage();
+        const { world, node, log, directory, start, files } = await fixture();
         end(log, directory);
         await world.runFor(afterMs);
         node.crash({ kind });
@@ -114,7 +114,7 @@ describe.each(Object.entries(ends))("when %s", (_, end) => {
 
 describe("a disk that takes long for each deletion", () => {
   it("gets several at once, so that they keep up with the writes", async () => {
-    const { world, node, log, erased, underWay } = await stage();
+    const { world, node, log, erased, underWay } = await fixture();
     node.disk.faults.slowFactor = 100;
     log.raiseStart(6);
     await world.runUntil(() => erased.length === 3, { withinMs: 10_000 });
@@ -124,7 +124,7 @@ describe("a disk that takes long for each deletion", () => {
 
 describe("files that wait for file.delete.delay.ms", () => {
   it("are deleted once it has passed", async () => {
-    const { world, log, files, freedAtOnce, erased } = await stage({ fileDeleteDelayMs: 5_000 });
+    const { world, log, files, freedAtOnce, erased } = await fixture({ fileDeleteDelayMs: 5_000 });
     log.raiseStart(6);
     await world.runFor(4_000);
     expect([erased, files().some((path) => path.endsWith(".deleted"))]).toEqual([[], true]);
@@ -136,7 +136,7 @@ describe("files that wait for file.delete.delay.ms", () => {
 
 describe("a stop", () => {
   it("waits only for the current deletion, and the next start does the others", async () => {
-    const { world, node, directory, start, erased, names } = await stage();
+    const { world, node, directory, start, erased, names } = await fixture();
     node.disk.faults.slowFactor = 100;
     directory.deleteLog(key);
     await world.runUntil(() => erased.length === 1, { withinMs: 10_000 });
@@ -158,7 +158,7 @@ function foldersOn(disk: Disk): string[] {
   return disk.list("/data").filter((name) => disk.isDirectory(`/data/${name}`));
 }
 
-async function stageTopic(topicName: string, around = (disk: Disk): Disk => disk) {
+async function fixtureTopic(topicName: string, around = (disk: Disk): Disk => disk) {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const key = { topicName, partition: 9_999 };
@@ -180,7 +180,7 @@ async function stageTopic(topicName: string, around = (disk: Disk): Disk => disk
 
 describe.each(topics)("the log of topic %s", (topicName) => {
   it("is deleted", async () => {
-    const { world, key, directory, append, folders } = await stageTopic(topicName);
+    const { world, key, directory, append, folders } = await fixtureTopic(topicName);
     append();
     expect(folders()).toEqual([`${topicName}-9999`]);
     directory.deleteLog(key);
@@ -190,7 +190,7 @@ describe.each(topics)("the log of topic %s", (topicName) => {
   });
 
   it("is removed at the next start when a crash came before its files were removed", async () => {
-    const { world, node, key, directory, append, start } = await stageTopic(topicName);
+    const { world, node, key, directory, append, start } = await fixtureTopic(topicName);
     append();
     directory.deleteLog(key);
     node.crash({ kind: "process" });
@@ -201,7 +201,7 @@ describe.each(topics)("the log of topic %s", (topicName) => {
   });
 
   it("moves away", async () => {
-    const { world, key, directory, append, folders } = await stageTopic(topicName);
+    const { world, key, directory, append, folders } = await fixtureTopic(topicName);
     append();
     directory.deleteLog(key, { mayReturn: true });
     await world.runFor(1_000);
@@ -209,7 +209,7 @@ describe.each(topics)("the log of topic %s", (topicName) => {
   });
 
   it("is set aside, and stays aside", async () => {
-    const { world, node, key, directory, append, start } = await stageTopic(topicName);
+    const { world, node, key, directory, append, start } = await fixtureTopic(topicName);
     append();
     directory.setAside(key, "why");
     await world.runFor(100);
@@ -230,7 +230,7 @@ describe("a log whose name is too long for the file system", () => {
         name === "makeDirectory" ? makeDirectory : disk[name]?.bind(disk);
       return new Proxy(disk, { get: get as ProxyHandler<Disk>["get"] & {} });
     };
-    const { directory, append } = await stageTopic("f".repeat(200), short);
+    const { directory, append } = await fixtureTopic("f".repeat(200), short);
     expect(append).toThrow("use a shorter topic name");
     expect(directory.failure).toBeNull();
   });

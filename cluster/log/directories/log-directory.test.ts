@@ -9,7 +9,7 @@ import { key, logConfig, openDirectory, topicId } from "../../../test/support/lo
 
 const logs = 60;
 
-async function stage() {
+async function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const changes: string[] = [];
@@ -36,7 +36,7 @@ async function stage() {
 }
 
 it("many logs are closed in the time that a few syncs take", async () => {
-  const { world, node, directory } = await stage();
+  const { world, node, directory } = await fixture();
   node.disk.faults.syncMs = [100, 100];
   const beganMs = world.scheduler.nowMs;
   await world.run(directory.close());
@@ -45,7 +45,7 @@ it("many logs are closed in the time that a few syncs take", async () => {
 });
 
 it("calls during a write of the checkpoints share the next one", async () => {
-  const { world, directory, changes } = await stage();
+  const { world, directory, changes } = await fixture();
   changes.length = 0;
   const written = Array.from({ length: 50 }, (_, offset) => {
     directory.setHighWatermark({ topicName: "flights", partition: 0 }, 100 + offset);
@@ -57,7 +57,7 @@ it("calls during a write of the checkpoints share the next one", async () => {
 });
 
 it("a stop does not write unchanged files of leader epochs", async () => {
-  const { world, node, directory, open, changes } = await stage();
+  const { world, node, directory, open, changes } = await fixture();
   changes.length = 0;
   await world.run(directory.close());
   node.crash({ kind: "power", cutMode: "lost" });

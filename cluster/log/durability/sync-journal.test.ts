@@ -16,7 +16,7 @@ const segment = "/data/flights-0/00000000000000000000.log";
 const journal = "/data/sync-journal.0";
 
 /** Two logs that each have the record "a" in their own files. */
-async function stage(config: Partial<LogConfig> = {}) {
+async function fixture(config: Partial<LogConfig> = {}) {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const syncs: string[] = [];
@@ -61,7 +61,7 @@ async function stage(config: Partial<LogConfig> = {}) {
 }
 
 /** Truncates the first log, as if its own files were synced and the journal had yet to cancel its entries. */
-async function truncateUncancelled({ env, world, logs }: Awaited<ReturnType<typeof stage>>, end: number) {
+async function truncateUncancelled({ env, world, logs }: Awaited<ReturnType<typeof fixture>>, end: number) {
   const file = env.disk.open(journal, { create: false });
   const size = file.size();
   logs[0].truncateTo(end);
@@ -71,7 +71,7 @@ async function truncateUncancelled({ env, world, logs }: Awaited<ReturnType<type
 
 describe("the sync journal", () => {
   it("makes the appends of several logs durable with one sync", async () => {
-    const { logs, syncs, write, open, cutPower, node } = await stage();
+    const { logs, syncs, write, open, cutPower, node } = await fixture();
     await write("b", "c");
     expect(syncs).toEqual([journal, journal]);
     expect(logs.map((log) => log.durableEnd)).toEqual([3, 3]);
@@ -82,13 +82,13 @@ describe("the sync journal", () => {
   });
 
   it("is not begun for a single log", async () => {
-    const { logs, syncs, append, world } = await stage();
+    const { logs, syncs, append, world } = await fixture();
     append(logs[0], "b");
     await world.runFor(50);
     expect(syncs).toEqual([segment]);
   });
 
-  it.each<[string, Partial<LogConfig>, (staged: Awaited<ReturnType<typeof stage>>) => Promise<void>]>([
+  it.each<[string, Partial<LogConfig>, (staged: Awaited<ReturnType<typeof fixture>>) => Promise<void>]>([
     ["logs that may not use it", { usesJournal: false }, ({ write }) => write("b")],
     ["large appends", {}, ({ write }) => write("b".repeat(60_000))],
     ["the first append to a segment", { segmentBytes: 100 }, ({ write }) => write("b")],
@@ -110,14 +110,14 @@ describe("the sync journal", () => {
       },
     ],
   ])("is not used for %s", async (_, config, act) => {
-    const staged = await stage(config);
+    const staged = await fixture(config);
     await act(staged);
     expect(staged.syncs).not.toContain(journal);
     expect(staged.logs.map((log) => log.durableEnd)).toEqual([2, 2]);
   });
 
   it("is not used on a nearly full disk even if its files need not grow", async () => {
-    const { write, world, node, syncs, open, cutPower } = await stage();
+    const { write, world, node, syncs, open, cutPower } = await fixture();
     for (const value of ["b", "c"]) {
       await write(value);
       await world.runFor(11_000);
@@ -132,7 +132,7 @@ describe("the sync journal", () => {
   });
 
   it("is retired after a quiet while, once the logs' own files have everything", async () => {
-    const { write, world, node, open, cutPower } = await stage();
+    const { write, world, node, open, cutPower } = await fixture();
     await write("b");
     await world.runFor(11_000);
     expect(node.disk.lastingBytes(journal)!.subarray(0, 21)).toEqual(new Uint8Array(21));
@@ -141,7 +141,7 @@ describe("the sync journal", () => {
   });
 
   it("reports a failed read of a log as a read, and acknowledges nothing", async () => {
-    const { write, logs, failures } = await stage();
+    const { write, logs, failures } = await fixture();
     const { tail } = logs[0];
     const entry = tail.entry.bind(tail);
     const read = (): never => {
@@ -154,7 +154,7 @@ describe("the sync journal", () => {
   });
 
   it("acknowledges nothing after a failed sync", async () => {
-    const { write, node, logs, failures } = await stage();
+    const { write, node, logs, failures } = await fixture();
     node.disk.faults.syncErrorRate = 1;
     await write("b");
     expect(failures).toEqual([expect.stringMatching(/fsync failed: .*sync-journal/)]);
@@ -165,7 +165,10 @@ describe("the sync journal", () => {
 it.each(["this process", "the last process"])(
   "a log begins no segment until a truncation by %s is synced",
   async (who) => {
-    const { write, logs, append, world, node, open } = await stage({ segmentBytes: 220, usesJournal: false });
+    const { write, logs, append, world, node, open } = await fixture({
+      segmentBytes: 220,
+      usesJournal: false,
+    });
     await write("b", "c");
     logs[0].truncateTo(2);
     if (who === "the last process") node.crash({ kind: "process" });
@@ -181,7 +184,7 @@ it.each(["this process", "the last process"])(
 
 describe("a replay of the sync journal", () => {
   it("does not bring back what a durable truncation removed", async () => {
-    const { write, logs, world, open, cutPower } = await stage();
+    const { write, logs, world, open, cutPower } = await fixture();
     await write("b", "c");
     logs[0].truncateTo(2);
     await world.runFor(50);
@@ -191,7 +194,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("keeps what was appended after a truncation that the journal does not know about", async () => {
-    const { write, logs, append, node, open } = await stage();
+    const { write, logs, append, node, open } = await fixture();
     await write("b", "c", "d");
     logs[0].truncateTo(2);
     append(logs[0], "X", 2);
@@ -200,7 +203,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("does not join its records to a segment from after a truncation", async () => {
-    const staged = await stage({ segmentBytes: 220 });
+    const staged = await fixture({ segmentBytes: 220 });
     const { write, logs, append, node, open } = staged;
     await write("b", "c");
     await truncateUncancelled(staged, 2);
@@ -213,7 +216,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("does not join them either if the deletion of their segment is undone", async () => {
-    const staged = await stage({ segmentBytes: 220 });
+    const staged = await fixture({ segmentBytes: 220 });
     const { write, logs, append, node, open } = staged;
     await write("b", "c");
     await truncateUncancelled(staged, 2);
@@ -226,7 +229,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("does not join its records to later ones in the same segment", async () => {
-    const { write, logs, append, node, open } = await stage();
+    const { write, logs, append, node, open } = await fixture();
     await write("b", "c");
     logs[0].truncateTo(2);
     for (const value of ["X", "Y"]) append(logs[0], value, 2);
@@ -236,7 +239,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("does not continue after another batch than its records followed", async () => {
-    const { write, logs, append, node, open } = await stage();
+    const { write, logs, append, node, open } = await fixture();
     await write("b");
     logs[0].truncateTo(0);
     append(logs[0], "a", 2);
@@ -245,7 +248,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("reads the stored format of version 1", async () => {
-    const { env, node, open } = await stage();
+    const { env, node, open } = await fixture();
     const stored =
       "9BtDOgAAATsBAAAAAOrfZLfqEU/9ACBmbGlnaHRzLTAgQUFBQUFBQUFBQUFBQUFBQUFBQUFBUQAAAAAAAAAAQFFAAAAAAAAA" +
       "AAAAAAAAAD/wAAAAAAAAAAAAAaQRzPUAAABFAAAAAAAAAAEAAAA5AAAAAQKQ9mRsAAAAAAAAAAAAAAAAAAEAAAAAAAAAAf//" +
@@ -259,7 +262,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("leaves a new topic of the same name alone", async () => {
-    const { write, directory, world, append, open, cutPower } = await stage();
+    const { write, directory, world, append, open, cutPower } = await fixture();
     await write("b");
     const key = { topicName: "flights", partition: 0 };
     const otherId = "AAAAAAAAAAAAAAAAAAAAAg";
@@ -271,7 +274,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("reports committed records as damage if the journal has lost them", async () => {
-    const { write, directory, world, node, open, cutPower } = await stage();
+    const { write, directory, world, node, open, cutPower } = await fixture();
     await write("b");
     directory.setHighWatermark({ topicName: "flights", partition: 0 }, 2);
     await world.runFor(1_500);
@@ -282,7 +285,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("waits for space instead of dropping records", async () => {
-    const { write, world, node, open, cutPower } = await stage();
+    const { write, world, node, open, cutPower } = await fixture();
     await write("b".repeat(5_000));
     cutPower();
     node.disk.faults.capacityBytes = node.disk.usedBytes + 1_000;
@@ -293,7 +296,7 @@ describe("a replay of the sync journal", () => {
   });
 
   it("refuses the journal of a later release", async () => {
-    const { write, env, node, open } = await stage();
+    const { write, env, node, open } = await fixture();
     await write("b");
     const block = Buffer.from(node.disk.lastingBytes(journal)!);
     block[8] = 2;

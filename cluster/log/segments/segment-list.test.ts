@@ -5,7 +5,7 @@ import { buildBatch } from "../../../proto/batch/build.ts";
 import { validateProduced } from "../../../proto/batch/validate.ts";
 import { key, logConfig, openDirectory, topicId } from "../../../test/support/log/log-model.ts";
 
-async function stage() {
+async function fixture() {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
   const opened = await openDirectory(world, node, () => {});
@@ -25,7 +25,7 @@ async function stage() {
 }
 
 it("the broker's clock counts, for whole batches", async () => {
-  const { log, append } = await stage();
+  const { log, append } = await fixture();
   for (const nowMs of [1_000, 2_000, 3_000]) append(nowMs);
   const at = (timestamp: number) => log.findTimestamp(timestamp, { upTo: log.end });
   expect(at(0)).toMatchObject({ offset: 0, timestamp: 1_000 });
@@ -39,7 +39,7 @@ it("the broker's clock counts, for whole batches", async () => {
 });
 
 it("a clock that jumps back and forth hides no record", async () => {
-  const { log, append } = await stage();
+  const { log, append } = await fixture();
   const random = createVirtualWorld({ seed: "clock" }).random;
   const times: number[] = [];
   let nowMs = 1_000_000;

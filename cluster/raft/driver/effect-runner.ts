@@ -13,7 +13,7 @@ import type { SnapshotExchange } from "./snapshot-store.ts";
 import type { RaftTransport } from "./transport.ts";
 import type { VoteWriter } from "./vote-file.ts";
 
-interface EffectRunnerParts {
+interface EffectRunnerDeps {
   readonly nodeId: number;
   readonly env: Env;
   readonly log: ReplicaLog;
@@ -28,9 +28,9 @@ interface EffectRunnerParts {
 }
 
 export class EffectRunner {
-  private readonly parts: EffectRunnerParts;
+  private readonly parts: EffectRunnerDeps;
 
-  constructor(parts: EffectRunnerParts) {
+  constructor(parts: EffectRunnerDeps) {
     this.parts = parts;
   }
 

@@ -8,7 +8,7 @@ import {
 } from "../../../test/connect/servers/opensearch.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { Decimal } from "../../data/schema.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { tryOut } from "../../try-out.ts";
 import { elasticsearchSink } from "./elasticsearch-sink.ts";
@@ -158,7 +158,7 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     );
     const config = configTexts({ "connection.url": flaky.url, "batch.size": 1 });
     const context = {
-      options: needOptions(elasticsearchSink.options, config),
+      options: requireOptions(elasticsearchSink.options, config),
       signal: new AbortController().signal,
     };
     const writer = await elasticsearchSink.definition.open!(context as never);
@@ -181,7 +181,7 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
 
   it("leaves a newer document alone if the task can no longer commit", async () => {
     await write("fenced", [{ key: "a", value: { n: 2 }, offset: 2 }]);
-    const options = needOptions(elasticsearchSink.options, configTexts({ "connection.url": server.url }));
+    const options = requireOptions(elasticsearchSink.options, configTexts({ "connection.url": server.url }));
     const context = {
       options,
       signal: new AbortController().signal,

@@ -15,7 +15,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../test/connect/file-tasks.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { Decimal } from "../../data/schema.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import { tryOut } from "../../try-out.ts";
 import { fileSink } from "./file-sink.ts";
 
@@ -25,7 +25,7 @@ const content = (file: string): string => readFileSync(file, "utf8");
 async function task(file: string, options = {}, note = "") {
   const rejected: string[] = [];
   const writer = await fileSink.definition.open!({
-    options: needOptions(fileSink.options, configTexts({ file, ...options })),
+    options: requireOptions(fileSink.options, configTexts({ file, ...options })),
     checkPath: () => {},
     warn: () => {},
     noteOf: () => note,

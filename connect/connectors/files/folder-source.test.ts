@@ -22,7 +22,7 @@ import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.
 import { skipWhen } from "../../../test/parts/missing.ts";
 import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import { FolderProgress, trackedFilesMax } from "./folder-progress.ts";
 import { folderSource } from "./folder-source.ts";
 
@@ -364,7 +364,7 @@ describe("cleanup", () => {
 
   test("moving files into the input folder is refused", async () => {
     const given = { topic: "t", ...watch({}, { "finished.path": "$/." }).options };
-    const options = needOptions(folderSource.options, configTexts(given));
+    const options = requireOptions(folderSource.options, configTexts(given));
     const problems = await folderSource.definition.check!({ options } as never);
     expect(Object.keys(problems)).toEqual(["finished.path"]);
   });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { startHttp } from "../../../test/connect/servers/http.ts";
 import { Decimal } from "../../data/schema.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { tryOut } from "../../try-out.ts";
 import { httpSink } from "./http-sink.ts";
@@ -12,7 +12,7 @@ const send = (url: string, records: Partial<SinkRecord>[], more: object = {}) =>
   tryOut(httpSink, { options: { "http.url": url, ...more }, records });
 
 async function open(url: string, note = "") {
-  const options = needOptions(httpSink.options, configTexts({ "http.url": url }));
+  const options = requireOptions(httpSink.options, configTexts({ "http.url": url }));
   const context = { options, signal: new AbortController().signal, noteOf: () => note };
   return await httpSink.definition.open!(context as never);
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { recordsOf } from "../../../test/connect/jdbc-sink-fixture.ts";
 import { withClassDefaults } from "../../config/connector-types.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { knownConnectors } from "../known-connectors.ts";
 import { jdbcSink } from "./jdbc-sink.ts";
@@ -16,7 +16,7 @@ function optionsOf(given: Record<string, unknown>) {
     "connection.url": "jdbc:sqlite:unused.db",
     ...given,
   });
-  return needOptions(jdbcSink.options, withClassDefaults(knownConnectors.need(config), config));
+  return requireOptions(jdbcSink.options, withClassDefaults(knownConnectors.need(config), config));
 }
 
 const explain = (options: Record<string, unknown>, record: Partial<SinkRecord>) =>

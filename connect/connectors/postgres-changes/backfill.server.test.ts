@@ -9,7 +9,7 @@ import { skipWhen } from "../../../test/parts/missing.ts";
 import { runMain } from "../../../test/support/commands/run-main.ts";
 import { Cluster } from "../../../testing/index.ts";
 import type { SourceOffset, SourceRecord } from "../../connector.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import { postgresChanges } from "./postgres-changes.ts";
 
 const tables = (rows: number): string => `
@@ -18,7 +18,7 @@ const tables = (rows: number): string => `
 const chunksOf = (size: number): Options => ({ "snapshot.mode": "no_data", "snapshot.fetch.size": size });
 
 function request(shop: ChangeFixture, table: string, offset: SourceOffset, more: Options = {}) {
-  const options = needOptions(postgresChanges.options, configTexts({ ...shop.options, ...more }));
+  const options = requireOptions(postgresChanges.options, configTexts({ ...shop.options, ...more }));
   const { signal } = new AbortController();
   return postgresChanges.definition.backfill!({ options, signal, table, offset });
 }

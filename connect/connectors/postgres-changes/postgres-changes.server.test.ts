@@ -4,7 +4,7 @@ import { ChangeFixture, envelopeOf, summary } from "../../../test/connect/change
 import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import { postgresChanges } from "./postgres-changes.ts";
 
 const table = "CREATE TABLE t (id int PRIMARY KEY, note text)";
@@ -84,7 +84,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       // After a transient error, the task passes an offset that it may not have stored yet.
       const stopping = new AbortController();
       const context = {
-        options: needOptions(postgresChanges.options, configTexts(shop.options)),
+        options: requireOptions(postgresChanges.options, configTexts(shop.options)),
         offset: { lsn: row!.lsn, skip: 0 },
         signal: stopping.signal,
         warn: () => {},
@@ -464,7 +464,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await using shop = await shopWith(table);
       const check = (more: object) =>
         postgresChanges.definition.check!({
-          options: needOptions(postgresChanges.options, configTexts({ ...shop.options, ...more })),
+          options: requireOptions(postgresChanges.options, configTexts({ ...shop.options, ...more })),
           signal: new AbortController().signal,
         });
       expect(await check({})).toEqual({});

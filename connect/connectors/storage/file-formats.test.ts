@@ -12,11 +12,11 @@ import {
   timestampSchema,
 } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import { findFormat, formatOptions, restoresTypes } from "./file-formats.ts";
 
 const formatOf = (name: string, config: object = {}) =>
-  findFormat(name, "format.class", needOptions(formatOptions, configTexts({ ...config })), null);
+  findFormat(name, "format.class", requireOptions(formatOptions, configTexts({ ...config })), null);
 
 async function encoded(name: string, values: readonly unknown[], schema: Schema | null = null, config = {}) {
   const format = formatOf(name, config);
@@ -161,7 +161,7 @@ describe("Parquet", () => {
 });
 
 it("JSON files get the types of a source if a field's time names their folder", () => {
-  const options = needOptions(formatOptions, { "format.class": "JsonFormat" });
+  const options = requireOptions(formatOptions, { "format.class": "JsonFormat" });
   const restores = (name: string): boolean => restoresTypes({ ...options, "timestamp.extractor": name });
   expect(["RecordField", "Record"].map(restores)).toEqual([true, false]);
 });

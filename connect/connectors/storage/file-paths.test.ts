@@ -3,13 +3,13 @@ import { describe, expect, it } from "vitest";
 import { debezium } from "../../data/logical-types.ts";
 import { Decimal, dateSchema, type Schema } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { FilePaths, pathOptions } from "./file-paths.ts";
 
 function folderOf(config: Record<string, unknown>, record: Partial<SinkRecord>): string {
   const rules = { hasLastOffset: false, escape: String, problemOf: () => null };
-  const paths = new FilePaths(needOptions(pathOptions, configTexts(config)), rules);
+  const paths = new FilePaths(requireOptions(pathOptions, configTexts(config)), rules);
   const origin = { topic: "t", partition: 0, offset: 0 };
   return paths.folderOf({ origin, valueSchema: null, ...record } as SinkRecord, 0);
 }

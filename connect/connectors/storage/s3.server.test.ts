@@ -7,7 +7,7 @@ import { missingS3, type S3Server, startS3 } from "../../../test/connect/servers
 import { skipWhen } from "../../../test/parts/missing.ts";
 import type { Sink, SourceOffset } from "../../connector.ts";
 import { Decimal, decimalSchema } from "../../data/schema.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import { tryOut } from "../../try-out.ts";
 import { s3Sink } from "./s3-sink.ts";
 import { s3Source } from "./s3-source.ts";
@@ -98,7 +98,7 @@ describe("s3-sink", suite, () => {
   ] as const)("stops if an s3-source with %j feeds its topic: %s", async ([more, isLoop]) => {
     const config = server.configFor("writer", await server.createBucket());
     const feed = s3Source.definition.feed!(
-      needOptions(s3Source.options, configTexts({ ...config, ...more })),
+      requireOptions(s3Source.options, configTexts({ ...config, ...more })),
       {},
     );
     const { open } = s3Sink.definition;

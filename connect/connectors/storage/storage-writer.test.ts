@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import type { SinkContext } from "../../connector.ts";
 import { RetriableError } from "../../errors.ts";
-import { configTexts, needOptions } from "../../options.ts";
+import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { FileLayout, type StorageOptions, storageOptions } from "./file-layout.ts";
 import { type FileStore, StorageWriter } from "./storage-writer.ts";
@@ -42,7 +42,7 @@ class World {
   }
 
   start(config: Record<string, unknown>, hasLastOffset = false): void {
-    const options = needOptions(storageOptions, configTexts(config));
+    const options = requireOptions(storageOptions, configTexts(config));
     const context: Partial<SinkContext<StorageOptions>> = {
       options,
       connector: "lake",

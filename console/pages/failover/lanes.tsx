@@ -162,8 +162,8 @@ function Lane({ id, ...scale }: Scale & { id: number }): ReactNode {
         Node {id}
       </text>
       <Span {...scale} fromMs={sinceMs} toMs={null} look="alive" text="" />
-      {data.reigns.map(({ node, startMs }, at) => {
-        const nextMs = data.reigns[at + 1]?.startMs ?? data.nowMs;
+      {data.controllerTerms.map(({ node, startMs }, at) => {
+        const nextMs = data.controllerTerms[at + 1]?.startMs ?? data.nowMs;
         const lost = own.findLast((one) => one.startMs >= startMs && one.cause !== "shutdown" && one.phases);
         const toMs = Math.min(nextMs, lost?.startMs ?? nextMs);
         return (

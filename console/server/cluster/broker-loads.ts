@@ -10,12 +10,12 @@ import {
 import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError } from "../problem.ts";
 import { Source } from "../source.ts";
-import { type Glance, glance, sourcesFor } from "./glance.ts";
 import { HttpListeners } from "./http-listeners.ts";
+import { type Peek, peek, sourcesFor } from "./peek.ts";
 
 export interface Loads {
   /** By node id. A listener that has never answered is missing. */
-  readonly byId: ReadonlyMap<number, Glance<NodeActivity>>;
+  readonly byId: ReadonlyMap<number, Peek<NodeActivity>>;
   /** True until the first request to each listener has ended. */
   readonly isPending: boolean;
   /** Why a listener has never answered. */
@@ -51,14 +51,14 @@ export class BrokerLoads {
     const isDue = (source: object): boolean => nowMs - (this.#triedMs.get(source) ?? -guessMs) >= guessMs;
     const asked = isIdle && this.#areGuessed ? sources.filter(isDue) : sources;
     if (isIdle) await Promise.allSettled(asked.map((source) => source.readFresh()));
-    const glances = await Promise.all(asked.map(glance));
-    for (const [at, { data, problem }] of glances.entries())
+    const peeks = await Promise.all(asked.map(peek));
+    for (const [at, { data, problem }] of peeks.entries())
       if (data === undefined && problem !== null) this.#triedMs.set(asked[at]!, nowMs);
       else this.#triedMs.delete(asked[at]!);
     return {
-      byId: new Map(glances.flatMap((one) => (one.data === undefined ? [] : [[one.data.id, one]]))),
-      isPending: glances.some(({ data, problem }) => data === undefined && problem === null),
-      problem: glances.find(({ data, problem }) => data === undefined && problem !== null)?.problem ?? null,
+      byId: new Map(peeks.flatMap((one) => (one.data === undefined ? [] : [[one.data.id, one]]))),
+      isPending: peeks.some(({ data, problem }) => data === undefined && problem === null),
+      problem: peeks.find(({ data, problem }) => data === undefined && problem !== null)?.problem ?? null,
     };
   }
 

@@ -12,7 +12,6 @@ import { TopicOwners } from "../topics/owners.ts";
 import { BrokerLoads } from "./broker-loads.ts";
 import { ClusterState } from "./cluster-state.ts";
 import { isOtherCluster, otherCluster } from "./dev-identity.ts";
-import { current, glance } from "./glance.ts";
 import { type Health, healthOf } from "./health.ts";
 import {
   allBrokers,
@@ -22,6 +21,7 @@ import {
   quorumView,
   replicaCounts,
 } from "./overview.ts";
+import { current, peek } from "./peek.ts";
 import { type Trouble, troublesOf } from "./troubles.ts";
 
 export interface Overview {
@@ -60,8 +60,8 @@ export class OverviewWatch {
     const state = this.#state;
     const { data: cluster, ageMs, problem } = await state.brokers.read();
     const [topics, quorumGlance, loads, owned] = await Promise.all([
-      glance(state.topics),
-      glance(state.quorum),
+      peek(state.topics),
+      peek(state.quorum),
       this.#context.shared(BrokerLoads).read(),
       this.#context.shared(TopicOwners).names(),
     ]);
@@ -107,7 +107,7 @@ export class OverviewWatch {
   /** Asks only for the brokers and the quorum, so every page can poll it. */
   async health(): Promise<Health> {
     const state = this.#state;
-    const [{ data: cluster }, quorum] = await Promise.all([state.brokers.read(), glance(state.quorum)]);
+    const [{ data: cluster }, quorum] = await Promise.all([state.brokers.read(), peek(state.quorum)]);
     const { clusterId, unreachable } = cluster;
     if (unreachable === null && isOtherCluster(this.#context, clusterId)) {
       const banner = { title: "This is not the dev cluster.", text: otherCluster };

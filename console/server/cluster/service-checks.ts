@@ -9,7 +9,7 @@ import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
 import { StreamsState } from "../streams/streams-state.ts";
 import { findBlockers } from "../transactions/blockers.ts";
-import { glance } from "./glance.ts";
+import { peek } from "./peek.ts";
 import {
   connectorFindings,
   type Findings,
@@ -71,11 +71,11 @@ export class ServiceChecks {
 
   async read(): Promise<Checks> {
     const checks = { troubles: [] as Trouble[], unchecked: [] as string[], pending: [] as string[] };
-    const glances = Object.entries(this.#checks).map(async ([what, one]) => ({
+    const peeks = Object.entries(this.#checks).map(async ([what, one]) => ({
       what,
-      ...(await glance(one)),
+      ...(await peek(one)),
     }));
-    for (const { what, data, ageMs, problem } of await Promise.all(glances)) {
+    for (const { what, data, ageMs, problem } of await Promise.all(peeks)) {
       const recent = ageMs <= ageMaxMs ? data : undefined;
       checks.troubles.push(...(recent?.troubles ?? []));
       if (problem !== null) checks.unchecked.push(`${what}: ${problem.message}`);

@@ -5,7 +5,7 @@ import type { ConsoleContext } from "../context.ts";
 import { type Reading, Source } from "../source.ts";
 import { BrokerLoads, rateSpanMaxMs, sampleMs } from "./broker-loads.ts";
 import { ClusterState } from "./cluster-state.ts";
-import { current } from "./glance.ts";
+import { current } from "./peek.ts";
 import {
   type EndOffsets,
   type Rates,

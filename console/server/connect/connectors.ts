@@ -260,11 +260,11 @@ export class Connectors {
     const stored = isNew
       ? { config: {}, etag: null, revision, nulls: [], types: new Map<string, string>(), redact: String }
       : await this.#stored(name);
-    const needRevision = (latest: string | undefined): void => {
+    const requireRevision = (latest: string | undefined): void => {
       if (latest === (revision ?? stored.revision)) return;
       throw new ProblemError("conflict", `${name} has been changed in the meantime. Open the editor again.`);
     };
-    needRevision(stored.revision);
+    requireRevision(stored.revision);
     const refusals = refusalsOf(stored.types, stored.config, changes);
     if (refusals.length > 0) return { findings: refusals, open: null };
     const config: Config = { ...withChanges(stored.config, changes), name };
@@ -278,7 +278,7 @@ export class Connectors {
       if (isNew) await this.#worker.ask("/connectors", { method: "POST", body: { name, config }, redact });
       else {
         // Kafka Connect has no conditional requests.
-        if (stored.etag === null) needRevision((await this.#stored(name)).revision);
+        if (stored.etag === null) requireRevision((await this.#stored(name)).revision);
         await this.#worker.ask(`${path}/config`, {
           method: "PUT",
           body,

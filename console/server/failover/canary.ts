@@ -4,7 +4,7 @@ import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import { isOtherCluster, otherCluster } from "../cluster/dev-identity.ts";
-import { glance } from "../cluster/glance.ts";
+import { peek } from "../cluster/peek.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import type { CanaryWriter } from "./canary-writer.ts";
@@ -51,7 +51,7 @@ export class Canary {
 
   async renew(): Promise<void> {
     if (this.#writer !== null) {
-      const { data } = await glance(this.#context.shared(ClusterState).brokers);
+      const { data } = await peek(this.#context.shared(ClusterState).brokers);
       if (isOtherCluster(this.#context, data?.clusterId ?? null)) void this.#stop();
     }
     const bootstrap = this.#isOn && this.#writer === null ? await this.#addresses() : null;

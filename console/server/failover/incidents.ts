@@ -5,7 +5,7 @@ import type { NodeEvent } from "../../../operations/timeline/events.ts";
 import { marksOf, type Phases, phasesOf } from "../../../operations/timeline/phases.ts";
 import { between, type Gap } from "./history.ts";
 import { majorityLosses } from "./majority.ts";
-import { type Cause, findOutages, type Outage, partitionOf, type Reign } from "./outages.ts";
+import { type Cause, type ControllerTerm, findOutages, type Outage, partitionOf } from "./outages.ts";
 import type { Wait } from "./waits.ts";
 
 export interface Incident {
@@ -54,14 +54,17 @@ const promptMs = 5_000;
 const closeMs = 50;
 
 /** The latest incidents, newest first. */
-export function foldIncidents(observed: Observed): { incidents: Incident[]; reigns: Reign[] } {
-  const { outages, reigns } = findOutages(observed.events, observed.answers, observed.nowMs);
+export function foldIncidents(observed: Observed): {
+  incidents: Incident[];
+  controllerTerms: ControllerTerm[];
+} {
+  const { outages, controllerTerms } = findOutages(observed.events, observed.answers, observed.nowMs);
   const lossFrom = majorityLosses(observed.events, outages);
   const incidents = outages.slice(-incidentsMax).map((outage, at, all) => {
     const next = all.slice(at + 1).find(({ node, cause }) => node === outage.node && cause !== "moved");
     return incidentOf(outage, next?.startMs ?? Number.POSITIVE_INFINITY, lossFrom(outage.startMs), observed);
   });
-  return { incidents: incidents.reverse(), reigns };
+  return { incidents: incidents.reverse(), controllerTerms };
 }
 
 function incidentOf(outage: Outage, nextMs: number, lossMs: number, observed: Observed): Incident {

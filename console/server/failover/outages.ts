@@ -27,7 +27,7 @@ export interface Outage {
 }
 
 /** From `startMs` until the next reign. */
-export interface Reign {
+export interface ControllerTerm {
   readonly node: number;
   readonly startMs: number;
 }
@@ -47,7 +47,7 @@ export function findOutages(
   events: readonly NodeEvent[],
   answers: ReadonlyMap<number, boolean>,
   nowMs: number,
-): { outages: Outage[]; reigns: Reign[] } {
+): { outages: Outage[]; controllerTerms: ControllerTerm[] } {
   const fold = new OutageFold();
   for (const event of events) fold.add(event);
   return fold.finish(answers, nowMs);
@@ -70,7 +70,7 @@ class NodeState {
 
 class OutageFold {
   readonly #outages: Outage[] = [];
-  readonly #reigns: Reign[] = [];
+  readonly #controllerTerms: ControllerTerm[] = [];
   readonly #nodes = new Map<number, NodeState>();
   #controller: number | null = null;
   #term = -1;
@@ -87,13 +87,19 @@ class OutageFold {
     }
   }
 
-  finish(answers: ReadonlyMap<number, boolean>, nowMs: number): { outages: Outage[]; reigns: Reign[] } {
+  finish(
+    answers: ReadonlyMap<number, boolean>,
+    nowMs: number,
+  ): { outages: Outage[]; controllerTerms: ControllerTerm[] } {
     for (const [id, { suspicion, isUnreachable }] of this.#nodes) {
       if (suspicion === null || answers.get(id) === true) continue;
       if (answers.has(id) || (isUnreachable && nowMs - suspicion.startMs >= lastingMs))
         this.#confirm(id, "silent");
     }
-    return { outages: this.#outages.sort((a, b) => a.startMs - b.startMs), reigns: this.#reigns };
+    return {
+      outages: this.#outages.sort((a, b) => a.startMs - b.startMs),
+      controllerTerms: this.#controllerTerms,
+    };
   }
 
   #signs({ node, kind, detail }: NodeEvent): void {
@@ -200,7 +206,7 @@ class OutageFold {
       else this.#outages.push({ ...this.#outage(before, "moved", false), newController: id });
     }
     this.#controller = id;
-    this.#reigns.push({ node: id, startMs: this.#atMs });
+    this.#controllerTerms.push({ node: id, startMs: this.#atMs });
   }
 
   /** `isServing`: as a broker with a session. That is what ends an outage once the broker was fenced. */

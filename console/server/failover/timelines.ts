@@ -11,12 +11,12 @@ import { Source } from "../source.ts";
 import { Canary } from "./canary.ts";
 import { History } from "./history.ts";
 import { foldIncidents, type Incident } from "./incidents.ts";
-import type { ProcessEvent, Reign } from "./outages.ts";
+import type { ControllerTerm, ProcessEvent } from "./outages.ts";
 
 export interface Folded {
   /** Newest first. */
   readonly incidents: readonly Incident[];
-  readonly reigns: readonly Reign[];
+  readonly controllerTerms: readonly ControllerTerm[];
   /** The nodes whose timelines have been read, and the time of the oldest event of each. */
   readonly nodes: readonly { readonly id: number; readonly sinceMs: number | null }[];
   /** The listeners that have never answered. */

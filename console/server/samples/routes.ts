@@ -6,7 +6,7 @@ import { sampleGroups } from "../../../operations/sample-names.ts";
 import { trafficCommand } from "../../commands/samples.ts";
 import type { ChildCommand } from "../benchmark/runner.ts";
 import { checkDevCluster } from "../cluster/dev-identity.ts";
-import { current, glance } from "../cluster/glance.ts";
+import { current, peek } from "../cluster/peek.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, list, text } from "../input.ts";
 import { ProblemError } from "../problem.ts";
@@ -75,7 +75,7 @@ export function samplesRoutes(context: ConsoleContext) {
       const found = await topics.read().catch(() => null);
       const { isRunning, failure } = traffic;
       const mayRunElsewhere = !isRunning && failure === null && found?.data.hasSamples === true;
-      const isElsewhere = mayRunElsewhere && current(await glance(haveMembers)) === true;
+      const isElsewhere = mayRunElsewhere && current(await peek(haveMembers)) === true;
       return c.json({ isRunning, isElsewhere, failure, topics: found?.data ?? null });
     })
     .get("/samples/data", async (c) => c.json(await findSampleData(admin)))

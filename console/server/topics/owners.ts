@@ -5,7 +5,7 @@ import { decodeManifest, isManifestName, manifestName } from "../../../streams/p
 import { isNamedLikeInternal } from "../../../streams/plan/plan.ts";
 import { positionsName } from "../../../streams/plan/positions.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
-import { glance } from "../cluster/glance.ts";
+import { peek } from "../cluster/peek.ts";
 import { type ConsoleContext, patience } from "../context.ts";
 import { GroupState } from "../groups/group-state.ts";
 import { problemOf } from "../problem.ts";
@@ -58,7 +58,7 @@ export class TopicOwners {
 
   /** Waits only briefly. A topic whose owner is not known yet counts as a user's. */
   async mark(topics: readonly TopicDescription[]): Promise<OwnedTopic[]> {
-    const { data } = await glance(this.source);
+    const { data } = await peek(this.source);
     return topics.map((topic) => {
       const owner = data?.get(keyOf(topic)) ?? null;
       return { ...topic, isInternal: topic.isInternal || owner !== null, owner };
@@ -67,7 +67,7 @@ export class TopicOwners {
 
   /** The names of the topics that have an owner. It waits only briefly, too. */
   async names(): Promise<Set<string>> {
-    const { data } = await glance(this.source);
+    const { data } = await peek(this.source);
     return new Set(data?.keys().map((key) => key.split(" ")[0]!));
   }
 

@@ -3,31 +3,31 @@
 import { describeConsumerGroup } from "../../../cluster/coordinator/consumer/describe.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { validateGroupId } from "../find-coordinator.ts";
 import { allGroupOperations, operationsNotRequested } from "../metadata.ts";
-import type { BrokerPorts } from "../ports.ts";
 
 type DescribedGroup = ResponseOf<"DescribeGroups">["groups"][number];
 
 export async function handleDescribeGroups(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"DescribeGroups">,
 ): Promise<ResponseOf<"DescribeGroups">> {
   const { groups, includeAuthorizedOperations } = request;
   const authorizedOperations = includeAuthorizedOperations ? allGroupOperations : operationsNotRequested;
   return {
     throttleTimeMs: 0,
-    groups: groups.map((groupId) => ({ ...describeClassicGroup(ports, groupId), authorizedOperations })),
+    groups: groups.map((groupId) => ({ ...describeClassicGroup(deps, groupId), authorizedOperations })),
   };
 }
 
 function describeClassicGroup(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   groupId: string,
 ): Omit<DescribedGroup, "authorizedOperations"> {
   try {
     validateGroupId(groupId);
-    const described = ports.groups.shardFor(groupId).describeClassicGroup(groupId);
+    const described = deps.groups.shardFor(groupId).describeClassicGroup(groupId);
     return { errorCode: ErrorCode.NONE, ...described };
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
@@ -37,18 +37,18 @@ function describeClassicGroup(
 }
 
 export async function handleConsumerGroupDescribe(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   { groupIds, includeAuthorizedOperations }: RequestOf<"ConsumerGroupDescribe">,
 ): Promise<ResponseOf<"ConsumerGroupDescribe">> {
   const authorizedOperations = includeAuthorizedOperations ? allGroupOperations : operationsNotRequested;
   const groups = groupIds.map((groupId) => {
     try {
       validateGroupId(groupId);
-      const described = ports.groups.shardFor(groupId).describeConsumerGroup(groupId);
+      const described = deps.groups.shardFor(groupId).describeConsumerGroup(groupId);
       return { ...described, authorizedOperations };
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
-      const context = { image: ports.metadata.image, settings: ports.groupSettings() };
+      const context = { image: deps.metadata.image, settings: deps.groupSettings() };
       const empty = describeConsumerGroup(null, groupId, context);
       return {
         ...empty,
@@ -62,16 +62,16 @@ export async function handleConsumerGroupDescribe(
 }
 
 export async function handleListGroups(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"ListGroups">,
 ): Promise<ResponseOf<"ListGroups">> {
-  if (ports.groups.isLoading) {
+  if (deps.groups.isLoading) {
     const text = "this broker is loading groups, and the list would not be complete; try again in a moment";
     throw new BrokerError("COORDINATOR_LOAD_IN_PROGRESS", text);
   }
   const states = new Set(request.statesFilter.map((name) => name.toLowerCase()));
   const types = new Set(request.typesFilter.map((name) => name.toLowerCase()));
-  const all = [...ports.groups.loadedShards()].flatMap((shard) => shard.listGroups());
+  const all = [...deps.groups.loadedShards()].flatMap((shard) => shard.listGroups());
   const groups = all.filter(
     ({ groupState, groupType }) =>
       (states.size === 0 || states.has(groupState.toLowerCase())) &&
@@ -81,14 +81,14 @@ export async function handleListGroups(
 }
 
 export async function handleDeleteGroups(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"DeleteGroups">,
 ): Promise<ResponseOf<"DeleteGroups">> {
   const results = await Promise.all(
     request.groupsNames.map(async (groupId) => {
       try {
         validateGroupId(groupId);
-        await ports.groups.shardFor(groupId).deleteGroup(groupId);
+        await deps.groups.shardFor(groupId).deleteGroup(groupId);
         return { groupId, errorCode: ErrorCode.NONE };
       } catch (error) {
         if (!(error instanceof BrokerError)) throw error;

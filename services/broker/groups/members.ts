@@ -9,9 +9,9 @@ import { pendingMatches } from "../../../cluster/coordinator/consumer/regexes.ts
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { validateGroupId } from "../find-coordinator.ts";
 import { mapInTurns } from "../map-in-turns.ts";
-import type { BrokerPorts } from "../ports.ts";
 
 /** `newMemberId` only matters for requests that join. */
 function senderOf({ clientId, clientHost, apiVersion }: RequestContext, newMemberId = ""): RequestSender {
@@ -19,20 +19,20 @@ function senderOf({ clientId, clientHost, apiVersion }: RequestContext, newMembe
 }
 
 export async function handleJoinGroup(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"JoinGroup">,
   context: RequestContext,
 ): Promise<ResponseOf<"JoinGroup">> {
   const { groupId, sessionTimeoutMs, groupInstanceId, rebalanceTimeoutMs } = request;
   validateGroupId(groupId);
-  checkSessionTimeout(ports, sessionTimeoutMs);
+  checkSessionTimeout(deps, sessionTimeoutMs);
   checkSize(
     "metadata",
     request.protocols.map(({ metadata }) => metadata),
   );
   const { clientId, clientHost, apiVersion } = context;
-  const shard = ports.groups.shardFor(groupId);
-  const newMemberId = `${groupInstanceId ?? clientId}-${randomUuid(ports.random)}`;
+  const shard = deps.groups.shardFor(groupId);
+  const newMemberId = `${groupInstanceId ?? clientId}-${randomUuid(deps.random)}`;
   // If the group has members of the consumer protocol, it decides whether this classic one can join them.
   if (!shard.consumer.deleteIfEmpty(groupId))
     return await shard.consumer.classicJoin(request, senderOf(context, newMemberId));
@@ -53,7 +53,7 @@ export async function handleJoinGroup(
   return { throttleTimeMs: 0, ...reply };
 }
 
-function checkSessionTimeout({ groupSettings }: BrokerPorts, sessionTimeoutMs: number): void {
+function checkSessionTimeout({ groupSettings }: BrokerDeps, sessionTimeoutMs: number): void {
   const { sessionTimeoutMinMs: min, sessionTimeoutMaxMs: max } = groupSettings();
   if (sessionTimeoutMs >= min && sessionTimeoutMs <= max) return;
   const text =
@@ -70,7 +70,7 @@ function checkSize(what: string, parts: readonly Uint8Array[]): void {
 }
 
 export async function handleSyncGroup(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"SyncGroup">,
   context: RequestContext,
 ): Promise<ResponseOf<"SyncGroup">> {
@@ -80,7 +80,7 @@ export async function handleSyncGroup(
     "assignments",
     request.assignments.map(({ assignment }) => assignment),
   );
-  const shard = ports.groups.shardFor(groupId);
+  const shard = deps.groups.shardFor(groupId);
   if (shard.consumer.hasGroup(groupId)) return await shard.consumer.classicSync(request, senderOf(context));
   const reply = await shard.classic.sync(groupId, {
     generation: request.generationId,
@@ -97,14 +97,14 @@ export async function handleSyncGroup(
 }
 
 export async function handleHeartbeat(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"Heartbeat">,
   context: RequestContext,
 ): Promise<ResponseOf<"Heartbeat">> {
   const { groupId, generationId: generation, memberId, groupInstanceId } = request;
   validateGroupId(groupId);
-  const shard = ports.groups.shardFor(groupId);
-  const heartbeatIntervalMs = request.asksForInterval ? ports.groups.heartbeatIntervalMs() : 0;
+  const shard = deps.groups.shardFor(groupId);
+  const heartbeatIntervalMs = request.asksForInterval ? deps.groups.heartbeatIntervalMs() : 0;
   if (shard.consumer.hasGroup(groupId))
     return { ...(await shard.consumer.classicHeartbeat(request, senderOf(context))), heartbeatIntervalMs };
   const errorCode = shard.classic.heartbeat(groupId, { generation, memberId, groupInstanceId });
@@ -114,7 +114,7 @@ export async function handleHeartbeat(
 const firstVersionWithMemberList = 3;
 
 export async function handleLeaveGroup(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"LeaveGroup">,
   context: RequestContext,
 ): Promise<ResponseOf<"LeaveGroup">> {
@@ -122,7 +122,7 @@ export async function handleLeaveGroup(
   validateGroupId(groupId);
   const hasList = context.apiVersion >= firstVersionWithMemberList;
   const leaving = hasList ? request.members : [{ memberId, groupInstanceId: null }];
-  const shard = ports.groups.shardFor(groupId);
+  const shard = deps.groups.shardFor(groupId);
   if (shard.consumer.hasGroup(groupId)) return await shard.consumer.classicLeave(request, senderOf(context));
   const codes = errorCodesOf(() => shard.classic.leave(groupId, leaving), leaving.length);
   const members = leaving.map((member, index) => ({
@@ -148,21 +148,21 @@ function errorCodesOf(leave: () => number[], count: number): number[] {
 }
 
 export async function handleConsumerGroupHeartbeat(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"ConsumerGroupHeartbeat">,
   context: RequestContext,
 ): Promise<ResponseOf<"ConsumerGroupHeartbeat">> {
   const { groupId } = request;
   validateGroupId(groupId);
-  if (!ports.groupSettings().consumerProtocolEnabled) throw consumerProtocolDisabled();
-  const regexes = ports.groups.shardFor(groupId).consumer.regexesOf(groupId);
+  if (!deps.groupSettings().consumerProtocolEnabled) throw consumerProtocolDisabled();
+  const regexes = deps.groups.shardFor(groupId).consumer.regexesOf(groupId);
   if (request.subscribedTopicRegex) regexes.push(request.subscribedTopicRegex);
   for (const regex of regexes) {
-    const steps = pendingMatches(regex, ports.metadata.image.topicIdsByName);
+    const steps = pendingMatches(regex, deps.metadata.image.topicIdsByName);
     if (steps.length > 0) await mapInTurns(context.turns, steps, (step) => step());
   }
-  const shard = ports.groups.shardFor(groupId);
-  const sender = senderOf(context, randomUuid(ports.random));
+  const shard = deps.groups.shardFor(groupId);
+  const sender = senderOf(context, randomUuid(deps.random));
   const { rights } = context;
   if (rights === undefined) return await shard.consumer.heartbeat(request, sender);
   const mayDescribe = (topic: string): boolean => rights.allows("DESCRIBE", "TOPIC", topic);

@@ -9,19 +9,19 @@ import { offsetsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import type { BrokerDeps, ClientPartition } from "../deps.ts";
 import { offsetsPartitionOf, validateGroupId, validateTransactionalId } from "../find-coordinator.ts";
 import { expectedError, topicByName } from "../lookups.ts";
-import type { BrokerPorts, ClientPartition } from "../ports.ts";
 
 export async function handleOffsetCommit(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"OffsetCommit">,
   { apiVersion }: RequestContext,
 ): Promise<ResponseOf<"OffsetCommit">> {
   const { groupId, topics } = request;
   validateGroupId(groupId);
-  const shard = ports.groups.shardFor(groupId);
-  const { present, refused } = checkTopics(ports, topics);
+  const shard = deps.groups.shardFor(groupId);
+  const { present, refused } = checkTopics(deps, topics);
   const results = await shard.offsets.commit(groupId, {
     generation: request.generationIdOrMemberEpoch,
     memberId: request.memberId,
@@ -38,7 +38,7 @@ export async function handleOffsetCommit(
  * group's partition of __consumer_offsets to the transaction; before, it only checks it (KIP-890).
  */
 export async function handleTxnOffsetCommit(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"TxnOffsetCommit">,
   context: RequestContext,
 ): Promise<ResponseOf<"TxnOffsetCommit">> {
@@ -47,7 +47,7 @@ export async function handleTxnOffsetCommit(
   validateGroupId(groupId);
   validateTransactionalId(transactionalId);
   const producer = { producerId, producerEpoch };
-  const { offsets } = ports.groups.shardFor(groupId);
+  const { offsets } = deps.groups.shardFor(groupId);
   const commit = {
     generation: request.generationId,
     memberId: request.memberId,
@@ -58,16 +58,16 @@ export async function handleTxnOffsetCommit(
   try {
     const guard = offsets.guardTransaction(producer);
     if (guard !== null) {
-      const partition = await offsetsPartitionOf(ports, groupId, context);
+      const partition = await offsetsPartitionOf(deps, groupId, context);
       const partitions = [{ topic: offsetsTopic, partition }];
       const verifyOnly = apiVersion < firstTxnVersionThatAdds;
       const asked = { transactionalId, ...producer, verifyOnly, partitions };
-      const [result] = await ports.transactionPartitions.ask(asked);
+      const [result] = await deps.transactionPartitions.ask(asked);
       const code = result?.errorCode ?? ErrorCode.COORDINATOR_NOT_AVAILABLE;
       if (code !== ErrorCode.NONE) throw transactionError(errorName(code), result?.errorMessage);
     }
     // Checked only now, because a topic may have been replaced while the transaction's coordinator was asked.
-    const { present, refused } = checkTopics(ports, topics);
+    const { present, refused } = checkTopics(deps, topics);
     const results = await offsets.commitInTransaction(
       groupId,
       { ...commit, topics: present },
@@ -111,16 +111,16 @@ function leaderError(error: BrokerError): BrokerError {
 
 /** Separates the offsets that can be stored from those that were read from another topic of the same name. */
 function checkTopics<P extends { readonly partitionIndex: number }>(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   topics: readonly { readonly name: string; readonly topicId: Uuid; readonly partitions: readonly P[] }[],
 ): { present: { name: string; partitions: P[] }[]; refused: OffsetResults[] } {
   const { other = [], same = [] } = Object.groupBy(topics, ({ name, topicId }) => {
-    const presentId = topicByName(ports.metadata.image, name)?.topicId ?? topicId;
+    const presentId = topicByName(deps.metadata.image, name)?.topicId ?? topicId;
     return topicId === zeroUuid || topicId === presentId ? "same" : "other";
   });
   const errorCode = ErrorCode.UNKNOWN_TOPIC_ID;
   return {
-    present: existingPartitions(ports, same).filter(({ partitions }) => partitions.length > 0),
+    present: existingPartitions(deps, same).filter(({ partitions }) => partitions.length > 0),
     refused: other.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
@@ -130,7 +130,7 @@ function checkTopics<P extends { readonly partitionIndex: number }>(
 
 /** The request without partitions that do not exist. */
 function existingPartitions<P extends { readonly partitionIndex: number }>(
-  { metadata }: BrokerPorts,
+  { metadata }: BrokerDeps,
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
 ): { name: string; partitions: P[] }[] {
   return topics.map(({ name, partitions }) => {
@@ -168,50 +168,50 @@ type RequestedGroup = RequestOf<"OffsetFetch">["groups"][number];
 const firstVersionWithManyGroups = 8;
 
 export async function handleOffsetFetch(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"OffsetFetch">,
   { apiVersion }: RequestContext,
 ): Promise<ResponseOf<"OffsetFetch">> {
   if (apiVersion >= firstVersionWithManyGroups) {
-    const groups = await fetchGroups(ports, request.groups, request.requireStable);
+    const groups = await fetchGroups(deps, request.groups, request.requireStable);
     return { throttleTimeMs: 0, topics: [], errorCode: ErrorCode.NONE, groups };
   }
   const { groupId, topics } = request;
   const requested = { groupId, topics, memberId: null, memberEpoch: -1 };
-  const fetched = (await fetchGroups(ports, [requested], request.requireStable))[0]!;
+  const fetched = (await fetchGroups(deps, [requested], request.requireStable))[0]!;
   return { throttleTimeMs: 0, topics: fetched.topics, errorCode: fetched.errorCode, groups: [] };
 }
 
 /** A coordinator that was cut off or paused lacks the offsets that its successor has accepted since. */
 async function fetchGroups(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   groups: readonly RequestedGroup[],
   requireStable: boolean,
 ): Promise<FetchedGroup[]> {
-  const replicas = groups.map(({ groupId }) => offsetsReplicaOf(ports, groupId));
-  const confirmed = await ports.leadership.confirm([...new Set(replicas)].filter((one) => one !== undefined));
+  const replicas = groups.map(({ groupId }) => offsetsReplicaOf(deps, groupId));
+  const confirmed = await deps.leadership.confirm([...new Set(replicas)].filter((one) => one !== undefined));
   return groups.map((group, index) => {
     const replica = replicas[index];
     const isConfirmed = replica !== undefined && confirmed.has(replica);
-    return fetchGroup(ports, group, { requireStable, isConfirmed });
+    return fetchGroup(deps, group, { requireStable, isConfirmed });
   });
 }
 
 /** This broker's replica of the group's partition of __consumer_offsets. */
-function offsetsReplicaOf({ metadata, replicas }: BrokerPorts, groupId: string): ClientPartition | undefined {
+function offsetsReplicaOf({ metadata, replicas }: BrokerDeps, groupId: string): ClientPartition | undefined {
   const topic = topicByName(metadata.image, offsetsTopic);
   return topic && replicas.partition(topic.topicId, coordinatorPartition(groupId, topic.partitions.length));
 }
 
 function fetchGroup(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   requested: RequestedGroup,
   { requireStable, isConfirmed }: { readonly requireStable: boolean; readonly isConfirmed: boolean },
 ): FetchedGroup {
   const { groupId, topics } = requested;
   try {
     validateGroupId(groupId);
-    const shard = ports.groups.shardFor(groupId);
+    const shard = deps.groups.shardFor(groupId);
     if (!isConfirmed)
       throw new BrokerError("NOT_COORDINATOR", "the group may have moved to another coordinator");
     const sender = { ...requested, requireStable };
@@ -239,12 +239,12 @@ function failedTopics(
 }
 
 export async function handleOffsetDelete(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"OffsetDelete">,
 ): Promise<ResponseOf<"OffsetDelete">> {
   const { groupId, topics } = request;
   validateGroupId(groupId);
-  const shard = ports.groups.shardFor(groupId);
-  const results = await shard.offsets.delete(groupId, existingPartitions(ports, topics));
+  const shard = deps.groups.shardFor(groupId);
+  const results = await shard.offsets.delete(groupId, existingPartitions(deps, topics));
   return { errorCode: ErrorCode.NONE, throttleTimeMs: 0, topics: withAllPartitions(topics, results) };
 }

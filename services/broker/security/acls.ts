@@ -5,11 +5,11 @@ import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../../proto/kafka/apis.ts";
 import { aclFinder, matchesFilter } from "../../../proto/security/acl-filter.ts";
 import { aclToFields, filterFromFields } from "../../../proto/security/admin-codes.ts";
-import type { BrokerPorts } from "../ports.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { commitChange } from "./commit-change.ts";
 
 export function handleDescribeAcls(
-  { metadata }: BrokerPorts,
+  { metadata }: BrokerDeps,
   request: RequestOf<"DescribeAcls">,
 ): ResponseOf<"DescribeAcls"> {
   const filter = filterFromFields(request);
@@ -34,24 +34,24 @@ export function handleDescribeAcls(
 }
 
 export async function handleCreateAcls(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"CreateAcls">,
   context: RequestContext,
 ): Promise<ResponseOf<"CreateAcls">> {
-  return (await commitChange(ports, apis.CreateAcls, request, context)).response;
+  return (await commitChange(deps, apis.CreateAcls, request, context)).response;
 }
 
 export async function handleDeleteAcls(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"DeleteAcls">,
   context: RequestContext,
 ): Promise<ResponseOf<"DeleteAcls">> {
-  const before = ports.metadata.image.acls;
-  const { response, wasResent } = await commitChange(ports, apis.DeleteAcls, request, context);
+  const before = deps.metadata.image.acls;
+  const { response, wasResent } = await commitChange(deps, apis.DeleteAcls, request, context);
   if (!wasResent) return response;
   // The last attempt does not list what an earlier one deleted: the ACLs that existed when the request
   // arrived, and are gone now.
-  const { acls } = ports.metadata.image;
+  const { acls } = deps.metadata.image;
   const findGone = aclFinder([...before].filter(([key]) => !acls.has(key)).map(([, acl]) => acl));
   response.filterResults.forEach((result, index) => {
     const filter = filterFromFields(request.filters[index]!);

@@ -5,8 +5,8 @@ import { BrokerError } from "../../../proto/errors.ts";
 import type { ApiDefinition } from "../../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../../proto/kafka/codec.ts";
 import type { Input } from "../../../proto/kafka/schema.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { deadline, waitForImage } from "../forwarding.ts";
-import type { BrokerPorts } from "../ports.ts";
 
 /** These requests have no field for a timeout. This one ends before the 30 s that clients wait by default. */
 const changeTimeoutMs = 20_000;
@@ -16,24 +16,24 @@ const changeTimeoutMs = 20_000;
  * REQUEST_TIMED_OUT, after which the change may or may not be made.
  */
 export async function commitChange<Req, Res>(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   api: ApiDefinition<Req, Res>,
   request: Input<Req>,
   { apiVersion, clientId, signal }: RequestContext,
 ): Promise<{ response: Res; wasResent: boolean }> {
-  const until = deadline(ports, changeTimeoutMs);
+  const until = deadline(deps, changeTimeoutMs);
   const call = {
     apiKey: api.key,
     apiVersion,
     clientId,
     body: encodeMessage(api.request, apiVersion, request),
   };
-  const { body, metadataEnd, wasResent } = await ports.controller
+  const { body, metadataEnd, wasResent } = await deps.controller
     .forwardChange({ ...call, timeoutMs: until.leftMs() }, signal)
     .catch(explainOlderController);
-  await waitForImage(ports, ({ end }) => end >= metadataEnd, until.leftMs());
-  if (ports.metadata.image.end < metadataEnd) {
-    const text = `${api.name}: the change is committed, but broker ${ports.nodeId} has not applied it yet`;
+  await waitForImage(deps, ({ end }) => end >= metadataEnd, until.leftMs());
+  if (deps.metadata.image.end < metadataEnd) {
+    const text = `${api.name}: the change is committed, but broker ${deps.nodeId} has not applied it yet`;
     throw new BrokerError("REQUEST_TIMED_OUT", text);
   }
   return { response: decodeMessage(api.response, apiVersion, body), wasResent };

@@ -11,13 +11,13 @@ import {
   quotaMatchTypes,
 } from "../../../proto/security/admin-codes.ts";
 import { type QuotaEntity, quotaKeys } from "../../../proto/security/quota.ts";
-import type { BrokerPorts } from "../ports.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { commitChange } from "./commit-change.ts";
 
 type Component = RequestOf<"DescribeClientQuotas">["components"][number];
 
 export function handleDescribeQuotas(
-  { metadata }: BrokerPorts,
+  { metadata }: BrokerDeps,
   { components, strict }: RequestOf<"DescribeClientQuotas">,
 ): ResponseOf<"DescribeClientQuotas"> {
   checkFilter(components);
@@ -54,9 +54,9 @@ function matches(entity: QuotaEntity, { entityType, matchType, match }: Componen
 }
 
 export async function handleAlterQuotas(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"AlterClientQuotas">,
   context: RequestContext,
 ): Promise<ResponseOf<"AlterClientQuotas">> {
-  return (await commitChange(ports, apis.AlterClientQuotas, request, context)).response;
+  return (await commitChange(deps, apis.AlterClientQuotas, request, context)).response;
 }

@@ -17,7 +17,7 @@ import {
   upsertionOf,
 } from "../../../test/support/controller/security-requests.ts";
 import { ControllerChannel } from "../../membership/controller-channel.ts";
-import type { BrokerPorts } from "../ports.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { handleCreateAcls, handleDeleteAcls } from "./acls.ts";
 import { handleAlterQuotas, handleDescribeQuotas } from "./quotas.ts";
 import { handleAlterUsers, handleDescribeUsers } from "./users.ts";
@@ -64,16 +64,16 @@ function setUp() {
     connect: () => ({ forward }) as unknown as PeerCaller,
     local: null,
   });
-  const ports = { nodeId: 1, clock, metadata, controller } as unknown as BrokerPorts;
+  const deps = { nodeId: 1, clock, metadata, controller } as unknown as BrokerDeps;
   const signal = { cancelled: false };
-  type Handler<Req, Res> = (ports: BrokerPorts, request: Req, context: RequestContext) => Promise<Res>;
+  type Handler<Req, Res> = (deps: BrokerDeps, request: Req, context: RequestContext) => Promise<Res>;
   const call = <Req, Res>(handle: Handler<Req, Res>, request: Req, apiVersion = 1): Promise<Res> => {
     const context = { apiVersion, clientId: "", principal: "User:admin", signal } as RequestContext;
-    return world.run(handle(ports, request, context));
+    return world.run(handle(deps, request, context));
   };
   const alterUsers = (change: Partial<RequestOf<"AlterUserScramCredentials">>) =>
     call(handleAlterUsers, { deletions: [], upsertions: [], ...change }, 0);
-  return { clock, harness, faults, metadata, ports, signal, call, alterUsers };
+  return { clock, harness, faults, metadata, deps, signal, call, alterUsers };
 }
 
 describe("a change of ACLs, users or quotas", () => {
@@ -140,10 +140,10 @@ describe("a change of ACLs, users or quotas", () => {
 });
 
 it("DescribeUserScramCredentials lists mechanisms, and refuses unknown and repeated names", async () => {
-  const { ports, alterUsers } = setUp();
+  const { deps, alterUsers } = setUp();
   await alterUsers({ upsertions: [upsertionOf("bob"), upsertionOf("alice", { iterations: 5000 })] });
   const describeUsers = (names: string[] | null) =>
-    handleDescribeUsers(ports, { users: names?.map((name) => ({ name })) ?? null }).results;
+    handleDescribeUsers(deps, { users: names?.map((name) => ({ name })) ?? null }).results;
   const found = { errorCode: 0, errorMessage: null };
   expect(describeUsers(null)).toEqual([
     { user: "alice", ...found, credentialInfos: [{ mechanism: 1, iterations: 5000 }] },
@@ -156,13 +156,13 @@ it("DescribeUserScramCredentials lists mechanisms, and refuses unknown and repea
 });
 
 it("DescribeClientQuotas filters by name, default and type, and refuses other filters", async () => {
-  const { ports, call } = setUp();
+  const { deps, call } = setUp();
   const entities = [{ user: "a" }, { user: null }, { user: "a", clientId: "c" }, { clientId: "c" }];
   const entries = entities.map((entity, index) => quotaEntryOf(entity, { producer_byte_rate: index + 1 }));
   await call(handleAlterQuotas, { entries, validateOnly: false });
   const rates = (strict: boolean, ...rows: [string, number, string | null][]) => {
     const components = rows.map(([entityType, matchType, match]) => ({ entityType, matchType, match }));
-    return handleDescribeQuotas(ports, { components, strict }).entries!.map(({ values }) => values[0]!.value);
+    return handleDescribeQuotas(deps, { components, strict }).entries!.map(({ values }) => values[0]!.value);
   };
   expect(rates(false)).toEqual([1, 2, 3, 4]);
   expect(rates(true)).toEqual([]);

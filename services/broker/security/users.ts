@@ -5,11 +5,11 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../../proto/kafka/apis.ts";
 import { scramMechanismOf } from "../../../proto/security/admin-codes.ts";
 import { scramMechanismCodes } from "../../../proto/security/scram-credential.ts";
-import type { BrokerPorts } from "../ports.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { commitChange } from "./commit-change.ts";
 
 export function handleDescribeUsers(
-  { metadata }: BrokerPorts,
+  { metadata }: BrokerDeps,
   { users }: RequestOf<"DescribeUserScramCredentials">,
 ): ResponseOf<"DescribeUserScramCredentials"> {
   const { scramUsers } = metadata.image;
@@ -33,12 +33,12 @@ export function handleDescribeUsers(
 }
 
 export async function handleAlterUsers(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"AlterUserScramCredentials">,
   context: RequestContext,
 ): Promise<ResponseOf<"AlterUserScramCredentials">> {
-  const before = ports.metadata.image.scramUsers;
-  const { response, wasResent } = await commitChange(ports, apis.AlterUserScramCredentials, request, context);
+  const before = deps.metadata.image.scramUsers;
+  const { response, wasResent } = await commitChange(deps, apis.AlterUserScramCredentials, request, context);
   if (!wasResent) return response;
   // A credential that existed when the request arrived, and is now missing, was deleted by an earlier
   // attempt.

@@ -10,14 +10,20 @@ import { transactionsTopic } from "../../../cluster/metadata/internal-topics.ts"
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { validateTransactionalId } from "../find-coordinator.ts";
-import { expectedError, needPartition, needReplica, needStarted, needTopicByName } from "../lookups.ts";
+import {
+  expectedError,
+  requirePartition,
+  requireReplica,
+  requireStarted,
+  requireTopicByName,
+} from "../lookups.ts";
 import { mapInTurns } from "../map-in-turns.ts";
-import type { BrokerPorts } from "../ports.ts";
 
 /** The ids that this broker coordinates. Clients ask every broker. */
 export async function handleListTransactions(
-  { transactions, clock }: BrokerPorts,
+  { transactions, clock }: BrokerDeps,
   { stateFilters, producerIdFilters, durationFilter }: RequestOf<"ListTransactions">,
 ): Promise<ResponseOf<"ListTransactions">> {
   if (transactions.isLoading) throw new BrokerError("COORDINATOR_LOAD_IN_PROGRESS");
@@ -45,7 +51,7 @@ export async function handleListTransactions(
 type DescribedTransaction = ResponseOf<"DescribeTransactions">["transactionStates"][number];
 
 export async function handleDescribeTransactions(
-  { transactions }: BrokerPorts,
+  { transactions }: BrokerDeps,
   { transactionalIds }: RequestOf<"DescribeTransactions">,
 ): Promise<ResponseOf<"DescribeTransactions">> {
   const describe = (transactionalId: string): DescribedTransaction => {
@@ -83,14 +89,14 @@ type DescribedPartition = ResponseOf<"DescribeProducers">["topics"][number]["par
 
 /** The producers that a partition knows, from its leader. */
 export async function handleDescribeProducers(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   { topics }: RequestOf<"DescribeProducers">,
 ): Promise<ResponseOf<"DescribeProducers">> {
   const describe = (name: string, partitionIndex: number): DescribedPartition => {
     try {
-      needStarted(ports);
-      const partition = needPartition(needTopicByName(ports.metadata.image, name), partitionIndex);
-      const activeProducers = needReplica(ports, partition)
+      requireStarted(deps);
+      const partition = requirePartition(requireTopicByName(deps.metadata.image, name), partitionIndex);
+      const activeProducers = requireReplica(deps, partition)
         .producers()
         .map(({ transactionStart, ...producer }) => ({
           ...producer,
@@ -114,7 +120,7 @@ export async function handleDescribeProducers(
  * the producer's epoch they end its transaction, whoever coordinates it.
  */
 export async function handleWriteTxnMarkers(
-  { markerWriter }: BrokerPorts,
+  { markerWriter }: BrokerDeps,
   { markers }: RequestOf<"WriteTxnMarkers">,
   { turns }: RequestContext,
 ): Promise<ResponseOf<"WriteTxnMarkers">> {

@@ -8,10 +8,10 @@ import {
   ask,
   type BatchOptions,
   clientBatch,
+  type Fixture,
   fetchRequest,
+  fixture,
   produced,
-  type Stage,
-  stage,
   values,
 } from "../../../test/broker/broker-fixture.ts";
 import { topicId } from "../../../test/support/replication/virtual-cluster.ts";
@@ -24,8 +24,8 @@ interface Question {
 }
 
 /** The test answers as the coordinator. */
-async function stageWithCoordinator(): Promise<{ made: Stage; questions: Question[] }> {
-  const made = await stage();
+async function fixtureWithCoordinator(): Promise<{ made: Fixture; questions: Question[] }> {
+  const made = await fixture();
   const questions: Question[] = [];
   made.confirm = (request) =>
     new Promise((resolve) => {
@@ -38,7 +38,7 @@ async function stageWithCoordinator(): Promise<{ made: Stage; questions: Questio
   return { made, questions };
 }
 
-function write(made: Stage, baseSequence: number, options: BatchOptions & { apiVersion?: number } = {}) {
+function write(made: Fixture, baseSequence: number, options: BatchOptions & { apiVersion?: number } = {}) {
   const records = clientBatch(`v${baseSequence}`, {
     ...producer,
     baseSequence,
@@ -52,14 +52,14 @@ function write(made: Stage, baseSequence: number, options: BatchOptions & { apiV
   return { records, response, error: response.then((answer) => produced(answer).error) };
 }
 
-async function stored(made: Stage): Promise<string[]> {
+async function stored(made: Fixture): Promise<string[]> {
   await made.cluster.world.runFor(200);
   return values(await made.leader.fetch(fetchRequest(), made.context()));
 }
 
 describe("the first writes of a transaction", () => {
   it("wait for one answer of the coordinator, and are then appended in their order", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const writes = [0, 1, 2].map((sequence) => write(made, sequence));
     await made.cluster.world.runFor(50);
     expect(await stored(made)).toEqual([]);
@@ -75,7 +75,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("keep their records when the caller reuses the buffer", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const { records, error } = write(made, 0);
     records.fill(0);
     questions[0]!.answer("NONE");
@@ -84,7 +84,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("are refused at once by a busy follower, which could be the leader in its next turn", async () => {
-    const { made } = await stageWithCoordinator();
+    const { made } = await fixtureWithCoordinator();
     const records = clientBatch("v", { ...producer, baseSequence: 0, isTransactional: true });
     const topicData = [{ name: "flights", partitionData: [{ index: 0, records }] }];
     const turns = { isOver: true, mapLater: () => Promise.reject(new Error("it waited for a turn")) };
@@ -95,7 +95,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("are only verified before version 12, because the client adds the partition", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const { error } = write(made, 0, { apiVersion: 11 });
     expect(questions[0]!.request.verifyOnly).toBe(true);
     questions[0]!.answer("NONE");
@@ -103,7 +103,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("fail as the coordinator says, and the next one asks again", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const expected: [ErrorName, ErrorName][] = [
       ["TRANSACTION_ABORTABLE", "TRANSACTION_ABORTABLE"],
       ["INVALID_PRODUCER_ID_MAPPING", "INVALID_PRODUCER_ID_MAPPING"],
@@ -122,7 +122,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("do not overtake one that was refused", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const refused = write(made, 0);
     questions[0]!.answer("NOT_COORDINATOR");
     expect(await refused.error).toBe("NOT_ENOUGH_REPLICAS");
@@ -135,7 +135,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("are refused if the transaction ends before the answer comes", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const { error } = write(made, 0);
     const replica = made.cluster.nodes[made.leaderId - 1]!.partition(0)!;
     replica.appendMarker({
@@ -150,7 +150,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("go to the new leader if the partition has one when the answer comes", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const { leaderId, leader } = made;
     const { response } = write(made, 0);
     const next = leaderId === 1 ? 2 : 1;
@@ -176,8 +176,8 @@ describe("the first writes of a transaction", () => {
 
 describe("a transactional batch is refused", () => {
   async function refusalOf(
-    made: Stage,
-    request: Partial<Parameters<Stage["leader"]["produce"]>[0]>,
+    made: Fixture,
+    request: Partial<Parameters<Fixture["leader"]["produce"]>[0]>,
     clientId = "c",
   ): Promise<ResponseOf<"Produce">> {
     const context = made.context({ apiVersion: 12, clientId });
@@ -187,7 +187,7 @@ describe("a transactional batch is refused", () => {
     clientBatch("v", { producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true });
 
   it("without a transactional id", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const topicData = [{ name: "flights", partitionData: [{ index: 0, records: records(7) }] }];
     const refused = await refusalOf(made, { topicData });
     expect(produced(refused).error).toBe("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
@@ -195,7 +195,7 @@ describe("a transactional batch is refused", () => {
   });
 
   it("beside one of another producer", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const partitionData = [7, 8].map((producerId) => ({ index: 0, records: records(producerId) }));
     const refused = refusalOf(made, {
       transactionalId: "t",
@@ -207,7 +207,7 @@ describe("a transactional batch is refused", () => {
   });
 
   it("with invalid acks, or for an unknown partition, and the coordinator is not asked", async () => {
-    const { made, questions } = await stageWithCoordinator();
+    const { made, questions } = await fixtureWithCoordinator();
     const to = (name: string, index: number) => [{ name, partitionData: [{ index, records: records(7) }] }];
     const odd = await refusalOf(made, { transactionalId: "t", acks: 5, topicData: to("flights", 0) });
     expect(produced(odd).error).toBe("INVALID_REQUIRED_ACKS");

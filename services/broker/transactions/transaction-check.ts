@@ -8,7 +8,7 @@ import type { TransactionGuard } from "../../../cluster/replication/transaction-
 import { batch, batchHeaderBytes } from "../../../proto/batch/header.ts";
 import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../proto/errors.ts";
 import type { TxnPartition, TxnPartitionResult } from "../../../proto/peer/peer-api.ts";
-import type { BrokerPorts, ClientPartition } from "../ports.ts";
+import type { BrokerDeps, ClientPartition } from "../deps.ts";
 
 /** Resolves with null if the write may proceed, else with the reason. */
 type Confirmation = Promise<BrokerError | null>;
@@ -71,7 +71,7 @@ export class TransactionCheck {
    * Asks for all partitions that need it, in one request. `verifyOnly`: the client has added them. Afterwards
    * each guard has a confirmation.
    */
-  start(ports: Pick<BrokerPorts, "transactionPartitions">, verifyOnly: boolean): void {
+  start(deps: Pick<BrokerDeps, "transactionPartitions">, verifyOnly: boolean): void {
     const transactionalId = this.#transactionalId;
     const unconfirmed = this.#guarded.filter(
       ({ guard }) => confirmations.get(guard)?.transactionalId !== transactionalId,
@@ -80,7 +80,7 @@ export class TransactionCheck {
     const { producerId, producerEpoch } = unconfirmed[0]!.guard;
     const partitions = unconfirmed.map(({ at }) => at);
     const request = { transactionalId, producerId, producerEpoch, verifyOnly, partitions };
-    const asked = ports.transactionPartitions.ask(request);
+    const asked = deps.transactionPartitions.ask(request);
     for (const [index, { guard }] of unconfirmed.entries()) {
       const confirmed = asked.then((results) => problemOf(results[index]));
       confirmations.set(guard, { transactionalId, confirmed });

@@ -7,15 +7,15 @@ import { offsetsTopic, transactionsTopic } from "../../../cluster/metadata/inter
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "../deps.ts";
 import { offsetsPartitionOf, validateGroupId, validateTransactionalId } from "../find-coordinator.ts";
 import { topicByName } from "../lookups.ts";
-import type { BrokerPorts } from "../ports.ts";
 
 /** From this version on the epoch rises with each transaction. */
 const firstEndVersionWithEpoch = 5;
 
 export async function handleInitProducerId(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"InitProducerId">,
 ): Promise<ResponseOf<"InitProducerId">> {
   const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request;
@@ -24,12 +24,12 @@ export async function handleInitProducerId(
     throw new BrokerError("INVALID_REQUEST", text);
   }
   if (transactionalId === null) {
-    const id = await ports.producerIds.take();
+    const id = await deps.producerIds.take();
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, producerId: id, producerEpoch: 0 };
   }
   validateTransactionalId(transactionalId);
   const present = producerId < 0 ? null : { producerId, producerEpoch };
-  const identity = await ports.transactions.init({ transactionalId, timeoutMs, present });
+  const identity = await deps.transactions.init({ transactionalId, timeoutMs, present });
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, ...identity };
 }
 
@@ -37,12 +37,12 @@ type AddedTopic = ResponseOf<"AddPartitionsToTxn">["resultsByTopicV3AndBelow"][n
 
 /** All partitions are added, or none. */
 export async function handleAddPartitionsToTxn(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"AddPartitionsToTxn">,
 ): Promise<ResponseOf<"AddPartitionsToTxn">> {
   const { v3AndBelowTransactionalId: transactionalId, v3AndBelowTopics: topics } = request;
   validateTransactionalId(transactionalId);
-  const { image } = ports.metadata;
+  const { image } = deps.metadata;
   const checked = topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map((partition) => ({
@@ -57,7 +57,7 @@ export async function handleAddPartitionsToTxn(
     );
     const producerId = request.v3AndBelowProducerId;
     const producerEpoch = request.v3AndBelowProducerEpoch;
-    await ports.transactions.addPartitions({ transactionalId, producerId, producerEpoch, partitions }, 0);
+    await deps.transactions.addPartitions({ transactionalId, producerId, producerEpoch, partitions }, 0);
   }
   const results = checked.map(
     ({ name, partitions }): AddedTopic => ({
@@ -84,20 +84,20 @@ function partitionProblem(image: MetadataImage, name: string, partition: number)
 
 /** Adds the partition of __consumer_offsets that has the group's offsets. */
 export async function handleAddOffsetsToTxn(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   { transactionalId, producerId, producerEpoch, groupId }: RequestOf<"AddOffsetsToTxn">,
   context: RequestContext,
 ): Promise<ResponseOf<"AddOffsetsToTxn">> {
   validateTransactionalId(transactionalId);
   validateGroupId(groupId);
-  const partition = await offsetsPartitionOf(ports, groupId, context);
+  const partition = await offsetsPartitionOf(deps, groupId, context);
   const partitions = [{ topic: offsetsTopic, partition }];
-  await ports.transactions.addPartitions({ transactionalId, producerId, producerEpoch, partitions }, 0);
+  await deps.transactions.addPartitions({ transactionalId, producerId, producerEpoch, partitions }, 0);
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE };
 }
 
 export async function handleEndTxn(
-  ports: BrokerPorts,
+  deps: BrokerDeps,
   request: RequestOf<"EndTxn">,
   { apiVersion }: RequestContext,
 ): Promise<ResponseOf<"EndTxn">> {
@@ -105,6 +105,6 @@ export async function handleEndTxn(
   validateTransactionalId(transactionalId);
   const version = apiVersion >= firstEndVersionWithEpoch ? 2 : 0;
   const end = { transactionalId, producerId, producerEpoch, isCommit, version };
-  const identity = await ports.transactions.end(end);
+  const identity = await deps.transactions.end(end);
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, ...identity };
 }

@@ -16,13 +16,13 @@ const acl: Acl = {
   patternType: "LITERAL",
 };
 
-function stage() {
+function fixture() {
   const metadata = { image: { ...emptyImage, acls: new Map([["key", acl]]) } };
   return { metadata, decisions: new Decisions(resolveConfig({ overrides: ["node.id=1"] }), metadata) };
 }
 
 test("a decision applies to one principal, host, operation and resource, until the ACLs change", () => {
-  const { metadata, decisions } = stage();
+  const { metadata, decisions } = fixture();
   const answers = (): boolean[] => [
     decisions.isAllowed(bob, "READ", "TOPIC", "t"),
     decisions.isAllowed({ ...bob, principal: "User:eve" }, "READ", "TOPIC", "t"),
@@ -38,7 +38,7 @@ test("a decision applies to one principal, host, operation and resource, until t
 });
 
 test("the cache is used, and is bounded", () => {
-  const { decisions } = stage();
+  const { decisions } = fixture();
   const decidesAgain = (): boolean => {
     const isAllowed = vi.spyOn(Authorizer.prototype, "isAllowed");
     expect(decisions.isAllowed(bob, "READ", "TOPIC", "t")).toBe(true);

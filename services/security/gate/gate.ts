@@ -9,8 +9,8 @@ import type { BrokerApi, GatedBroker, RequestContext } from "../../../proto/brok
 import { BrokerError } from "../../../proto/errors.ts";
 import { type ApiDefinition, type ApiName, apis, type ServedApiName } from "../../../proto/kafka/apis.ts";
 import { waitUntilCurrent } from "../../broker/broker.ts";
-import { needStarted } from "../../broker/lookups.ts";
-import type { MetadataPort } from "../../broker/ports.ts";
+import type { MetadataPort } from "../../broker/deps.ts";
+import { requireStarted } from "../../broker/lookups.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import type { Audit } from "../audit-event.ts";
 import { recordingChanges } from "./changes.ts";
@@ -67,7 +67,7 @@ function withoutAuthorizer(api: ApiDefinition, handle: Operation): Operation {
 function withAuthorizer({ config, env, metadata, audit }: GateOptions): Guard {
   const decisions = new Decisions(config, metadata);
   const configuredMode = config.values.need("ottla.authorizer.mode");
-  const ports = { metadata, clock: env.clock, nodeId: config.nodeId };
+  const deps = { metadata, clock: env.clock, nodeId: config.nodeId };
   const record = denialRecorder({ env, audit });
   return (api, handle) => {
     const rule = rules[api.name as ServedApiName] as (call: Call<unknown, unknown>) => Promise<unknown>;
@@ -77,8 +77,8 @@ function withAuthorizer({ config, env, metadata, audit }: GateOptions): Guard {
       // The ACLs may be missing or outdated. Clients take a denial as final, so the request has to wait.
       if (!metadata.isCurrent && needsAcls && !decisions.isSuperUser(given.principal)) {
         // The records of a Produce are only lent. Its client tries again after this error.
-        if (api.name === "Produce") needStarted(ports);
-        await waitUntilCurrent(ports, given);
+        if (api.name === "Produce") requireStarted(deps);
+        await waitUntilCurrent(deps, given);
       }
       const rights = new RequestRights(decisions, record, api.name, given);
       const context = { ...given, rights };

@@ -5,8 +5,8 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import { type ApiDefinition, type ApiName, apis, isLoginApi } from "../../../proto/kafka/apis.ts";
 import { defaultMessage } from "../../../proto/kafka/codec.ts";
 import {
-  type LoginStage,
-  loginStage,
+  type LoginFixture,
+  loginFixture,
   plainModule,
   requestFrame,
   tokenFrame,
@@ -30,7 +30,7 @@ function bare(text: string): Uint8Array {
 
 describe("SCRAM", () => {
   it.each(["SCRAM-SHA-256", "SCRAM-SHA-512"] as const)("%s names the principal", async (mechanism) => {
-    const { connect, audit, users } = await loginStage();
+    const { connect, audit, users } = await loginFixture();
     users.set("a,b=c", "pässword");
     const client = await connect();
     const response = await client.scram(mechanism, "a=2Cb=3Dc", "pässword");
@@ -42,7 +42,7 @@ describe("SCRAM", () => {
   });
 
   it("answers an unknown user like a wrong password", async () => {
-    const { connect, audit, logs } = await loginStage();
+    const { connect, audit, logs } = await loginFixture();
     const known = await connect();
     const unknown = await connect();
     const real = await known.startScram("SCRAM-SHA-512", "alice");
@@ -58,7 +58,7 @@ describe("SCRAM", () => {
     ]);
     expect(logs()).toContain("failed logins");
 
-    const otherBroker = await loginStage({}, 2);
+    const otherBroker = await loginFixture({}, 2);
     const saltOf = async (user: string) =>
       (await (await otherBroker.connect()).startScram("SCRAM-SHA-512", user)).salt;
     expect(await saltOf("mallory")).toBe(invented.salt);
@@ -66,7 +66,7 @@ describe("SCRAM", () => {
   });
 
   it("accepts the final nonce in two forms only", async () => {
-    const { connect } = await loginStage();
+    const { connect } = await loginFixture();
     const finish = async (start: (nonce: string) => string) => {
       const login = await (await connect()).startScram("SCRAM-SHA-256", "alice");
       return login.finish("alice-secret", start(login.nonce));
@@ -84,13 +84,13 @@ describe("SCRAM", () => {
     ["p=tls-unique,,n=alice,r=x", "malformed"],
     ["", "malformed"],
   ])("refuses the first message %j", async (message, text) => {
-    const client = await (await loginStage()).connect();
+    const client = await (await loginFixture()).connect();
     await client.handshake("SCRAM-SHA-256");
     expect(await client.token(message)).toMatchObject(refused(text));
   });
 
   it("does not accept a password that was changed during the login", async () => {
-    const { connect, users } = await loginStage();
+    const { connect, users } = await loginFixture();
     const client = await connect();
     const login = await client.startScram("SCRAM-SHA-256", "alice");
     users.set("alice", "new-secret");
@@ -98,7 +98,7 @@ describe("SCRAM", () => {
   });
 
   it("lets a user who arrives during the login try again", async () => {
-    const { connect, users } = await loginStage();
+    const { connect, users } = await loginFixture();
     const login = await (await connect()).startScram("SCRAM-SHA-256", "carol");
     users.set("carol", "carol-secret");
     expect(await login.finish("carol-secret")).toBeNull();
@@ -106,7 +106,7 @@ describe("SCRAM", () => {
   });
 
   it("waits for the metadata, and closes rather than refuses without it", async () => {
-    const { connect, users, world, audit } = await loginStage();
+    const { connect, users, world, audit } = await loginFixture();
     users.isCurrent = false;
     const first = await connect();
     await first.handshake("SCRAM-SHA-256");
@@ -125,7 +125,7 @@ describe("SCRAM", () => {
 
 describe("PLAIN", () => {
   it("accepts the users of the JAAS text and SCRAM users", async () => {
-    const { connect, users } = await loginStage(bob);
+    const { connect, users } = await loginFixture(bob);
     users.set("carol", "carol-secret", ["SCRAM-SHA-512"]);
     for (const user of ["alice", "bob", "carol"]) {
       const client = await connect();
@@ -144,7 +144,7 @@ describe("PLAIN", () => {
     ["bob-secret", refused("needs a user name and a password")],
     [Buffer.from([0, 98, 0, 0xff]), refused("not UTF-8")],
   ])("refuses %j, and records no password", async (message, expected) => {
-    const { connect, audit, logs, env } = await loginStage(bob);
+    const { connect, audit, logs, env } = await loginFixture(bob);
     const client = await connect();
     await client.handshake("PLAIN");
     const response = await client.token(message);
@@ -155,7 +155,7 @@ describe("PLAIN", () => {
   });
 
   it("derives a key once for many logins, and forgets it with the password", async () => {
-    const { connect, users, env } = await loginStage();
+    const { connect, users, env } = await loginFixture();
     const derive = vi.spyOn(env.hashes, "pbkdf2");
     const login = async (password: string) => (await connect()).plain("alice", password);
     for (let count = 0; count < 3; count++) expect(await login("alice-secret")).toMatchObject(accepted);
@@ -170,7 +170,7 @@ describe("PLAIN", () => {
   });
 
   it("uses bare frames after a handshake of version 0", async () => {
-    const { connect } = await loginStage(bob);
+    const { connect } = await loginFixture(bob);
     const good = await connect();
     const bad = await connect();
     for (const client of [good, bad]) expect(await client.handshake("PLAIN", 0)).toMatchObject(accepted);
@@ -184,7 +184,7 @@ describe("PLAIN", () => {
 
 describe("the order of a login", () => {
   it("lets no request but ApiVersions reach a handler before it", async () => {
-    const { connect, broker } = await loginStage({ "connection.failed.authentication.delay.ms": 0 });
+    const { connect, broker } = await loginFixture({ "connection.failed.authentication.delay.ms": 0 });
     for (const api of Object.values<ApiDefinition>(apis)) {
       if (api.offered === null || isLoginApi(api)) continue;
       for (const isAfterHandshake of api.name === "ApiVersions" ? [true] : [false, true]) {
@@ -201,7 +201,7 @@ describe("the order of a login", () => {
   });
 
   it("names the remedy for a client without SASL, and serves ApiVersions only twice", async () => {
-    const { connect, broker, logs } = await loginStage();
+    const { connect, broker, logs } = await loginFixture();
     broker.immediate = (name) =>
       name === "apiVersions" ? defaultMessage(apis.ApiVersions.response) : undefined;
     expect(await (await connect()).principal()).toBeNull();
@@ -213,7 +213,7 @@ describe("the order of a login", () => {
   });
 
   it("lists the mechanisms for a client that asks for another", async () => {
-    const client = await (await loginStage()).connect();
+    const client = await (await loginFixture()).connect();
     expect(await client.handshake("GSSAPI")).toEqual({
       errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM,
       mechanisms: ["SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"],
@@ -225,7 +225,7 @@ describe("the order of a login", () => {
     ["alice-secret", ["User:alice"]],
     ["wrong", []],
   ])("starts a queued Produce only if the login succeeds: %s", async (password, principals) => {
-    const { connect, broker, world } = await loginStage();
+    const { connect, broker, world } = await loginFixture();
     const { wire } = await connect();
     const handshake = requestFrame("SaslHandshake", 1, { mechanism: "PLAIN" });
     wire.send(Buffer.concat([handshake, tokenFrame(`\0alice\0${password}`), requestFrame("Produce", 9)]));
@@ -234,9 +234,9 @@ describe("the order of a login", () => {
   });
 
   it("answers SASL requests with ILLEGAL_SASL_STATE where no login is due", async () => {
-    const open = await loginStage({ "listener.security.protocol.map": "CLIENTS:PLAINTEXT" });
+    const open = await loginFixture({ "listener.security.protocol.map": "CLIENTS:PLAINTEXT" });
     const anonymous = await open.connect();
-    const alice = await (await loginStage()).connect();
+    const alice = await (await loginFixture()).connect();
     await alice.plain("alice", "alice-secret");
     expect(open.audit).toEqual([]);
     for (const client of [anonymous, alice]) {
@@ -254,7 +254,7 @@ describe("a session", () => {
   const limited = { ...bob, "connections.max.reauth.ms": 5_000 };
 
   it("ends at the first request after its lifetime, unless the client logs in again", async () => {
-    const { connect, world } = await loginStage(limited);
+    const { connect, world } = await loginFixture(limited);
     const renewing = await connect();
     const lazy = await connect();
     for (const client of [renewing, lazy])
@@ -269,7 +269,7 @@ describe("a session", () => {
   });
 
   it("cannot change its user or mechanism, or stay in the middle of a login", async () => {
-    const { connect, world } = await loginStage(limited);
+    const { connect, world } = await loginFixture(limited);
     const clients = [await connect(), await connect(), await connect(), await connect()] as const;
     for (const client of clients) await client.plain("alice", "alice-secret");
     expect(await clients[0].plain("bob", "bob-secret")).toMatchObject(refused("belongs to User:alice"));
@@ -283,7 +283,7 @@ describe("a session", () => {
   });
 
   it("is closed when its user is deleted, and survives a new password", async () => {
-    const { connect, users, world } = await loginStage(bob);
+    const { connect, users, world } = await loginFixture(bob);
     const scram = await connect();
     const plain = await connect();
     const other = await connect();
@@ -301,7 +301,7 @@ describe("a session", () => {
 
 describe("a connection that has not logged in", () => {
   it("is closed for a large frame, which is allowed after the login", async () => {
-    const { connect, broker, until } = await loginStage();
+    const { connect, broker, until } = await loginFixture();
     const early = await connect();
     early.wire.send(Buffer.from([0, 8, 0, 1]));
     expect(await early.nextFrame()).toBeNull();
@@ -313,7 +313,7 @@ describe("a connection that has not logged in", () => {
   });
 
   it("is closed after ten seconds, however slowly it keeps sending", async () => {
-    const { connect, world, logs } = await loginStage();
+    const { connect, world, logs } = await loginFixture();
     const slow = await connect();
     const done = await connect();
     await done.plain("alice", "alice-secret");
@@ -328,7 +328,7 @@ describe("a connection that has not logged in", () => {
   });
 
   it("counts against limits, overall and by address, until it logs in or closes", async () => {
-    const { connect, world } = await loginStage({
+    const { connect, world } = await loginFixture({
       "ottla.login.pending.max": 3,
       "ottla.login.pending.max.per.ip": 2,
     });
@@ -350,7 +350,7 @@ describe("a connection that has not logged in", () => {
   });
 
   it("is one of at most 64 that have sent much", async () => {
-    const { connect, world, listeners } = await loginStage();
+    const { connect, world, listeners } = await loginFixture();
     const start = Buffer.alloc(70_000);
     start.writeInt32BE(500_000);
     for (let count = 0; count < 70; count++) (await connect()).wire.send(start);
@@ -360,7 +360,7 @@ describe("a connection that has not logged in", () => {
   });
 
   it("is closed at once for a flood of tiny frames, which take far more memory than bytes", async () => {
-    const { connect, world, logs } = await loginStage({
+    const { connect, world, logs } = await loginFixture({
       "connection.failed.authentication.delay.ms": 2_000,
     });
     const { wire } = await connect();
@@ -371,7 +371,7 @@ describe("a connection that has not logged in", () => {
   });
 
   it("waits longer for each refusal to its address, while right passwords pass at once", async () => {
-    const { connect, env, world } = await loginStage(bob);
+    const { connect, env, world } = await loginFixture(bob);
     const tenthsOf = async (password: string, host = "client"): Promise<number> => {
       const client = await connect(host);
       await client.handshake("PLAIN");
@@ -390,7 +390,7 @@ describe("a connection that has not logged in", () => {
 
 describe("a listener with TLS", () => {
   const secured = (protocol: string, more: Record<string, string> = {}) =>
-    loginStage({
+    loginFixture({
       "listener.security.protocol.map": `CLIENTS:${protocol},PEERS:PLAINTEXT`,
       "ssl.keystore.key": "key",
       "ssl.keystore.certificate.chain": virtualCertificate({
@@ -401,7 +401,7 @@ describe("a listener with TLS", () => {
       "ssl.truststore.certificates": "ca",
       ...more,
     });
-  const connectAs = ({ connect, hostOf }: LoginStage, subject: string | null, issuer = "ca") => {
+  const connectAs = ({ connect, hostOf }: LoginFixture, subject: string | null, issuer = "ca") => {
     const identity = subject && {
       key: { name: "key", content: "key" },
       certificate: { name: "cert", content: virtualCertificate({ subject, issuer }) },
@@ -411,30 +411,30 @@ describe("a listener with TLS", () => {
   };
 
   it("maps the certificate's subject to the principal, and closes if no rule matches", async () => {
-    const stage = await secured("SSL", {
+    const fixture = await secured("SSL", {
       "ssl.client.auth": "requested",
       "ssl.principal.mapping.rules": "RULE:^CN=(.*),O=Shop$/$1/L",
     });
-    expect(await (await connectAs(stage, "CN=Orders,O=Shop")).principal()).toBe("User:orders");
-    expect(await (await connectAs(stage, null)).principal()).toBe("User:ANONYMOUS");
-    await expect(connectAs(stage, "CN=Orders,O=Other")).rejects.toThrow("no rule of");
+    expect(await (await connectAs(fixture, "CN=Orders,O=Shop")).principal()).toBe("User:orders");
+    expect(await (await connectAs(fixture, null)).principal()).toBe("User:ANONYMOUS");
+    await expect(connectAs(fixture, "CN=Orders,O=Other")).rejects.toThrow("no rule of");
     const reason = expect.stringContaining("CN=Orders,O=Other");
-    expect(stage.audit.at(-1)).toMatchObject({ kind: "loginFailed", reason });
+    expect(fixture.audit.at(-1)).toMatchObject({ kind: "loginFailed", reason });
   });
 
   it("takes the principal from the login on SASL_SSL, whatever the certificate says", async () => {
-    const stage = await secured("SASL_SSL", { "listener.name.clients.ssl.client.auth": "required" });
-    expect(await (await connectAs(stage, "CN=admin")).principal()).toBeNull();
-    const client = await connectAs(stage, "CN=admin");
+    const fixture = await secured("SASL_SSL", { "listener.name.clients.ssl.client.auth": "required" });
+    expect(await (await connectAs(fixture, "CN=admin")).principal()).toBeNull();
+    const client = await connectAs(fixture, "CN=admin");
     await client.scram("SCRAM-SHA-512", "alice", "alice-secret");
     expect(await client.principal()).toBe("User:alice");
   });
 
   it("records a failed handshake, and frees its place", async () => {
-    const stage = await secured("SSL", { "ssl.client.auth": "required", "ottla.login.pending.max": "1" });
-    await connectAs(stage, "CN=a", "foreign").catch(() => null);
-    await stage.until(() => stage.audit.length > 0);
-    expect(stage.audit).toMatchObject([{ kind: "loginFailed", mechanism: "SSL" }]);
-    expect(await (await connectAs(stage, "CN=a")).principal()).toBe("User:CN=a");
+    const fixture = await secured("SSL", { "ssl.client.auth": "required", "ottla.login.pending.max": "1" });
+    await connectAs(fixture, "CN=a", "foreign").catch(() => null);
+    await fixture.until(() => fixture.audit.length > 0);
+    expect(fixture.audit).toMatchObject([{ kind: "loginFailed", mechanism: "SSL" }]);
+    expect(await (await connectAs(fixture, "CN=a")).principal()).toBe("User:CN=a");
   });
 });

@@ -10,7 +10,7 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
-import { loginStage } from "../../../test/security/login-fixture.ts";
+import { loginFixture } from "../../../test/security/login-fixture.ts";
 import type { OAuthConfig } from "../../config/login-config.ts";
 import { JwtVerifier } from "./jwt-verifier.ts";
 
@@ -155,8 +155,8 @@ describe("the provider's keys", () => {
 });
 
 describe("OAUTHBEARER", () => {
-  async function stage() {
-    const made = await loginStage({
+  async function fixture() {
+    const made = await loginFixture({
       "sasl.enabled.mechanisms": "OAUTHBEARER",
       "sasl.oauthbearer.jwks.endpoint.url": fileOf("first.json", JSON.stringify({ keys: [first.jwk] })),
       "sasl.oauthbearer.expected.issuer": claims.iss,
@@ -174,7 +174,7 @@ describe("OAUTHBEARER", () => {
   }
 
   it("gives a session that ends with the token", async () => {
-    const { login, world } = await stage();
+    const { login, world } = await fixture();
     const { client, response } = await login(600, "n,a=orders,", "logicalCluster=x\x01");
     expect(response.sessionLifetimeMs).toBeGreaterThan(560_000);
     expect(response.sessionLifetimeMs).toBeLessThanOrEqual(600_000);
@@ -185,7 +185,7 @@ describe("OAUTHBEARER", () => {
   });
 
   it("refuses an expired token in two steps, and never records it", async () => {
-    const { login, audit, logs } = await stage();
+    const { login, audit, logs } = await fixture();
     const { client, response, token } = await login(-100);
     expect(response.errorCode).toBe(ErrorCode.NONE);
     expect(Buffer.from(response.authBytes).toString()).toBe('{"status":"invalid_token"}');
@@ -199,7 +199,7 @@ describe("OAUTHBEARER", () => {
   });
 
   it("refuses another identity and a malformed message", async () => {
-    const { login } = await stage();
+    const { login } = await fixture();
     expect((await login(600, "n,a=admin,")).response.errorMessage).toContain("authorization id");
     expect((await login(600, "x")).response.errorMessage).toContain("malformed");
     expect((await login(600, "n,,", "auth=Bearer b\x01")).response.errorMessage).toContain("malformed");

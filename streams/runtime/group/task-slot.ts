@@ -45,7 +45,7 @@ export class TaskSlot {
   }
 }
 
-interface OpenerPorts {
+interface OpenerDeps {
   readonly reader: ReaderDeps;
   readonly consumer: ConsumerClient;
   readonly positions: PositionLog;
@@ -74,7 +74,7 @@ interface Opening {
 
 /** Starts each task as soon as its own stores are ready. Resolves when all have, or `signal` is aborted. */
 export async function openTasks(
-  ports: OpenerPorts,
+  ports: OpenerDeps,
   slots: readonly TaskSlot[],
   signal: AbortSignal,
 ): Promise<void> {
@@ -133,7 +133,7 @@ function changelogEndIn(offsets: readonly (OffsetWithMetadata | null)[], changel
 }
 
 function findStarts(
-  { positions }: OpenerPorts,
+  { positions }: OpenerDeps,
   { partitions }: TaskSlot,
   offsets: Opening["offsets"],
   reads: PositionReads,
@@ -154,7 +154,7 @@ function catchUp(reader: ReaderDeps, lease: Lease, end: number, signal: AbortSig
   return restoreStores(reader, [lease], calls, signal);
 }
 
-async function startTask(ports: OpenerPorts, opening: Opening, signal: AbortSignal): Promise<void> {
+async function startTask(ports: OpenerDeps, opening: Opening, signal: AbortSignal): Promise<void> {
   const { slot, leases } = opening;
   const isCancelled = (): boolean => slot.isClosed || signal.aborted;
   let offsets: Awaited<Opening["starts"]> = [];
@@ -200,7 +200,7 @@ const moved = new WeakMap<ConsumerClient, Set<string>>();
 
 /** The consumer is paused at the group's offsets, unless an earlier start of the task has moved it. */
 async function seekToStarts(
-  { reader, consumer }: OpenerPorts,
+  { reader, consumer }: OpenerDeps,
   { slot, offsets }: Opening,
   starts: readonly (InputStart | null)[],
 ): Promise<void> {
@@ -220,7 +220,7 @@ async function seekToStarts(
 }
 
 async function seedIfNeeded(
-  { reader, consumer, aheadMaxMs, hasTransactions, onEvent }: OpenerPorts,
+  { reader, consumer, aheadMaxMs, hasTransactions, onEvent }: OpenerDeps,
   { slot, offsets, starts }: Opening,
   lease: Lease,
   signal: AbortSignal,

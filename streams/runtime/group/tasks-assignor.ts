@@ -24,7 +24,7 @@ import {
 } from "./member-data.ts";
 import { type Assignment, assignTasks, type TaskToAssign } from "./task-assignment.ts";
 
-interface AssignorPorts {
+interface AssignorDeps {
   info(): Omit<MemberInfo, "version">;
   /** The number of standby replicas per task. */
   readonly standbyReplicas: number;
@@ -45,7 +45,7 @@ interface Candidate {
 /** Every release uses this name, so that a rolling upgrade stays in one group. */
 export const assignorName = "ottla-streams";
 
-export function tasksAssignor(plan: Plan, ports: AssignorPorts): Assignor {
+export function tasksAssignor(plan: Plan, ports: AssignorDeps): Assignor {
   let last: Assignment | null = null;
   let endpoints: Record<string, string> = {};
   let infos = new Map<string, MemberInfo | null>();

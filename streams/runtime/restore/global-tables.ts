@@ -25,7 +25,7 @@ interface RecordPlace extends TopicPartition {
   readonly offset: number;
 }
 
-interface GlobalTablesPorts {
+interface GlobalTablesDeps {
   /** A record cannot be decoded, and has left its entry unchanged. */
   onInvalid(place: RecordPlace, error: Error): void;
   onFailure(error: Error): void;
@@ -34,7 +34,7 @@ interface GlobalTablesPorts {
 export class GlobalTables {
   readonly #tables: readonly GlobalTable[];
 
-  constructor(deps: ReaderDeps, tables: readonly GlobalTableSpec[], ports: GlobalTablesPorts) {
+  constructor(deps: ReaderDeps, tables: readonly GlobalTableSpec[], ports: GlobalTablesDeps) {
     this.#tables = tables.map((table) => new GlobalTable(deps, table, ports));
   }
 
@@ -57,7 +57,7 @@ class GlobalTable {
   readonly #undo = new UndoLog();
   readonly #deps: ReaderDeps;
   readonly #topic: string;
-  readonly #ports: GlobalTablesPorts;
+  readonly #ports: GlobalTablesDeps;
   readonly #closed = new AbortController();
   readonly #schemas: StoreSchemas | null;
   /** The parts that have a schema codec. */
@@ -71,7 +71,7 @@ class GlobalTable {
   #hasMovedKeys = false;
   #isClosed = false;
 
-  constructor(deps: ReaderDeps, { topic, store }: GlobalTableSpec, ports: GlobalTablesPorts) {
+  constructor(deps: ReaderDeps, { topic, store }: GlobalTableSpec, ports: GlobalTablesDeps) {
     this.store = new TableStore(deps.schemas?.store(store) ?? store, this.#undo, null);
     this.#schemas = deps.schemas?.storeSchemas(store) ?? null;
     this.#parts = registeredParts(store);

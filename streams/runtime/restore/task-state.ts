@@ -40,7 +40,7 @@ const repairKeysAtATime = 10_000;
 
 const noProgress: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
 
-export interface StorePorts {
+export interface StoreDeps {
   readonly disk: StateDisk;
   readonly schemas?: AppSchemas | null;
   wallMs(): number;
@@ -77,7 +77,7 @@ export class StoreReplica {
   #store: Store | null = null;
   #lease: Lease | null = null;
 
-  constructor(ports: StorePorts, spec: StoreSpec, partition: number, changelog: string) {
+  constructor(ports: StoreDeps, spec: StoreSpec, partition: number, changelog: string) {
     this.disk = ports.disk;
     this.#wallMs = () => ports.wallMs();
     this.spec = ports.schemas?.store(spec) ?? spec;

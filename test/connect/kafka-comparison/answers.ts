@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { createConverter } from "../../../connect/data/converters.ts";
 import { parseJson } from "../../../connect/data/json-text.ts";
 import { ConfigError, DataError } from "../../../connect/errors.ts";
-import { needOptions } from "../../../connect/options.ts";
+import { requireOptions } from "../../../connect/options.ts";
 import { javaPattern } from "../../../connect/transforms/java-pattern.ts";
 import { findType, transforms } from "../../../connect/transforms/known-transforms.ts";
 import type { Question } from "./questions.ts";
@@ -34,7 +34,7 @@ function run({ type, config, input }: Question): Answer {
   const { options, create } = findType(transforms, type, "type");
   const position = { topic: "t", partition: 1, offset: 7, timestamp: 1735603200123 };
   const given = { ...position, key: null, keySchema: null, value, valueSchema: schema, headers: [] };
-  const record = create(needOptions(options, config))(given)!;
+  const record = create(requireOptions(options, config))(given)!;
   return [
     record.topic,
     text(exact.write({ schema: record.keySchema, value: record.key })),

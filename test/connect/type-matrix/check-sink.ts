@@ -5,7 +5,7 @@ import { inspect } from "node:util";
 import { expect } from "vitest";
 import type { Sink } from "../../../connect/connector.ts";
 import { knownConnectors } from "../../../connect/connectors/known-connectors.ts";
-import { configTexts, needOptions } from "../../../connect/options.ts";
+import { configTexts, requireOptions } from "../../../connect/options.ts";
 import type { SinkRecord } from "../../../connect/record.ts";
 import { tryOut } from "../../../connect/try-out.ts";
 import type { Flow } from "./flows.ts";
@@ -102,7 +102,7 @@ export async function checkSink(flows: readonly Flow[], destination: Destination
   const refusals = new Report();
   for (const flow of flows) {
     const options = await destination.options(flow);
-    const parsed = needOptions(sink.options, configTexts(options));
+    const parsed = requireOptions(sink.options, configTexts(options));
     const { records, reasons } = flow.recordsFor(sink, parsed, destination.unwraps === true);
     if (destination.collects === true) records.push(laterThan(records[0]!));
     const { rejected } = await tryOut(sink, { options, records }).catch((cause) => {

@@ -1,6 +1,6 @@
 // test: options that are not read, in the ways that a search for their names would miss.
 import { source } from "../../../connect/connector.ts";
-import { type Config, ignored, needOptions, type OptionsOf, text } from "../../../connect/options.ts";
+import { type Config, ignored, type OptionsOf, requireOptions, text } from "../../../connect/options.ts";
 
 const shared = { "shared.key": text("Only the first connector reads it.") };
 
@@ -37,7 +37,7 @@ interface Settings {
 }
 
 function readSettings(config: Config): Settings {
-  const values = needOptions({ "is.used": text("Read."), "only.copied": text("Never used.") }, config);
+  const values = requireOptions({ "is.used": text("Read."), "only.copied": text("Never used.") }, config);
   return { used: values["is.used"], unused: values["only.copied"].trim() };
 }
 

@@ -23,7 +23,7 @@ export class ClusterView {
   latest: MetadataImage = emptyImage;
   /**
    * Brokers that lost their disk or unsynced records that counted, with their broker epoch at that time.
-   * Until they register again, in-sync sets may be wrong about them.
+   * Until they register again, ISRs may be wrong about them.
    */
   readonly lostRecords = new Map<number, number>();
   /** The AlterPartition requests that leaders sent to the controller, by topic id and partition. */
@@ -91,7 +91,7 @@ export class ClusterView {
     this.lostRecords.set(node.id, this.latest.brokers.get(node.id)?.epoch ?? -1);
   }
 
-  /** In-sync sets may be wrong about this broker. */
+  /** ISRs may be wrong about this broker. */
   mayLackRecords(id: number): boolean {
     const epoch = this.lostRecords.get(id);
     if (epoch === undefined) return false;

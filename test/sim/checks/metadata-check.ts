@@ -65,13 +65,13 @@ export class MetadataCheck {
       () => `${where}: leader ${leader}, in sync ${isr}, ${JSON.stringify(image.brokers.get(leader))}`,
     );
     checks.hold(
-      "metadata: in-sync set and ELR contain only replicas",
+      "metadata: ISR and ELR contain only replicas",
       isr.every((id) => replicas.includes(id)) &&
         elr.every((id) => replicas.includes(id) && !isr.includes(id)),
       () => `${where}: replicas ${replicas}, in sync ${isr}, eligible ${elr}`,
     );
     checks.hold(
-      "metadata: in-sync set and ELR are never both empty",
+      "metadata: ISR and ELR are never both empty",
       isr.length + elr.length > 0,
       () => `${where}: no replica is known to have all records`,
     );
@@ -118,7 +118,7 @@ export class MetadataCheck {
     if (was.leaderEpoch === now.leaderEpoch) this.#checkJoined(was, now, after, where);
   }
 
-  /** Within a leader epoch only the leader can add replicas, and only to the in-sync set that it knew. */
+  /** Within a leader epoch only the leader can add replicas, and only to the ISR that it knew. */
   #checkJoined(was: PartitionImage, now: PartitionImage, after: MetadataImage, where: string): void {
     const { isrRequests, checks, wereController } = this.#view;
     if (wereController.has(now.leader)) return;
@@ -133,7 +133,7 @@ export class MetadataCheck {
         joined.every((id) => isr.some(({ nodeId }) => nodeId === id)),
     );
     checks.hold(
-      "metadata: an in-sync set grows only by a request of its leader for this partition epoch",
+      "metadata: an ISR grows only by a request of its leader for this partition epoch",
       matching.length > 0,
       () =>
         `${where}: from ${JSON.stringify(was)} to ${JSON.stringify(now)}; ` +
@@ -142,7 +142,7 @@ export class MetadataCheck {
     const hasBrokerEpoch = ({ nodeId, brokerEpoch }: { nodeId: number; brokerEpoch: number }): boolean =>
       !joined.includes(nodeId) || after.brokers.get(nodeId)?.epoch === brokerEpoch;
     checks.hold(
-      "metadata: a replica joins an in-sync set only with the broker epoch that the leader named",
+      "metadata: a replica joins an ISR only with the broker epoch that the leader named",
       matching.some(({ isr }) => isr.every(hasBrokerEpoch)),
       () => `${where}: ${joined} joined; requests: ${JSON.stringify(matching)}`,
     );

@@ -184,7 +184,7 @@ export class PartitionCheck {
     checks.hold(
       "partition: nothing is committed below min.insync.replicas",
       partition.leaderRole?.state.isBelowMinIsr !== true,
-      () => `${where}: committed up to ${highWatermark} with in-sync set ${partition.leaderRole?.state.isr}`,
+      () => `${where}: committed up to ${highWatermark} with ISR ${partition.leaderRole?.state.isr}`,
     );
     committed.extend(log, highWatermark);
     this.#checkInSyncSet(`${topicName}-${index}`, { topicId, partition: index });
@@ -212,7 +212,7 @@ export class PartitionCheck {
           ? plan.flushPolicy === "os" || log.wouldSurvive(found)
           : !isOpen && log.isJournaled(expected),
         () =>
-          `${folder}: broker ${id} of the in-sync set ${image.isr} ` +
+          `${folder}: broker ${id} of the ISR ${image.isr} ` +
           `${hasBatch ? "has not synced" : "lacks"} the batch ${expected.base} to ${expected.end} of epoch ` +
           `${expected.epoch}; its log ends at ${log.end}`,
       );

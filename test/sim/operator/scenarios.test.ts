@@ -16,7 +16,7 @@ const threeNodes = { brokers: 3, machines: 3, voters: 3 };
 const withoutMinimum = { subject: { type: "topic", name: "t" }, set: { "min.insync.replicas": 1 } } as const;
 
 /** Topic t has one partition, on these brokers, in the second directory of each. */
-async function stage(replicas: number[], change: Partial<Plan> = {}) {
+async function fixture(replicas: number[], change: Partial<Plan> = {}) {
   const brokers = Math.max(...replicas);
   const drawn = planOf("operator-scenarios");
   const snapshots = {
@@ -111,7 +111,7 @@ async function stage(replicas: number[], change: Partial<Plan> = {}) {
 }
 
 it("finds its metadata after log.dirs was reordered", async () => {
-  const { nodes, stop, start, read } = await stage([1]);
+  const { nodes, stop, start, read } = await fixture([1]);
   await stop(nodes[0]!);
   harmlessEdits.reorderedDirectories(nodes[0]!);
   await start(nodes[0]!);
@@ -119,7 +119,7 @@ it("finds its metadata after log.dirs was reordered", async () => {
 });
 
 it("does not start as the only voter without its metadata", async () => {
-  const { nodes, stop, start, refusals, folders } = await stage([1]);
+  const { nodes, stop, start, refusals, folders } = await fixture([1]);
   await stop(nodes[0]!);
   put(nodes[0]!, dataPath, null);
   await start(nodes[0]!);
@@ -127,7 +127,7 @@ it("does not start as the only voter without its metadata", async () => {
 });
 
 it("is refused by a controller that has lost its disk, and keeps its logs", async () => {
-  const { nodes, stop, start, folders, read } = await stage([1], { hasDedicatedControllers: true });
+  const { nodes, stop, start, folders, read } = await fixture([1], { hasDedicatedControllers: true });
   const [broker, controller] = nodes as [SimNode, SimNode];
   await stop(broker, controller);
   const backups = nodes.map((node) => backUp(node, [dataPath]));
@@ -143,7 +143,7 @@ it("is refused by a controller that has lost its disk, and keeps its logs", asyn
 });
 
 it("deletes the log of a topic deleted meanwhile, and sets aside one that nothing explains", async () => {
-  const { cluster, stop, start, admin, folders, world } = await stage([3, 1, 2]);
+  const { cluster, stop, start, admin, folders, world } = await fixture([3, 1, 2]);
   const node = cluster.node(3);
   await stop(node);
   const unknown = copyOf(node, `${secondPath}/t-0`)!;
@@ -166,7 +166,7 @@ it.each([
 ])(
   "keeps the only replica offline while its directory is missing, which then $next",
   async ({ next, records }) => {
-    const { nodes, stop, start, partition, admin, write, read } = await stage([1]);
+    const { nodes, stop, start, partition, admin, write, read } = await fixture([1]);
     const node = nodes[0]!;
     await stop(node);
     node.machine.disk.faults.brokenPaths.add(secondPath);
@@ -189,7 +189,7 @@ it.each([
   { loss: "was restored from a backup" },
   { loss: "has lost its checkpoints and its last segment in a crash" },
 ])("elects no replica that $loss, and then the longest log", async ({ loss }) => {
-  const { nodes, stop, start, write, read, partition, admin } = await stage([1, 2], threeNodes);
+  const { nodes, stop, start, write, read, partition, admin } = await fixture([1, 2], threeNodes);
   const [victim, other] = nodes as [SimNode, SimNode];
   await admin((one) => one.alterConfigs([withoutMinimum]));
   await stop(victim);
@@ -209,7 +209,7 @@ it.each([
 });
 
 it("sets aside the committed records that a leader from a snapshot of its last process lacks", async () => {
-  const { nodes, stop, start, write, read, intact, folders, admin } = await stage([1, 2], threeNodes);
+  const { nodes, stop, start, write, read, intact, folders, admin } = await fixture([1, 2], threeNodes);
   const [leader, follower] = nodes as [SimNode, SimNode];
   await admin((one) => one.alterConfigs([withoutMinimum]));
   const snapshot = backUp(leader, [secondPath]);
@@ -224,7 +224,7 @@ it("sets aside the committed records that a leader from a snapshot of its last p
 });
 
 it("keeps the records that vanished from the leader before any checkpoint had them", async () => {
-  const { nodes, start, send, intact, admin, partition } = await stage([1, 2, 3]);
+  const { nodes, start, send, intact, admin, partition } = await fixture([1, 2, 3]);
   await admin((one) => one.alterConfigs([withoutMinimum]));
   const snapshot = backUp(nodes[0]!, [secondPath]);
   await send("b");
@@ -248,7 +248,7 @@ function flip(node: SimNode, at: { batch: number; of: number; byte: number }, ma
 }
 
 it.each([1, 3])("repairs batch %i of four, whose base offset a flipped bit has raised", async (batch) => {
-  const { nodes, start, write, read, admin, intact } = await stage([1]);
+  const { nodes, start, write, read, admin, intact } = await fixture([1]);
   await write("b", "c", "d");
   nodes[0]!.crash({ kind: "process" });
   flip(nodes[0]!, { batch, of: 4, byte: 7 }, 16);
@@ -259,7 +259,7 @@ it.each([1, 3])("repairs batch %i of four, whose base offset a flipped bit has r
 });
 
 it("keeps the intact batches behind damage that no checkpoint covers", async () => {
-  const { nodes, start, send, intact } = await stage([1]);
+  const { nodes, start, send, intact } = await fixture([1]);
   await send("b", "c");
   nodes[0]!.crash({ kind: "process" });
   for (const name of ["sync-journal.0", "sync-journal.1"]) put(nodes[0]!, `${secondPath}/${name}`, null);
@@ -269,7 +269,7 @@ it("keeps the intact batches behind damage that no checkpoint covers", async () 
 });
 
 it("refuses metadata from a snapshot of its last process", async () => {
-  const { nodes, start, stop, write, admin } = await stage([1]);
+  const { nodes, start, stop, write, admin } = await fixture([1]);
   const snapshot = backUp(nodes[0]!, [dataPath]);
   for (let count = 0; count < 5; count++)
     await admin((one) => one.createTopics([{ name: `later-${count}` }]));
@@ -281,7 +281,7 @@ it("refuses metadata from a snapshot of its last process", async () => {
 });
 
 it("elects no replica from a backup whose directory was missing for one start before", async () => {
-  const { nodes, stop, start, write, partition, admin } = await stage([1, 2], threeNodes);
+  const { nodes, stop, start, write, partition, admin } = await fixture([1, 2], threeNodes);
   const [victim, other] = nodes as [SimNode, SimNode];
   await admin((one) => one.alterConfigs([withoutMinimum]));
   await stop(victim);
@@ -299,7 +299,7 @@ it("elects no replica from a backup whose directory was missing for one start be
 });
 
 it("elects the logs of a directory that has lost its meta.properties", async () => {
-  const { nodes, stop, start, read, admin } = await stage([1]);
+  const { nodes, stop, start, read, admin } = await fixture([1]);
   await stop(nodes[0]!);
   put(nodes[0]!, `${secondPath}/meta.properties`, null);
   await start(nodes[0]!);
@@ -308,7 +308,7 @@ it("elects the logs of a directory that has lost its meta.properties", async () 
 });
 
 it("sets aside the folder of a deleted topic that was put back by hand", async () => {
-  const { nodes, stop, start, admin, folders } = await stage([1]);
+  const { nodes, stop, start, admin, folders } = await fixture([1]);
   const copy = copyOf(nodes[0]!, `${secondPath}/t-0`);
   await admin((one) => one.deleteTopics(["t"]));
   await stop(nodes[0]!);
@@ -319,7 +319,7 @@ it("sets aside the folder of a deleted topic that was put back by hand", async (
 
 it("keeps its metadata when the other voters start with empty disks", async () => {
   const settings = { "metadata.log.max.record.bytes.between.snapshots": "20000000" };
-  const { nodes, stop, start } = await stage([1, 2, 3], { settings });
+  const { nodes, stop, start } = await fixture([1, 2, 3], { settings });
   const [first, second, intact] = nodes as [SimNode, SimNode, SimNode];
   await stop(...nodes);
   const metadata = (): Uint8Array =>
@@ -349,7 +349,7 @@ it("keeps its metadata when the other voters start with empty disks", async () =
 it.each(["stop", "crash"])(
   "follows a folder that is moved there and back, each time after a %s",
   async (how) => {
-    const { nodes, stop, start, write, read, admin, folders } = await stage([1]);
+    const { nodes, stop, start, write, read, admin, folders } = await fixture([1]);
     const node = nodes[0]!;
     await admin((one) =>
       one.alterConfigs([{ subject: { type: "topic", name: "t" }, set: { "segment.bytes": 1_000 } }]),
@@ -374,7 +374,7 @@ it.each(["stop", "crash"])(
 );
 
 it("truncates a tail that was never committed, even if its copy does not fit", async () => {
-  const { world, nodes, start, write, read, partition, sendUnreplicated } = await stage([1, 2], {
+  const { world, nodes, start, write, read, partition, sendUnreplicated } = await fixture([1, 2], {
     ...threeNodes,
     settings: { "ottla.log.dir.reserve.bytes": "0" },
   });

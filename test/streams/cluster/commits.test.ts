@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { retry, stop } from "../../../client/index.ts";
 import { Streams, tumbling } from "../../../streams/index.ts";
-import { guarantees, patience, Stage, type TextTopic } from "./runtime-fixture.ts";
+import { Fixture, guarantees, patience, type TextTopic } from "./runtime-fixture.ts";
 
 const timeout = 40_000;
 
@@ -26,72 +26,72 @@ function refuse(bad: string): (value: string) => string {
 
 describe.for(guarantees)("a commit, %s", { timeout }, (guarantee) => {
   it("waits for async calls behind a table", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.send(input, "a", "b", "c");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.send(input, "a", "b", "c");
     const app = new Streams("app");
     const call = Promise.withResolvers<void>();
     const called = vi.fn(async (count: number | null) => call.promise.then(() => String(count)));
     app.stream(input).groupByKey().count("counts").toStream().mapValuesAsync(called).to(output);
-    const { running } = await stage.start(app, { guarantee });
+    const { running } = await fixture.start(app, { guarantee });
     await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
     const closed = running.close();
-    expect(await stage.committed(app, input)).toBe(0);
+    expect(await fixture.committed(app, input)).toBe(0);
     call.resolve();
     await closed;
-    expect(await stage.committed(app, input)).toBe(3);
-    await stage.untilValues("out", ["3"]);
+    expect(await fixture.committed(app, input)).toBe(3);
+    await fixture.untilValues("out", ["3"]);
   });
 
   it("includes the dead letter of a table update", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.send(input, "a");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.send(input, "a");
     const app = counter(input, output, (count) => refuse("1")(String(count)));
-    await stage.start(app, { guarantee });
-    await stage.untilCommitted(app, input, 1);
+    await fixture.start(app, { guarantee });
+    await fixture.untilCommitted(app, input, 1);
     await vi.waitFor(
-      async () => expect(await stage.read("app-counts-dlq")).toMatchObject([{ key: "k" }]),
+      async () => expect(await fixture.read("app-counts-dlq")).toMatchObject([{ key: "k" }]),
       patience,
     );
   });
 
   it("does not happen if stop() ends the application among the updates of a table", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.producer.sendBatch(["a", "b", "c"].map((key) => ({ topic: input, key, value: "" })));
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.producer.sendBatch(["a", "b", "c"].map((key) => ({ topic: input, key, value: "" })));
     const broken = counter(input, output, (_count, key) => refuse("b")(key));
-    const { running } = await stage.start(broken, { guarantee, onError: stop() });
+    const { running } = await fixture.start(broken, { guarantee, onError: stop() });
     await expect(running.ended).rejects.toThrow("cannot handle b");
-    expect(await stage.committed(broken, input)).toBe(0);
+    expect(await fixture.committed(broken, input)).toBe(0);
 
-    await stage.start(
+    await fixture.start(
       counter(input, output, (_count, key) => key),
       { guarantee },
     );
-    await stage.untilValues("out", ["a", "b", "c"]);
+    await fixture.untilValues("out", ["a", "b", "c"]);
   });
 
   it("covers the records before an input record at which stop() ends the application", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.send(input, "a", "b", "c");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.send(input, "a", "b", "c");
     const app = new Streams("app");
     app.stream(input).mapValues(refuse("b")).to(output);
-    const { running } = await stage.start(app, { guarantee, onError: stop() });
+    const { running } = await fixture.start(app, { guarantee, onError: stop() });
     await expect(running.ended).rejects.toThrow("in-0 at offset 1");
-    expect(await stage.committed(app, input)).toBe(1);
-    await stage.untilValues("out", ["a"]);
+    expect(await fixture.committed(app, input)).toBe(1);
+    await fixture.untilValues("out", ["a"]);
   });
 
   it("follows the result of a wall-clock timer at once", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
     const ticks: string[] = [];
     const app = new Streams("app");
     app
@@ -105,17 +105,17 @@ describe.for(guarantees)("a commit, %s", { timeout }, (guarantee) => {
         },
       })
       .to(output);
-    await stage.start(app, { guarantee, commitIntervalMs: 3_600_000 });
-    await stage.send(input, "record");
-    await stage.untilCommitted(app, input, 1);
+    await fixture.start(app, { guarantee, commitIntervalMs: 3_600_000 });
+    await fixture.send(input, "record");
+    await fixture.untilCommitted(app, input, 1);
     ticks.push("tick");
-    await vi.waitFor(async () => expect(await stage.values("out")).toContain("tick"), patience);
+    await vi.waitFor(async () => expect(await fixture.values("out")).toContain("tick"), patience);
   });
 
   it("keeps a window closed that closeIdleAfterMs has closed, when its task moves", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
     const windowed = (): Streams => {
       const app = new Streams("app");
       const windows = app
@@ -129,45 +129,45 @@ describe.for(guarantees)("a commit, %s", { timeout }, (guarantee) => {
         .to(output);
       return app;
     };
-    await stage.producer.send({ topic: input, key: "k", value: "", timestamp: 1_000 });
-    const first = await stage.start(windowed(), { guarantee, closeIdleAfterMs: 200 });
-    await stage.untilValues("out", ["1"]);
+    await fixture.producer.send({ topic: input, key: "k", value: "", timestamp: 1_000 });
+    const first = await fixture.start(windowed(), { guarantee, closeIdleAfterMs: 200 });
+    await fixture.untilValues("out", ["1"]);
     await first.running.close();
 
-    await stage.start(windowed(), { guarantee });
+    await fixture.start(windowed(), { guarantee });
     for (const timestamp of [1_001, 100_000, 100_001, 200_000])
-      await stage.producer.send({ topic: input, key: "k", value: "", timestamp });
-    await stage.untilValues("out", ["1", "2"]);
+      await fixture.producer.send({ topic: input, key: "k", value: "", timestamp });
+    await fixture.untilValues("out", ["1", "2"]);
   });
 });
 
 describe("a commit under atLeastOnce", { timeout }, () => {
   it("writes no changelog before the results are delivered", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    const { running } = await stage.start(counter(input, output, () => "x".repeat(2_000)));
-    await stage.shrink(output, 1_000);
-    await stage.send(input, "a");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    const { running } = await fixture.start(counter(input, output, () => "x".repeat(2_000)));
+    await fixture.shrink(output, 1_000);
+    await fixture.send(input, "a");
     await expect(running.ended).rejects.toThrow("MESSAGE_TOO_LARGE");
-    expect(await stage.read("app-counts-changelog")).toEqual([]);
+    expect(await fixture.read("app-counts-changelog")).toEqual([]);
   });
 });
 
 describe("closing", { timeout }, () => {
   async function closeDuring(call: () => Promise<string>, options: object): Promise<string> {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.send(input, "a");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.send(input, "a");
     const app = new Streams("app");
     const called = vi.fn(call);
     app.stream(input).mapValuesAsync(called).to(output);
-    const { running, events } = await stage.start(app, options);
+    const { running, events } = await fixture.start(app, options);
     await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
     await running.close();
     await running.ended;
-    expect(await stage.committed(app, input)).toBe(0);
+    expect(await fixture.committed(app, input)).toBe(0);
     return events.flatMap((event) => (event.kind === "lastCommitFailed" ? [event.error.message] : [])).join();
   }
 
@@ -184,17 +184,17 @@ describe("closing", { timeout }, () => {
   });
 
   it.for(guarantees)("ends in time if the broker does not respond, %s", async (guarantee) => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.send(input, "a");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.send(input, "a");
     const app = new Streams("app");
     const call = Promise.withResolvers<string>();
     const called = vi.fn(() => call.promise);
     app.stream(input).mapValuesAsync(called).to(output);
-    const { running, events } = await stage.start(app, { guarantee, closeTimeoutMs: 100 });
+    const { running, events } = await fixture.start(app, { guarantee, closeTimeoutMs: 100 });
     await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
-    await stage.cluster.brokers[0]!.pause();
+    await fixture.cluster.brokers[0]!.pause();
     call.resolve("result");
     await running.close();
     await running.ended;
@@ -202,22 +202,22 @@ describe("closing", { timeout }, () => {
   });
 
   it("rejects `ended` if the last commit fails for good", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    await stage.send(input, "a");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    await fixture.send(input, "a");
     const app = new Streams("app");
     const call = Promise.withResolvers<string>();
     const called = vi.fn(() => call.promise);
     app.stream(input).mapValuesAsync(called).to(output);
-    const { running } = await stage.start(app);
+    const { running } = await fixture.start(app);
     await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
-    await stage.shrink(output, 1_000);
+    await fixture.shrink(output, 1_000);
     const closed = running.close();
     call.resolve("x".repeat(2_000));
     await closed;
     await expect(running.ended).rejects.toThrow("MESSAGE_TOO_LARGE");
-    expect(await stage.committed(app, input)).toBe(0);
+    expect(await fixture.committed(app, input)).toBe(0);
   });
 });
 
@@ -225,30 +225,30 @@ describe("slow work under exactlyOnce", { timeout }, () => {
   const guarantee = "exactlyOnce";
 
   it("may take longer than the transaction timeout", async () => {
-    await using stage = await Stage.open({
+    await using fixture = await Fixture.open({
       "transaction.abort.timed.out.transaction.cleanup.interval.ms": 50,
     });
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    const copy = await stage.topic("copy");
-    await stage.send(input, "a");
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    const copy = await fixture.topic("copy");
+    await fixture.send(input, "a");
     const app = new Streams("app");
     const slow = vi.fn(
       (value: string) => new Promise<string>((resolve) => setTimeout(resolve, 2_500, value)),
     );
     app.stream(input).mapValuesAsync(slow).to(output);
     app.stream(input).to(copy);
-    const { restarts } = await stage.start(app, { guarantee, transactionTimeoutMs: 1_500 });
-    await stage.untilValues("out", ["a"]);
-    expect(await stage.values("copy")).toEqual(["a"]);
+    const { restarts } = await fixture.start(app, { guarantee, transactionTimeoutMs: 1_500 });
+    await fixture.untilValues("out", ["a"]);
+    expect(await fixture.values("copy")).toEqual(["a"]);
     expect(restarts()).toEqual([]);
     expect(slow).toHaveBeenCalledOnce();
   });
 
   it("is not committed by an instance that a rebalance has given up waiting for", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in", {}, 2);
-    const output = await stage.topic("out");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in", {}, 2);
+    const output = await fixture.topic("out");
     const define = (call: (value: string) => Promise<string>): Streams => {
       const app = new Streams("app");
       app.stream(input).mapValuesAsync(call).to(output);
@@ -257,20 +257,20 @@ describe("slow work under exactlyOnce", { timeout }, () => {
     const options = { guarantee, sessionTimeoutMs: 1_000, transactionTimeoutMs: 10_000 } as const;
     const release = Promise.withResolvers<void>();
     const slow = vi.fn((value: string) => release.promise.then(() => value));
-    await stage.producer.sendBatch(
+    await fixture.producer.sendBatch(
       [0, 1].map((partition) => ({ topic: input, partition, key: "k", value: `${partition}` })),
     );
     const app = define(slow);
-    await stage.start(app, options);
+    await fixture.start(app, options);
     await vi.waitFor(() => expect(slow).toHaveBeenCalled(), patience);
 
-    await stage.start(
+    await fixture.start(
       define(async (value) => value),
       options,
     );
-    await stage.untilCommitted(app, input, 1);
+    await fixture.untilCommitted(app, input, 1);
     release.resolve();
-    await stage.untilCommitted(app, input, 2);
-    await vi.waitFor(async () => expect((await stage.values("out")).sort()).toEqual(["0", "1"]), patience);
+    await fixture.untilCommitted(app, input, 2);
+    await vi.waitFor(async () => expect((await fixture.values("out")).sort()).toEqual(["0", "1"]), patience);
   });
 });

@@ -40,7 +40,7 @@ interface Instance {
   readonly restarts: Error[];
 }
 
-async function openStage(settings: Record<string, string | number> = {}, partitions = 1) {
+async function openFixture(settings: Record<string, string | number> = {}, partitions = 1) {
   const brokers = await VirtualBrokers.start(1, {
     "offsets.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
@@ -125,18 +125,18 @@ describe("an instance that wakes from a pause", () => {
     ["with transactions", {}],
     ["without transactions", { "transaction.max.timeout.ms": 1_000 }],
   ] as const)("overwrites neither state nor results %s", async ([, settings]) => {
-    const stage = await openStage(settings);
+    const fixture = await openFixture(settings);
     let hasPaused = false;
-    const first = stage.start((app, node) => {
+    const first = fixture.start((app, node) => {
       const pause = (): void => {
         if (!hasPaused) node.spend(20_000);
         hasPaused = true;
       };
       app.stream(input).peek(pause).groupByKey().count("counts").to(output);
     });
-    await stage.send("k", "a");
-    await stage.brokers.until("it pauses", () => hasPaused);
-    const second = stage.start((app) => {
+    await fixture.send("k", "a");
+    await fixture.brokers.until("it pauses", () => hasPaused);
+    const second = fixture.start((app) => {
       app
         .stream(input)
         .peek(() => {})
@@ -144,21 +144,21 @@ describe("an instance that wakes from a pause", () => {
         .count("counts")
         .to(output);
     });
-    for (const value of "bc") await stage.send("k", value);
-    await stage.untilResults({ k: 3 });
-    await stage.brokers.until("it restarts", () => first.restarts.length > 0);
-    await stage.close(first);
-    await stage.close(second);
-    expect(await stage.read()).toEqual([["k", 3]]);
-    stage.start(count);
-    await stage.send("k", "d");
-    await stage.untilResults({ k: 4 });
+    for (const value of "bc") await fixture.send("k", value);
+    await fixture.untilResults({ k: 3 });
+    await fixture.brokers.until("it restarts", () => first.restarts.length > 0);
+    await fixture.close(first);
+    await fixture.close(second);
+    expect(await fixture.read()).toEqual([["k", 3]]);
+    fixture.start(count);
+    await fixture.send("k", "d");
+    await fixture.untilResults({ k: 4 });
   });
 
   it("asks the group before it sends a result", async () => {
-    const stage = await openStage();
+    const fixture = await openFixture();
     let hasPaused = false;
-    const first = stage.start((app, node) => {
+    const first = fixture.start((app, node) => {
       const pauseSoon = (value: string): void => {
         if (value !== "old" || hasPaused) return;
         hasPaused = true;
@@ -174,68 +174,68 @@ describe("an instance that wakes from a pause", () => {
       };
       app.stream(input).peek(pauseSoon).to(output);
     });
-    await stage.send("k", "first");
-    await stage.untilResults({ k: "first" });
-    await stage.send("k", "old");
-    await stage.brokers.until("it pauses", () => hasPaused);
-    expect(await stage.results()).toEqual({ k: "first" });
-    stage.start((app) => {
+    await fixture.send("k", "first");
+    await fixture.untilResults({ k: "first" });
+    await fixture.send("k", "old");
+    await fixture.brokers.until("it pauses", () => hasPaused);
+    expect(await fixture.results()).toEqual({ k: "first" });
+    fixture.start((app) => {
       app
         .stream(input)
         .peek(() => {})
         .to(output);
     });
-    await stage.send("k", "new");
-    await stage.untilResults({ k: "new" });
-    await stage.brokers.until("it restarts", () => first.restarts.length > 0);
-    await stage.close(first);
-    expect(await stage.results()).toEqual({ k: "new" });
+    await fixture.send("k", "new");
+    await fixture.untilResults({ k: "new" });
+    await fixture.brokers.until("it restarts", () => first.restarts.length > 0);
+    await fixture.close(first);
+    expect(await fixture.results()).toEqual({ k: "new" });
   });
 
   it("discards the results that its producer still holds", async () => {
-    const stage = await openStage();
+    const fixture = await openFixture();
     const copy = (app: Streams, onRecord: (value: string) => void): void => {
       app.stream(input).peek(onRecord).to(output);
     };
     let isCutOff = false;
-    const first = stage.start((app, node) =>
+    const first = fixture.start((app, node) =>
       copy(app, (value) => {
         if (value !== "old" || isCutOff) return;
         isCutOff = true;
-        stage.world.fabric.isolate(node.name);
-        stage.world.fabric.reset(node.name, "*");
+        fixture.world.fabric.isolate(node.name);
+        fixture.world.fabric.reset(node.name, "*");
       }),
     );
-    await stage.send("k", "old");
-    await stage.brokers.until("it is cut off", () => isCutOff);
-    stage.start((app) => copy(app, () => {}));
-    await stage.send("k", "new");
-    await stage.untilResults({ k: "new" });
-    stage.world.fabric.healAll();
-    await stage.brokers.until("it restarts", () => first.restarts.length > 0);
-    await stage.close(first);
-    expect((await stage.read()).map(([, value]) => value)).toEqual(["old", "new"]);
-    expect(await stage.brokers.run(stage.admin.listTransactions())).toEqual([]);
+    await fixture.send("k", "old");
+    await fixture.brokers.until("it is cut off", () => isCutOff);
+    fixture.start((app) => copy(app, () => {}));
+    await fixture.send("k", "new");
+    await fixture.untilResults({ k: "new" });
+    fixture.world.fabric.healAll();
+    await fixture.brokers.until("it restarts", () => first.restarts.length > 0);
+    await fixture.close(first);
+    expect((await fixture.read()).map(([, value]) => value)).toEqual(["old", "new"]);
+    expect(await fixture.brokers.run(fixture.admin.listTransactions())).toEqual([]);
   });
 });
 
 describe("a commit that breaks off", () => {
   it("does not subtract twice from a grouped table", async () => {
-    const stage = await openStage();
-    const { restarts } = stage.start(census);
-    for (const name of ["ada", "bob"]) await stage.send(name, "London");
-    await stage.untilResults({ London: 2 });
-    await stage.world.runFor(500);
+    const fixture = await openFixture();
+    const { restarts } = fixture.start(census);
+    for (const name of ["ada", "bob"]) await fixture.send(name, "London");
+    await fixture.untilResults({ London: 2 });
+    await fixture.world.runFor(500);
     breakNextCommit();
-    await stage.send("ada", "Paris");
-    await stage.brokers.until("it restarts", () => restarts.length > 0);
-    await stage.send("eve", "Rome");
-    await stage.untilResults({ Rome: 1 });
-    expect(await stage.results()).toEqual({ London: 1, Paris: 1, Rome: 1 });
+    await fixture.send("ada", "Paris");
+    await fixture.brokers.until("it restarts", () => restarts.length > 0);
+    await fixture.send("eve", "Rome");
+    await fixture.untilResults({ Rome: 1 });
+    expect(await fixture.results()).toEqual({ London: 1, Paris: 1, Rome: 1 });
   });
 
   it("does not keep a deleted row in a foreign-key join", async () => {
-    const stage = await openStage();
+    const fixture = await openFixture();
     const join = (app: Streams): void => {
       const right = app.table(names, { name: "names" });
       app
@@ -245,51 +245,51 @@ describe("a commit that breaks off", () => {
     };
     const limit = (bytes: number) => {
       const subject = { type: "topic", name: "app-view-changelog" } as const;
-      return stage.brokers.run(
-        stage.admin.alterConfigs([{ subject, set: { "max.message.bytes": `${bytes}` } }]),
+      return fixture.brokers.run(
+        fixture.admin.alterConfigs([{ subject, set: { "max.message.bytes": `${bytes}` } }]),
       );
     };
-    const first = stage.start(join);
-    await stage.send("c", "Ada", names);
-    await stage.send("o", "c");
-    await stage.untilResults({ o: "Ada" });
-    await stage.world.runFor(500);
+    const first = fixture.start(join);
+    await fixture.send("c", "Ada", names);
+    await fixture.send("o", "c");
+    await fixture.untilResults({ o: "Ada" });
+    await fixture.world.runFor(500);
     await limit(20);
-    await stage.world.runFor(500);
-    await stage.send("o", null);
-    await expect(stage.brokers.run(first.running.ended)).rejects.toMatchObject({ name: "BrokerError" });
+    await fixture.world.runFor(500);
+    await fixture.send("o", null);
+    await expect(fixture.brokers.run(first.running.ended)).rejects.toMatchObject({ name: "BrokerError" });
     await limit(2_000_000);
-    stage.start(join);
-    await stage.send("p", "c");
-    await stage.untilResults({ p: "Ada" });
-    await stage.send("c", "Eve", names);
-    await stage.untilResults({ p: "Eve" });
-    expect(await stage.results()).toEqual({ o: null, p: "Eve" });
+    fixture.start(join);
+    await fixture.send("p", "c");
+    await fixture.untilResults({ p: "Ada" });
+    await fixture.send("c", "Eve", names);
+    await fixture.untilResults({ p: "Eve" });
+    expect(await fixture.results()).toEqual({ o: null, p: "Eve" });
   });
 
   it("is repeated with a longer timeout if transactions keep timing out", async () => {
-    const stage = await openStage();
-    const { node, restarts } = stage.start(census, { transactionTimeoutMs: 100 });
-    stage.world.fabric.setDelay(node.name, "n1", [200, 200]);
-    await stage.send("ada", "London");
-    await stage.untilResults({ London: 1 });
+    const fixture = await openFixture();
+    const { node, restarts } = fixture.start(census, { transactionTimeoutMs: 100 });
+    fixture.world.fabric.setDelay(node.name, "n1", [200, 200]);
+    await fixture.send("ada", "London");
+    await fixture.untilResults({ London: 1 });
     expect(restarts.length).toBeGreaterThan(1);
-    expect(stage.warnings()).toEqual([]);
+    expect(fixture.warnings()).toEqual([]);
   });
 });
 
 describe("isolation", () => {
   it("still reads open transactions of a source, and waits behind neither long poll", async () => {
-    const stage = await openStage();
-    stage.start(census);
-    await stage.send("ada", "London");
-    await stage.untilResults({ London: 1 });
-    const { env, bootstrap } = stage.brokers;
+    const fixture = await openFixture();
+    fixture.start(census);
+    await fixture.send("ada", "London");
+    await fixture.untilResults({ London: 1 });
+    const { env, bootstrap } = fixture.brokers;
     const open = new ProducerClient(env, { bootstrap, transactionalId: "other" }).beginTransaction();
     for (const city of ["Paris", "Rome", "Oslo"]) {
-      await stage.brokers.run(open.send({ topic: input, key: city, value: city }));
-      await stage.world.runFor(150);
-      expect(await stage.results()).toMatchObject({ [city]: 1 });
+      await fixture.brokers.run(open.send({ topic: input, key: city, value: city }));
+      await fixture.world.runFor(150);
+      expect(await fixture.results()).toMatchObject({ [city]: 1 });
     }
   });
 });
@@ -305,86 +305,86 @@ describe("without transactions", () => {
     ],
     ["an old broker", {}, ErrorCode.UNSUPPORTED_VERSION, "use brokers that support"],
   ] as const)("an application warns once and works: %s", async ([, settings, code, remedy]) => {
-    const stage = await openStage(settings);
+    const fixture = await openFixture(settings);
     if (code !== null) {
       vi.spyOn(Cluster.prototype, "noteCoordinatorLookUp").mockImplementation((kind) => {
         if (kind === "transaction") throw brokerError("find the coordinator", code);
       });
     }
-    const { restarts } = stage.start(census);
-    await stage.send("ada", "London");
-    await stage.untilResults({ London: 1 });
-    expect(stage.warnings().map(({ message }) => message)).toEqual([expect.stringContaining(remedy)]);
+    const { restarts } = fixture.start(census);
+    await fixture.send("ada", "London");
+    await fixture.untilResults({ London: 1 });
+    expect(fixture.warnings().map(({ message }) => message)).toEqual([expect.stringContaining(remedy)]);
     expect(restarts).toEqual([]);
   });
 
   it("the first result does not wait for the coordinator", async () => {
-    const stage = await openStage();
+    const fixture = await openFixture();
     vi.spyOn(ProducerClient.prototype, "initTransactions").mockReturnValue(new Promise(() => {}));
-    stage.start(count);
-    await stage.send("k", "a");
-    await stage.untilResults({ k: 1 });
+    fixture.start(count);
+    await fixture.send("k", "a");
+    await fixture.untilResults({ k: 1 });
   });
 
   it("an application follows the ACL of its transactional ids", async () => {
-    const stage = await openStage(authorizer);
-    const { brokers, admin } = stage;
+    const fixture = await openFixture(authorizer);
+    const { brokers, admin } = fixture;
     const changelog = "app-counts-changelog";
     await brokers.run(admin.createAcls([denial]));
-    stage.start(count);
-    await stage.send("k", "a");
-    await stage.untilResults({ k: 1 });
-    await stage.world.runFor(500);
-    expect(stage.warnings()[0]?.message).toContain("the transactional ids with the prefix app-");
-    expect(await brokers.run(stage.hasMarkers(changelog))).toBe(false);
+    fixture.start(count);
+    await fixture.send("k", "a");
+    await fixture.untilResults({ k: 1 });
+    await fixture.world.runFor(500);
+    expect(fixture.warnings()[0]?.message).toContain("the transactional ids with the prefix app-");
+    expect(await brokers.run(fixture.hasMarkers(changelog))).toBe(false);
 
     await brokers.run(admin.deleteAcls([denial]));
-    await stage.world.runFor(62_000);
-    await stage.send("k", "b");
-    await brokers.until("it uses transactions", () => stage.hasMarkers(changelog));
+    await fixture.world.runFor(62_000);
+    await fixture.send("k", "b");
+    await brokers.until("it uses transactions", () => fixture.hasMarkers(changelog));
 
     await brokers.run(admin.createAcls([denial]));
-    await stage.world.runFor(500);
-    await stage.send("k", "c");
+    await fixture.world.runFor(500);
+    await fixture.send("k", "c");
     await brokers.until("it commits", async () => (await admin.listGroupOffsets("app"))[0]?.offset === 3);
-    expect(await stage.results()).toEqual({ k: 3 });
-    expect(stage.warnings()).toHaveLength(2);
+    expect(await fixture.results()).toEqual({ k: 3 });
+    expect(fixture.warnings()).toHaveLength(2);
   });
 
   it("an outage at the start causes no fallback", async () => {
-    const stage = await openStage();
-    const { fabric } = stage.world;
+    const fixture = await openFixture();
+    const { fabric } = fixture.world;
     const init = ProducerClient.prototype.initTransactions;
     const spy = vi.spyOn(ProducerClient.prototype, "initTransactions");
     spy.mockImplementationOnce(function (this: ProducerClient) {
       fabric.isolate(node.name);
       return init.call(this);
     });
-    const { node } = stage.start(census);
-    await stage.send("ada", "London");
-    await stage.world.runFor(100_000);
+    const { node } = fixture.start(census);
+    await fixture.send("ada", "London");
+    await fixture.world.runFor(100_000);
     expect(spy).toHaveBeenCalled();
     fabric.healAll();
-    await stage.untilResults({ London: 1 });
-    expect(stage.warnings()).toEqual([]);
-    expect(await stage.brokers.run(stage.hasMarkers("app-homes-changelog"))).toBe(true);
+    await fixture.untilResults({ London: 1 });
+    expect(fixture.warnings()).toEqual([]);
+    expect(await fixture.brokers.run(fixture.hasMarkers("app-homes-changelog"))).toBe(true);
   });
 
   it("an instance shares its application with one that has them", async () => {
-    const stage = await openStage({ "transaction.max.timeout.ms": 10_000 }, 2);
+    const fixture = await openFixture({ "transaction.max.timeout.ms": 10_000 }, 2);
     const people = [..."abcdefgh"];
     const moveTo = async (city: string): Promise<void> => {
-      for (const name of people) await stage.send(name, city);
-      await stage.untilResults({ [city]: people.length });
+      for (const name of people) await fixture.send(name, city);
+      await fixture.untilResults({ [city]: people.length });
     };
-    const plain = stage.start(census, { transactionTimeoutMs: 20_000 });
+    const plain = fixture.start(census, { transactionTimeoutMs: 20_000 });
     await moveTo("London");
-    const { running } = stage.start(census);
-    await stage.brokers.until("both have tasks", () => running.tasks().length === 2);
+    const { running } = fixture.start(census);
+    await fixture.brokers.until("both have tasks", () => running.tasks().length === 2);
     await moveTo("Paris");
-    await stage.close(plain);
+    await fixture.close(plain);
     await moveTo("Rome");
-    await stage.untilResults({ London: 0, Paris: 0, Rome: people.length });
-    expect(stage.warnings()).toHaveLength(1);
+    await fixture.untilResults({ London: 0, Paris: 0, Rome: people.length });
+    expect(fixture.warnings()).toHaveLength(1);
   });
 });

@@ -4,18 +4,18 @@ import { sleep } from "../../../base/with-timeout.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { string, topic } from "../../../client/index.ts";
 import type { GlobalTable } from "../../../streams/index.ts";
-import { input, output, VirtualStage } from "./virtual-fixture.ts";
+import { input, output, VirtualFixture } from "./virtual-fixture.ts";
 
 const names = topic("names", { key: string(), value: string() });
 
 afterEach(() => vi.restoreAllMocks());
 
-async function openStage() {
-  const stage = await VirtualStage.open(1, {
+async function openFixture() {
+  const fixture = await VirtualFixture.open(1, {
     "offsets.topic.num.partitions": 1,
     "log.cleaner.backoff.ms": 500,
   });
-  const { brokers } = stage;
+  const { brokers } = fixture;
   const configs = {
     "cleanup.policy": "compact",
     "delete.retention.ms": "4000",
@@ -23,7 +23,7 @@ async function openStage() {
     "min.cleanable.dirty.ratio": "0",
   };
   await brokers.run(brokers.admin.createTopics([{ name: names.name, partitions: 1, configs }]));
-  await stage.send([{ key: "deleted" }, { key: "kept" }], names);
+  await fixture.send([{ key: "deleted" }, { key: "kept" }], names);
   const hasKey = async (): Promise<boolean> => {
     await using consumer = new ConsumerClient(brokers.env, { bootstrap: brokers.bootstrap });
     await consumer.assign([{ topic: names.name }]);
@@ -31,10 +31,10 @@ async function openStage() {
     return records.some(({ key }) => String(Buffer.from(key ?? [])) === "deleted");
   };
   return {
-    stage,
+    fixture,
     async start() {
       let table!: GlobalTable<string, string>;
-      const instance = await stage.start("one", (app) => {
+      const instance = await fixture.start("one", (app) => {
         table = app.globalTable(names);
         app.stream(input).forEach(() => {});
       });
@@ -44,9 +44,9 @@ async function openStage() {
       };
     },
     async deleteAndCompact(): Promise<void> {
-      await stage.send([{ key: "deleted", value: null }], names);
-      await stage.until(async () => {
-        await stage.send([{ key: "filler" }], names);
+      await fixture.send([{ key: "deleted", value: null }], names);
+      await fixture.until(async () => {
+        await fixture.send([{ key: "filler" }], names);
         return !(await brokers.run(hasKey()));
       });
     },
@@ -54,37 +54,37 @@ async function openStage() {
 }
 
 it("removes a key that was deleted while its instance was paused", async () => {
-  const { stage, start, deleteAndCompact } = await openStage();
+  const { fixture, start, deleteAndCompact } = await openFixture();
   const { node, values, logged } = await start();
-  await stage.brokers.world.runFor(10_000);
+  await fixture.brokers.world.runFor(10_000);
   expect(logged).toEqual([]);
   node.pause(30_000);
   // This answers the fetches that are already waiting at the broker.
-  await stage.brokers.world.runFor(2_000);
+  await fixture.brokers.world.runFor(2_000);
   await deleteAndCompact();
   expect(values()).toEqual(["v", "v"]);
-  await stage.until(() => values()[0] === null);
+  await fixture.until(() => values()[0] === null);
   expect(values()).toEqual([null, "v"]);
 });
 
 it("reports a key that has records in two partitions", async () => {
-  const stage = await VirtualStage.open(2, { "offsets.topic.num.partitions": 1 });
-  await stage.send(
+  const fixture = await VirtualFixture.open(2, { "offsets.topic.num.partitions": 1 });
+  await fixture.send(
     [0, 0, 1].map((partition, at) => ({ key: at < 2 ? "a" : "b", partition })),
     output,
   );
-  const { logged } = await stage.start("one", (app) => {
+  const { logged } = await fixture.start("one", (app) => {
     app.globalTable(output);
     app.stream(input).forEach(() => {});
   });
   const isReported = (): boolean => logged.some((line) => line.includes("records in several partitions"));
   expect(isReported()).toBe(false);
-  await stage.send([{ key: "a", partition: 1 }], output);
-  await stage.until(isReported);
+  await fixture.send([{ key: "a", partition: 1 }], output);
+  await fixture.until(isReported);
 });
 
 it("removes a key that was deleted during a slow load, before any task starts", async () => {
-  const { stage, start } = await openStage();
+  const { fixture, start } = await openFixture();
   const { readToEnd } = ConsumerClient.prototype;
   let passes = 0;
   // The first pass sees a record that compaction has removed, with its tombstone, by the second one.
@@ -95,7 +95,7 @@ it("removes a key that was deleted during a slow load, before any task starts", 
     const isFirst = this.assignment()[0]?.topic === names.name && ++passes === 1;
     for await (const record of readToEnd.call(this, options))
       if (isFirst || Buffer.from(record.key as Uint8Array).toString() !== "deleted") yield record;
-    if (isFirst) await sleep(stage.brokers.env.clock, 5_000);
+    if (isFirst) await sleep(fixture.brokers.env.clock, 5_000);
   });
   const { values } = await start();
   expect(values()).toEqual([null, "v"]);

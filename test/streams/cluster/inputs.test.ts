@@ -2,24 +2,24 @@
 import { describe, expect, it, vi } from "vitest";
 import { Streams, tumbling } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
-import { patience, Stage } from "./runtime-fixture.ts";
+import { Fixture, patience } from "./runtime-fixture.ts";
 
 describe("transactions of other producers", { timeout: 40_000 }, () => {
   it.for([
     [{}, ["aborted", "kept"]],
     [{ isolation: "readCommitted" }, ["kept"]],
   ] as const)("are read under atLeastOnce with %j as %j", async ([options, expected]) => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
-    const open = stage.cluster.producer({ transactionalId: "other" }).beginTransaction();
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
+    const open = fixture.cluster.producer({ transactionalId: "other" }).beginTransaction();
     await open.send({ topic: input, key: "k", value: "aborted" });
     await open.abort();
-    await stage.send(input, "kept");
+    await fixture.send(input, "kept");
     const app = new Streams("app");
     app.stream(input).to(output);
-    await stage.start(app, options);
-    await stage.untilValues("out", expected);
+    await fixture.start(app, options);
+    await fixture.untilValues("out", expected);
   });
 
   it("cannot be read uncommitted under exactlyOnce", () => {
@@ -34,43 +34,43 @@ describe("transactions of other producers", { timeout: 40_000 }, () => {
 
 describe('offsetReset: "latest"', { timeout: 40_000 }, () => {
   it("warns about tables that do not override it", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const compacted = { "cleanup.policy": "compact" };
     const app = new Streams("app");
-    app.table(await stage.topic("skipped", compacted));
-    app.table(await stage.topic("whole", compacted), { offsetReset: "earliest" });
-    const { warnings } = await stage.start(app, { offsetReset: "latest" });
+    app.table(await fixture.topic("skipped", compacted));
+    app.table(await fixture.topic("whole", compacted), { offsetReset: "earliest" });
+    const { warnings } = await fixture.start(app, { offsetReset: "latest" });
     expect(warnings).toMatchObject([
       { message: expect.stringMatching(/table skipped.*offsetReset: "earliest"/) },
     ]);
   });
 
   it("skips no record of a repartition topic", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    const output = await stage.topic("out");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    const output = await fixture.topic("out");
     const define = (): Streams => {
       const app = new Streams("app");
       app.stream(input).repartition("keys").to(output);
       return app;
     };
     // Stands for an upstream task that has written before the downstream task's first commit.
-    const first = await stage.start(define(), { offsetReset: "latest" });
+    const first = await fixture.start(define(), { offsetReset: "latest" });
     await first.running.ready();
     await first.running.close();
-    await stage.admin.deleteGroups(["app"]);
-    await stage.admin.deleteTopics(["app-ottla-positions-changelog"]);
-    await stage.producer.send({ topic: "app-keys-repartition", key: "k", value: "repartitioned" });
-    await stage.send(input, "old");
-    await stage.start(define(), { offsetReset: "latest" });
-    await stage.untilValues("out", ["repartitioned"]);
+    await fixture.admin.deleteGroups(["app"]);
+    await fixture.admin.deleteTopics(["app-ottla-positions-changelog"]);
+    await fixture.producer.send({ topic: "app-keys-repartition", key: "k", value: "repartitioned" });
+    await fixture.send(input, "old");
+    await fixture.start(define(), { offsetReset: "latest" });
+    await fixture.untilValues("out", ["repartitioned"]);
   });
 });
 
 describe("dropped records", { timeout: 40_000 }, () => {
   it("are logged once at first and then in sum, and stay counted when their task moves", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in", {}, 2);
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in", {}, 2);
     const define = (): Streams => {
       const app = new Streams("app");
       app
@@ -82,15 +82,15 @@ describe("dropped records", { timeout: 40_000 }, () => {
     };
     for (const partition of [0, 1])
       for (const timestamp of [1_000, 1, 2, 3])
-        await stage.producer.send({ topic: input, partition, key: "k", value: "", timestamp });
+        await fixture.producer.send({ topic: input, partition, key: "k", value: "", timestamp });
     const app = define();
-    const { running, warnings } = await stage.start(app, { sessionTimeoutMs: 3_000 });
-    await stage.untilCommitted(app, input, 8);
+    const { running, warnings } = await fixture.start(app, { sessionTimeoutMs: 3_000 });
+    await fixture.untilCommitted(app, input, 8);
     const logged = (): unknown[] => warnings.filter(({ reason }) => reason === "late");
     const message = expect.stringContaining("graceMs");
     expect(logged()).toMatchObject([{ operator: expect.stringContaining("counts"), count: 1, message }]);
 
-    await stage.start(define(), { sessionTimeoutMs: 3_000 });
+    await fixture.start(define(), { sessionTimeoutMs: 3_000 });
     await vi.waitFor(() => expect(running.tasks()).toHaveLength(1), patience);
     expect(running.dropped()).toMatchObject([{ reason: "late", count: 6 }]);
     await running.close();

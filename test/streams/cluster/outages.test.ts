@@ -9,19 +9,19 @@ import { Streams } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../../streams/state/memory-disk.ts";
-import { patience, Stage } from "./runtime-fixture.ts";
+import { Fixture, patience } from "./runtime-fixture.ts";
 
 const timeout = 20_000;
 
 afterEach(() => vi.restoreAllMocks());
 
 /** Pauses the broker just before the next call of a method. Resolves once that call has been made. */
-function pauseBefore<T extends object>(stage: Stage, prototype: T, method: keyof T): Promise<void> {
+function pauseBefore<T extends object>(fixture: Fixture, prototype: T, method: keyof T): Promise<void> {
   const called = Promise.withResolvers<void>();
   const methods = prototype as Record<string, (...args: unknown[]) => Promise<unknown>>;
   const original = methods[method as string]!;
   vi.spyOn(methods, method as string).mockImplementationOnce(async function (this: T, ...args) {
-    await stage.cluster.brokers[0]!.pause();
+    await fixture.cluster.brokers[0]!.pause();
     called.resolve();
     return await original.apply(this, args);
   });
@@ -30,17 +30,20 @@ function pauseBefore<T extends object>(stage: Stage, prototype: T, method: keyof
 
 describe("closing while the broker does not respond", { timeout }, () => {
   it.for([
-    ["creates its topics", (stage: Stage) => pauseBefore(stage, AdminClient.prototype, "createTopics")],
-    ["writes its manifest", (stage: Stage) => pauseBefore(stage, ProducerClient.prototype, "sendBatch")],
-    ["loads a global table", (stage: Stage) => pauseBefore(stage, ConsumerClient.prototype, "assign")],
+    ["creates its topics", (fixture: Fixture) => pauseBefore(fixture, AdminClient.prototype, "createTopics")],
+    [
+      "writes its manifest",
+      (fixture: Fixture) => pauseBefore(fixture, ProducerClient.prototype, "sendBatch"),
+    ],
+    ["loads a global table", (fixture: Fixture) => pauseBefore(fixture, ConsumerClient.prototype, "assign")],
   ] as const)("ends an instance that %s", async ([, pause]) => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const app = new Streams("app");
-    app.globalTable(await stage.topic("names"));
-    const input = await stage.topic("in");
+    app.globalTable(await fixture.topic("names"));
+    const input = await fixture.topic("in");
     app.stream(input).groupByKey().count("counts");
-    const paused = pause(stage);
-    const settings = readStreamsOptions("start", { bootstrap: stage.cluster.bootstrap });
+    const paused = pause(fixture);
+    const settings = readStreamsOptions("start", { bootstrap: fixture.cluster.bootstrap });
     const running = new RunningStreams(realClientEnv(), memoryDisks(), app, settings);
     await paused;
     await running.close();
@@ -48,15 +51,15 @@ describe("closing while the broker does not respond", { timeout }, () => {
   });
 
   it("waits for a dead-letter topic only until closeTimeoutMs", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
     const app = new Streams("app");
     app.stream(input).peek(() => {
       throw new Error("cannot handle it");
     });
-    const { running, events } = await stage.start(app, { closeTimeoutMs: 100 });
-    const paused = pauseBefore(stage, AdminClient.prototype, "createTopics");
-    await stage.send(input, "a");
+    const { running, events } = await fixture.start(app, { closeTimeoutMs: 100 });
+    const paused = pauseBefore(fixture, AdminClient.prototype, "createTopics");
+    await fixture.send(input, "a");
     await paused;
     await running.close();
     await running.ended;
@@ -68,33 +71,33 @@ describe("transient errors", { timeout }, () => {
   const timedOut = new ClientError("TIMED_OUT", "the cluster does not respond");
 
   it("do not stop a global table from reloading", async () => {
-    await using stage = await Stage.open();
-    const names = await stage.topic("names");
-    await stage.send(names, "old");
+    await using fixture = await Fixture.open();
+    const names = await fixture.topic("names");
+    await fixture.send(names, "old");
     const app = new Streams("app");
     const table = app.globalTable(names);
-    app.stream(await stage.topic("in")).to(await stage.topic("out"));
-    const { running } = await stage.start(app, { metadataMaxAgeMs: 100 });
+    app.stream(await fixture.topic("in")).to(await fixture.topic("out"));
+    const { running } = await fixture.start(app, { metadataMaxAgeMs: 100 });
     const assign = vi.spyOn(ConsumerClient.prototype, "assign").mockRejectedValueOnce(timedOut);
-    await stage.admin.deleteTopics([names.name]);
-    await stage.topic(names.name);
-    await stage.cluster.producer().send({ topic: names, key: "k", value: "new" });
+    await fixture.admin.deleteTopics([names.name]);
+    await fixture.topic(names.name);
+    await fixture.cluster.producer().send({ topic: names, key: "k", value: "new" });
     await vi.waitFor(() => expect(running.get(table, "k")).toBe("new"), { ...patience, timeout: 10_000 });
     expect(assign.mock.settledResults[0]?.type).toBe("rejected");
   });
 
   it("are followed by a growing pause if they repeat", async () => {
-    await using stage = await Stage.open();
-    const input = await stage.topic("in");
-    await stage.send(input, "a");
+    await using fixture = await Fixture.open();
+    const input = await fixture.topic("in");
+    await fixture.send(input, "a");
     const app = new Streams("app");
-    app.stream(input).to(await stage.topic("out"));
+    app.stream(input).to(await fixture.topic("out"));
     const times: number[] = [];
     vi.spyOn(ConsumerClient.prototype, "commit").mockImplementation(() => {
       times.push(performance.now());
       return Promise.reject(timedOut);
     });
-    await stage.start(app, { commitIntervalMs: 60_000 });
+    await fixture.start(app, { commitIntervalMs: 60_000 });
     await vi.waitFor(() => expect(times.length).toBeGreaterThan(7), patience);
     expect(times[7]! - times[6]!).toBeGreaterThan(900);
   });

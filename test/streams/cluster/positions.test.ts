@@ -14,7 +14,7 @@ import {
   type InputRecord,
   input,
   output,
-  VirtualStage,
+  VirtualFixture,
 } from "./virtual-fixture.ts";
 
 const positions = positionsName(applicationId);
@@ -46,8 +46,8 @@ const inMinutes = (...minutes: number[]): InputRecord[] =>
   minutes.map((minute) => ({ key: "k", timestamp: minute * 60_000 }));
 
 async function setUp(partitions = 1) {
-  const stage = await VirtualStage.open(partitions);
-  const { brokers } = stage;
+  const fixture = await VirtualFixture.open(partitions);
+  const { brokers } = fixture;
   const { admin, env, bootstrap } = brokers;
   const access = { env, admin, connection: { bootstrap } };
   const offsets = () => brokers.run(admin.listGroupOffsets(applicationId));
@@ -59,7 +59,7 @@ async function setUp(partitions = 1) {
     return (await Array.fromAsync(consumer.readToEnd())).map(({ value }) => String(Buffer.from(value ?? [])));
   };
   return {
-    stage,
+    fixture,
     admin,
     access,
     offsets,
@@ -80,7 +80,7 @@ async function setUp(partitions = 1) {
       ),
     /** Runs the application until it is idle, and returns its warnings. */
     async run(define: Define, options: Partial<StreamsOptions> = {}): Promise<string[]> {
-      const { running, logged } = await stage.start("one", define, { keepsTasks: false, ...options });
+      const { running, logged } = await fixture.start("one", define, { keepsTasks: false, ...options });
       await brokers.run(running.ready());
       await brokers.world.runFor(5_000);
       await brokers.run(running.close());
@@ -105,7 +105,7 @@ async function setUp(partitions = 1) {
         saved.set(`${Buffer.from(key!)}`, value);
       await brokers.run(consumer.close());
       const earlier = [...saved].map(([key, value]) => ({ key, value: `${Buffer.from(value!)}` }));
-      await stage.send(earlier, topic(positions, { key: string(), value: string() }));
+      await fixture.send(earlier, topic(positions, { key: string(), value: string() }));
       const untied = (await offsets()).map((each) => ({
         ...each,
         metadata: each.metadata.replace(/,"o":\d+/, ""),
@@ -118,9 +118,9 @@ async function setUp(partitions = 1) {
 /** A counter that has processed five records, with three more waiting. */
 async function counted(options: Partial<StreamsOptions> = {}) {
   const test = await setUp();
-  await test.stage.send(records(5));
+  await test.fixture.send(records(5));
   expect(await test.run(count, options)).toEqual([]);
-  await test.stage.send(records(3));
+  await test.fixture.send(records(3));
   return test;
 }
 
@@ -140,7 +140,7 @@ describe("offsets that are gone", () => {
   it("are known for idle partitions, and for one topic alone", async () => {
     const test = await setUp(2);
     await test.run(count, { offsetReset: "latest" });
-    await test.stage.send([0, 1].map((partition) => ({ key: "k", partition })));
+    await test.fixture.send([0, 1].map((partition) => ({ key: "k", partition })));
     const partitions = [0, 1].map((partition) => ({ topic: input.name, partition }));
     await test.wait(test.admin.deleteGroupOffsets(applicationId, partitions));
     await test.run(count, { offsetReset: "latest" });
@@ -185,7 +185,7 @@ describe("offsets that are gone", () => {
   it("do not stop tables without a position", async () => {
     const test = await setUp();
     const define: Define = (app) => app.table(input, { name: "latest" }).toStream().to(output);
-    await test.stage.send(["a", "b"].map((value) => ({ key: "k", value })));
+    await test.fixture.send(["a", "b"].map((value) => ({ key: "k", value })));
     await test.run(define);
     await test.expire();
     await test.wait(test.admin.deleteTopics([positions]));
@@ -198,7 +198,7 @@ describe("after a release without positions has run", () => {
   it("its offsets count", async () => {
     const test = await counted();
     await test.withoutPositions(() => test.run(count));
-    await test.stage.send(records(1));
+    await test.fixture.send(records(1));
     expect(await test.run(count)).toEqual([]);
     expect(await test.total()).toBe(9);
   });
@@ -210,7 +210,7 @@ describe("after a release without positions has run", () => {
     await test.expire();
     await expect(test.run(count)).rejects.toThrow("nothing shows which of its records");
     for (const { topic: name, offset } of before) await test.move(offset, name);
-    await test.stage.send(records(1));
+    await test.fixture.send(records(1));
     await test.run(count);
     expect(await test.total()).toBe(9);
   });
@@ -241,16 +241,16 @@ describe("offsets that were moved", () => {
 
   it("back stop the start if a new store would also get unprocessed repartitioned records", async () => {
     const test = await counted();
-    await test.stage.send(records(1), { ...input, name: repartition });
+    await test.fixture.send(records(1), { ...input, name: repartition });
     await test.move(0);
     await expect(test.run(countAs("renamed"))).rejects.toThrow(`${repartition} has unprocessed records`);
   });
 
   it("forward skip records and keep closed windows closed", async () => {
     const test = await setUp();
-    await test.stage.send(inMinutes(0, 0, 1, 2));
+    await test.fixture.send(inMinutes(0, 0, 1, 2));
     await test.run(countMinutes);
-    await test.stage.send(inMinutes(2, 0, 3));
+    await test.fixture.send(inMinutes(2, 0, 3));
     await test.move(5);
     expect(await test.run(countMinutes)).toContainEqual(
       expect.stringContaining("skipping the offsets 4 to 4"),
@@ -269,7 +269,7 @@ describe("offsets that were moved", () => {
     const test = await counted();
     const backup = await test.offsets();
     await test.run(count);
-    await test.stage.send(records(1));
+    await test.fixture.send(records(1));
     await test.alter(backup);
     expect(await test.run(count)).toContainEqual(
       expect.stringContaining("from an earlier commit than the state"),
@@ -292,7 +292,7 @@ describe("a source", () => {
     const test = await counted();
     await test.wait(test.admin.deleteTopics([input.name]));
     await test.wait(test.admin.createTopics([{ name: input.name, partitions: 1 }]));
-    await test.stage.send(records(7));
+    await test.fixture.send(records(7));
     expect(await test.run(count)).toEqual([expect.stringContaining("input was deleted and created again")]);
     expect(await test.total()).toBe(12);
   });
@@ -300,17 +300,17 @@ describe("a source", () => {
 
 it("continues without positions if their topic is deleted while it runs", async () => {
   const test = await counted();
-  const { logged } = await test.stage.start("one", count);
-  await test.stage.untilCommitted(8);
+  const { logged } = await test.fixture.start("one", count);
+  await test.fixture.untilCommitted(8);
   await test.wait(test.admin.deleteTopics([positions]));
-  await test.stage.send(records(1));
-  await test.stage.untilCommitted(9, 300_000);
+  await test.fixture.send(records(1));
+  await test.fixture.untilCommitted(9, 300_000);
   expect(logged).toContainEqual(expect.stringContaining(`${positions} cannot be written`));
 });
 
 it("skips the record that stopped the application, and no other", async () => {
   const test = await setUp();
-  await test.stage.send([...inMinutes(0, 0, 1, 2), { key: "k", value: "bad" }, ...inMinutes(0, 3)]);
+  await test.fixture.send([...inMinutes(0, 0, 1, 2), { key: "k", value: "bad" }, ...inMinutes(0, 3)]);
   const command = "ottla streams skip app --topic input --partition 0 --offset 4 --execute";
   await expect(test.run(countMinutes, { onError: stop() })).rejects.toThrow(command);
   const request = { application: applicationId, topic: input.name, partition: 0 };
@@ -335,8 +335,8 @@ it("reprocesses streams from a time, and tables in full, even after an interrupt
       .toStream()
       .mapValues(String)
       .to(output);
-  await test.stage.send(inMinutes(0), other);
-  await test.stage.send(inMinutes(1, 2, 3, 4, 5));
+  await test.fixture.send(inMinutes(0), other);
+  await test.fixture.send(inMinutes(1, 2, 3, 4, 5));
   await test.run(define);
   const plan = () => test.wait(planApplicationReset(test.access, applicationId, undefined, 4 * 60_000));
   const interrupt = (): never => {
@@ -366,14 +366,14 @@ it("emits no window before the time of a reset, and loads a stream that feeds a 
       .toStream()
       .map((total, { start }) => ["k", `${start / 60_000}=${total}`])
       .to(output);
-  await test.stage.send(inMinutes(0), other);
-  await test.stage.send(inMinutes(1, 1, 2, 1, 2));
+  await test.fixture.send(inMinutes(0), other);
+  await test.fixture.send(inMinutes(1, 1, 2, 1, 2));
   await test.run(define);
   const plan = await test.wait(planApplicationReset(test.access, applicationId, undefined, 2 * 60_000));
   await test.wait(resetApplication(test.access, plan));
   await test.run(define);
   await test.run(define);
-  await test.stage.send(inMinutes(1, 5));
+  await test.fixture.send(inMinutes(1, 5));
   await test.run(define);
   expect(await test.results()).toEqual(["2=2"]);
 });
@@ -381,7 +381,7 @@ it("emits no window before the time of a reset, and loads a stream that feeds a 
 it("does not apply the time of a reset to a source that is added later", async () => {
   const test = await setUp();
   await test.createOther();
-  await test.stage.send(inMinutes(1, 2), other);
+  await test.fixture.send(inMinutes(1, 2), other);
   await test.reset(4 * 60_000);
   await test.run(count);
   await test.run((app, spend) => [count(app, spend), app.stream(other).to(output)]);
@@ -396,7 +396,7 @@ describe("after a reset, a topic that the application writes and reads", () => {
   async function ran(define: Define) {
     const test = await setUp();
     await test.createOther();
-    await test.stage.send(records(5));
+    await test.fixture.send(records(5));
     expect(await test.run(define)).not.toContainEqual(expect.stringContaining("count twice"));
     return test;
   }
@@ -406,7 +406,7 @@ describe("after a reset, a topic that the application writes and reads", () => {
     expect(await test.reset()).toMatchObject({ readAgain: ["input"], intermediate: [{ topic: "other" }] });
     await test.reset();
     expect(await test.offsets()).toEqual([]);
-    await test.stage.send(records(1));
+    await test.fixture.send(records(1));
     expect(await test.run(through)).toEqual([]);
     expect(await test.total()).toBe(6);
   });
@@ -461,17 +461,17 @@ describe("the stream time of a store", () => {
   ] as const)("survives %s", async ([, before, source, after]) => {
     const test = await setUp();
     await test.createOther();
-    await test.stage.send(inMinutes(0, 0, 1, 2));
+    await test.fixture.send(inMinutes(0, 0, 1, 2));
     await test.run(windowed(input, before));
     if (source === other) await test.wait(test.admin.deleteTopics([input.name]));
-    await test.stage.send(inMinutes(0, 2, 3), source);
+    await test.fixture.send(inMinutes(0, 2, 3), source);
     await test.run(windowed(source, after));
     expect(await test.results()).toEqual(["0=2", "1=1", "2=2"]);
   });
 
   it("survives an added repartition whose task starts after the source has committed", async () => {
     const test = await setUp();
-    await test.stage.send(inMinutes(0, 0, 1, 2));
+    await test.fixture.send(inMinutes(0, 0, 1, 2));
     await test.run(windowed(input, null));
     const changelog = { topic: "app-counts-changelog", at: "latest" } as const;
     const before = await test.wait(test.admin.listOffsets(changelog));
@@ -480,19 +480,19 @@ describe("the stream time of a store", () => {
     expect(await test.wait(test.admin.listOffsets(changelog))).toEqual(before);
     const place = { topic: "app-new-repartition", partition: 0 };
     await test.wait(test.admin.deleteGroupOffsets(applicationId, [place]));
-    await test.stage.send([{ key: `${place.topic} 0`, value: null }], { ...input, name: positions });
-    await test.stage.send(inMinutes(0, 2, 3));
+    await test.fixture.send([{ key: `${place.topic} 0`, value: null }], { ...input, name: positions });
+    await test.fixture.send(inMinutes(0, 2, 3));
     await test.run(windowed(input, "new"));
     expect(await test.results()).toEqual(["0=2", "1=1", "2=2"]);
   });
 
   it("starts from scratch, and only once, if it is new and its input is rewound", async () => {
     const test = await setUp();
-    await test.stage.send(inMinutes(0, 0, 1, 2));
+    await test.fixture.send(inMinutes(0, 0, 1, 2));
     await test.run(windowed(input, "keys"));
     await test.move(0);
     await test.run(windowed(input, "keys", "renamed"));
-    await test.stage.send(inMinutes(0, 3));
+    await test.fixture.send(inMinutes(0, 3));
     await test.run(windowed(input, "keys", "renamed"));
     expect(await test.results()).toEqual(["0=2", "1=1", "0=2", "1=1", "2=1"]);
   });
@@ -508,7 +508,7 @@ it("does not guess which record to skip if the next one was aborted", async () =
     throw new Error("aborted");
   });
   await expect(test.wait(aborted)).rejects.toThrow("aborted");
-  await test.stage.send(records(1));
+  await test.fixture.send(records(1));
   const request = { application: applicationId, topic: input.name, partition: 0 };
   const plan = (offset: number | null) => test.wait(planSkip(test.access, { ...request, offset }));
   await expect(plan(null)).rejects.toThrow("at offset 0, is of an aborted transaction");

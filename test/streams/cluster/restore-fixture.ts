@@ -17,7 +17,7 @@ export const output = topic("output", { key: string(), value: json<unknown>() })
 
 type Options = Partial<StreamsOptions> & { readonly env?: ClientEnv; readonly disks?: StateDisks };
 
-export class Stage implements AsyncDisposable {
+export class Fixture implements AsyncDisposable {
   readonly cluster: Cluster;
   readonly admin: Admin;
   readonly producer: Producer;
@@ -32,11 +32,11 @@ export class Stage implements AsyncDisposable {
     this.producer = cluster.producer({ lingerMs: 0 });
   }
 
-  static async open(...others: string[]): Promise<Stage> {
+  static async open(...others: string[]): Promise<Fixture> {
     const cluster = await Cluster.start({ brokers: 1, settings: { "log.cleaner.backoff.ms": 50 } });
     for (const name of [input.name, output.name, ...others])
       await cluster.createTopic(name, { partitions: 1, configs: { "retention.ms": -1 } });
-    return new Stage(cluster);
+    return new Fixture(cluster);
   }
 
   start(app: Streams, stateFolder: string, { env, disks, ...options }: Options = {}): RunningStreams {

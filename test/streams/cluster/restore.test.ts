@@ -8,7 +8,7 @@ import { Streams, session, sliding, tumbling } from "../../../streams/index.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
 import { decodeJson, encodeJson, progressKey } from "../../../streams/state/state-keys.ts";
 import { untilEqual } from "../../support/until.ts";
-import { applicationId, input, output, Stage } from "./restore-fixture.ts";
+import { applicationId, Fixture, input, output } from "./restore-fixture.ts";
 
 const changelog = "app-sums-changelog";
 
@@ -24,14 +24,14 @@ function summer(factor = 1, name = "sums"): Streams {
   return app;
 }
 
-async function reset({ admin }: Stage): Promise<void> {
+async function reset({ admin }: Fixture): Promise<void> {
   const names = (await admin.listTopics()).map(({ name }) => name);
   await admin.deleteTopics(names.filter((name) => name.startsWith(`${applicationId}-`)));
   await admin.deleteGroups([applicationId]);
 }
 
 /** Makes the checkpoint look like one of an earlier release. */
-async function forgetChangelogId({ disks }: Stage, folder: string): Promise<void> {
+async function forgetChangelogId({ disks }: Fixture, folder: string): Promise<void> {
   const disk = await disks.open(`${folder}/app/0`);
   const key = progressKey({ name: "sums" }, 0);
   await disk.write([
@@ -56,70 +56,70 @@ function envLaterBy(ms: number): ClientEnv {
 
 describe.concurrent("a state folder", () => {
   it.for(["this release", "an earlier release"])("of %s is not used after a reset", async (release) => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1]);
-    await stage.run(summer(100), "old");
-    if (release !== "this release") await forgetChangelogId(stage, "old");
-    await reset(stage);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(100), "old");
+    if (release !== "this release") await forgetChangelogId(fixture, "old");
+    await reset(fixture);
     // The new changelog becomes exactly as long as the old one.
-    await stage.run(summer(), "new");
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "old");
-    expect(await stage.readTable()).toEqual(["a=2"]);
+    await fixture.run(summer(), "new");
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "old");
+    expect(await fixture.readTable()).toEqual(["a=2"]);
   });
 
   it("is rebuilt if it is older than the changelog's delete.retention.ms", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 5]);
-    await stage.run(summer(), "stale");
-    await stage.send(["a", 0]);
-    await stage.run(summer(), "current");
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 5]);
+    await fixture.run(summer(), "stale");
+    await fixture.send(["a", 0]);
+    await fixture.run(summer(), "current");
     const set = { "delete.retention.ms": "50", "segment.ms": "50", "min.cleanable.dirty.ratio": "0" };
-    await stage.admin.alterConfigs([{ subject: { type: "topic", name: changelog }, set }]);
+    await fixture.admin.alterConfigs([{ subject: { type: "topic", name: changelog }, set }]);
     const hasTombstone = async (): Promise<boolean> => {
-      await stage.producer.send({ topic: changelog, key: "filler", value: "1" });
-      return (await stage.read(changelog)).some((record) => record.startsWith("a="));
+      await fixture.producer.send({ topic: changelog, key: "filler", value: "1" });
+      return (await fixture.read(changelog)).some((record) => record.startsWith("a="));
     };
     await untilEqual(hasTombstone, false);
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "stale");
-    expect(await stage.readTable()).toEqual(["a=1"]);
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "stale");
+    expect(await fixture.readTable()).toEqual(["a=1"]);
   });
 
   it("is kept, however old, if it lacks nothing", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "one");
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "one", { env: envLaterBy(7 * 24 * 3_600_000) });
-    expect(stage.restoredTopics()).toEqual([]);
-    expect(await stage.readTable()).toEqual(["a=2"]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "one");
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "one", { env: envLaterBy(7 * 24 * 3_600_000) });
+    expect(fixture.restoredTopics()).toEqual([]);
+    expect(await fixture.readTable()).toEqual(["a=2"]);
   });
 
   it("is rebuilt if the changelog starts after its offset", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 5]);
-    await stage.run(summer(), "stale");
-    await stage.send(["a", 0]);
-    await stage.run(summer(), "current");
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 5]);
+    await fixture.run(summer(), "stale");
+    await fixture.send(["a", 0]);
+    await fixture.run(summer(), "current");
     const set = { "cleanup.policy": "compact,delete", "retention.ms": "-1" };
-    await stage.admin.alterConfigs([{ subject: { type: "topic", name: changelog }, set }]);
-    const before = await stage.endOf(changelog);
-    await vi.waitFor(() => stage.admin.deleteRecords([{ topic: changelog, partition: 0, before }]), 20_000);
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "stale");
-    expect(await stage.readTable()).toEqual(["a=1"]);
+    await fixture.admin.alterConfigs([{ subject: { type: "topic", name: changelog }, set }]);
+    const before = await fixture.endOf(changelog);
+    await vi.waitFor(() => fixture.admin.deleteRecords([{ topic: changelog, partition: 0, before }]), 20_000);
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "stale");
+    expect(await fixture.readTable()).toEqual(["a=1"]);
   });
 
   it("is rebuilt after a crash while it was being emptied", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "one");
-    await stage.send(["b", 1]);
-    await stage.run(summer(), "two");
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "one");
+    await fixture.send(["b", 1]);
+    await fixture.run(summer(), "two");
     const crashing: StateDisks = {
       open: async (path) => {
-        const disk = await stage.disks.open(path);
+        const disk = await fixture.disks.open(path);
         const deleteRange = disk.deleteRange.bind(disk);
         disk.deleteRange = async (from, to) => {
           await deleteRange(from, to);
@@ -129,20 +129,20 @@ describe.concurrent("a state folder", () => {
       },
     };
     // Only this instance's clock says that the folder is stale.
-    const crashed = stage.start(summer(), "one", { disks: crashing, env: envLaterBy(24 * 3_600_000) });
+    const crashed = fixture.start(summer(), "one", { disks: crashing, env: envLaterBy(24 * 3_600_000) });
     await expect(crashed.ended).rejects.toThrow("power failure");
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "one");
-    expect(await stage.readTable()).toEqual(["a=2", "b=1"]);
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "one");
+    expect(await fixture.readTable()).toEqual(["a=2", "b=1"]);
   });
 
   it("starts a renamed store empty", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 5]);
-    await stage.run(summer(), "one");
-    await stage.send(["a", 1]);
-    await stage.run(summer(1, "totals"), "one");
-    expect(await stage.readTable()).toEqual(["a=1"]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 5]);
+    await fixture.run(summer(), "one");
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(1, "totals"), "one");
+    expect(await fixture.readTable()).toEqual(["a=1"]);
   });
 });
 
@@ -150,54 +150,54 @@ describe.concurrent("a restore", () => {
   it.for(["exactlyOnce", "atLeastOnce"] as const)(
     "waits for an open transaction, and takes only what is committed, %s",
     async (guarantee) => {
-      await using stage = await Stage.open();
-      await stage.send(["a", 1]);
-      await stage.run(summer(), "one");
-      const transaction = stage.cluster.producer({ transactionalId: "crashed" }).beginTransaction();
+      await using fixture = await Fixture.open();
+      await fixture.send(["a", 1]);
+      await fixture.run(summer(), "one");
+      const transaction = fixture.cluster.producer({ transactionalId: "crashed" }).beginTransaction();
       await transaction.send({ topic: changelog, key: "a", value: "100" });
-      await stage.producer.send({ topic: changelog, key: "b", value: "10" });
-      await stage.send(["a", 1], ["b", 1]);
-      const running = stage.start(summer(), "two", { guarantee });
-      await untilEqual(() => stage.restoredTopics(), [changelog]);
+      await fixture.producer.send({ topic: changelog, key: "b", value: "10" });
+      await fixture.send(["a", 1], ["b", 1]);
+      const running = fixture.start(summer(), "two", { guarantee });
+      await untilEqual(() => fixture.restoredTopics(), [changelog]);
       expect(running.tasks()).toMatchObject([{ isRestoring: true }]);
       await transaction.abort();
-      await stage.caughtUp(running);
-      expect(await stage.readTable()).toEqual(["a=2", "b=11"]);
+      await fixture.caughtUp(running);
+      expect(await fixture.readTable()).toEqual(["a=2", "b=11"]);
     },
   );
 
   it("continues from a changelog that is ahead of the offsets, at least once", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const options = { guarantee: "atLeastOnce" } as const;
-    await stage.send(["a", 1]);
-    await stage.run(summer(), "one", options);
+    await fixture.send(["a", 1]);
+    await fixture.run(summer(), "one", options);
     // An instance has processed the next record, and crashed before it committed the offset.
-    await stage.send(["a", 2]);
-    await stage.producer.send({ topic: changelog, key: "a", value: "3" });
-    await stage.run(summer(), "one", options);
-    await stage.send(["a", 10]);
-    await stage.run(summer(), "two", options);
-    expect(await stage.read()).toEqual(["a=1", "a=5", "a=15"]);
+    await fixture.send(["a", 2]);
+    await fixture.producer.send({ topic: changelog, key: "a", value: "3" });
+    await fixture.run(summer(), "one", options);
+    await fixture.send(["a", 10]);
+    await fixture.run(summer(), "two", options);
+    expect(await fixture.read()).toEqual(["a=1", "a=5", "a=15"]);
   });
 
   it("hands a standby replica over to its task", async () => {
-    await using stage = await Stage.open();
-    const instances = ["one", "two"].map((folder) => stage.start(summer(), folder, { standbyReplicas: 1 }));
+    await using fixture = await Fixture.open();
+    const instances = ["one", "two"].map((folder) => fixture.start(summer(), folder, { standbyReplicas: 1 }));
     for (let round = 1; round <= 3; round++) {
-      await stage.send(["a", 1]);
-      await untilEqual(() => stage.readTable(), [`a=${round}`]);
+      await fixture.send(["a", 1]);
+      await untilEqual(() => fixture.readTable(), [`a=${round}`]);
       await untilEqual(() => instances.filter((each) => each.tasks().length > 0).length, 1);
       const active = instances.findIndex((each) => each.tasks().length > 0);
       await instances[active]!.close();
-      instances[active] = stage.start(summer(), active === 0 ? "one" : "two", { standbyReplicas: 1 });
+      instances[active] = fixture.start(summer(), active === 0 ? "one" : "two", { standbyReplicas: 1 });
     }
-    expect(await stage.read()).toEqual(["a=1", "a=2", "a=3"]);
+    expect(await fixture.read()).toEqual(["a=1", "a=2", "a=3"]);
   });
 });
 
 describe.concurrent("what has expired does not come back on a new disk", () => {
   it("an unmatched record of a join", async () => {
-    await using stage = await Stage.open("other");
+    await using fixture = await Fixture.open("other");
     const joiner = (): Streams => {
       const app = new Streams(applicationId);
       const other = app.stream(topic("other", { key: string(), value: json<number>() }));
@@ -206,10 +206,10 @@ describe.concurrent("what has expired does not come back on a new disk", () => {
       return app;
     };
     for (const [index, key] of ["a", "b", "c"].entries()) {
-      await stage.send([key, index, 10_000 * (index + 1)]);
-      await stage.run(joiner(), key);
+      await fixture.send([key, index, 10_000 * (index + 1)]);
+      await fixture.run(joiner(), key);
     }
-    expect(await stage.read()).toEqual(["a=0", "b=1"]);
+    expect(await fixture.read()).toEqual(["a=0", "b=1"]);
   });
 
   it.for([
@@ -217,17 +217,17 @@ describe.concurrent("what has expired does not come back on a new disk", () => {
     ["sliding", sliding({ differenceMs: 100 })],
     ["session", session({ gapMs: 100 })],
   ] as const)("a %s window", async ([, windows]) => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const keysAfterStart = async (folder: string): Promise<string[]> => {
       const app = new Streams(applicationId);
       const counts = app.stream(input).groupByKey().window(windows).count("counts");
-      await using running = stage.start(app, folder);
-      await stage.caughtUp(running);
+      await using running = fixture.start(app, folder);
+      await fixture.caughtUp(running);
       return [...new Set((await Array.fromAsync(running.entries(counts))).map(([{ key }]) => key))];
     };
-    await stage.send(["a", 1, 1_000]);
+    await fixture.send(["a", 1, 1_000]);
     await keysAfterStart("one");
-    await stage.send(["b", 1, 10_000]);
+    await fixture.send(["b", 1, 10_000]);
     await keysAfterStart("one");
     expect(await keysAfterStart("one")).toEqual(["b"]);
     expect(await keysAfterStart("two")).toEqual(["b"]);

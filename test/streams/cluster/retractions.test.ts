@@ -4,7 +4,7 @@ import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { json, nullable, string, topic } from "../../../client/index.ts";
 import { Transaction } from "../../../client/producer/transaction.ts";
 import { type Streams, session } from "../../../streams/index.ts";
-import { type InputRecord, input, VirtualStage } from "./virtual-fixture.ts";
+import { type InputRecord, input, VirtualFixture } from "./virtual-fixture.ts";
 
 const right = topic("right", { key: string(), value: string() });
 const rows = topic("output", { key: string(), value: nullable(json<unknown>()) });
@@ -22,13 +22,13 @@ interface Case {
 
 afterEach(() => vi.restoreAllMocks());
 
-async function openStage() {
-  const stage = await VirtualStage.open(1, {
+async function openFixture() {
+  const fixture = await VirtualFixture.open(1, {
     "offsets.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
     "group.initial.rebalance.delay.ms": 0,
   });
-  const { brokers } = stage;
+  const { brokers } = fixture;
   await brokers.run(brokers.admin.createTopics([{ name: right.name, partitions: 1 }]));
   const read = async (): Promise<unknown[]> => {
     await using consumer = new ConsumerClient(brokers.env, { bootstrap: brokers.bootstrap, topics: [rows] });
@@ -37,9 +37,9 @@ async function openStage() {
     return records.flatMap(({ key, value }) => (key === "k" ? [value] : []));
   };
   const send = async (steps: readonly Step[]): Promise<void> => {
-    for (const { to = input, ...record } of steps) await stage.send([record], to);
+    for (const { to = input, ...record } of steps) await fixture.send([record], to);
   };
-  return { stage, send, values: () => brokers.run(read()) };
+  return { fixture, send, values: () => brokers.run(read()) };
 }
 
 const tableOf = (app: Streams) => app.table(input, { name: "rows" });
@@ -125,39 +125,39 @@ const cases: Record<string, Case> = {
 };
 
 it.for(Object.entries(cases))("retracts the row of %s", async ([, each]) => {
-  const { stage, send, values } = await openStage();
-  const { world } = stage.brokers;
-  const first = await stage.start("first", each.define);
+  const { fixture, send, values } = await openFixture();
+  const { world } = fixture.brokers;
+  const first = await fixture.start("first", each.define);
   await send(each.committed ?? []);
   await world.runFor(1_500);
   const commit = vi.spyOn(Transaction.prototype, "commit").mockRejectedValue(new Error("crashed"));
   await send(each.uncommitted);
-  await stage.brokers.run(first.running.ended.catch(() => {}));
+  await fixture.brokers.run(first.running.ended.catch(() => {}));
   commit.mockRestore();
   expect(await values()).toEqual([expect.anything()]);
   await send(each.later);
-  await stage.start("second", each.define);
-  await stage.until(async () => (await values()).at(-1) === null, 20_000);
+  await fixture.start("second", each.define);
+  await fixture.until(async () => (await values()).at(-1) === null, 20_000);
 });
 
 it("retracts a row that the wall clock has released from suppress", async () => {
-  const { stage, send, values } = await openStage();
+  const { fixture, send, values } = await openFixture();
   const define = (app: Streams): void => tableOf(app).suppress("calm", { waitMs: 100 }).to(rows);
   const options = { closeIdleAfterMs: 5_000 };
-  const first = await stage.start("first", define, options);
+  const first = await fixture.start("first", define, options);
   await send([{ key: "k", timestamp: 1 }]);
-  await stage.untilCommitted(1);
+  await fixture.untilCommitted(1);
   const commit = vi.spyOn(Transaction.prototype, "commit").mockRejectedValue(new Error("crashed"));
-  await stage.brokers.run(first.running.ended.catch(() => {}));
+  await fixture.brokers.run(first.running.ended.catch(() => {}));
   commit.mockRestore();
   expect(await values()).toEqual(["v"]);
   await send([{ key: "k", value: null, timestamp: 2 }]);
-  await stage.start("second", define, options);
-  await stage.until(async () => (await values()).at(-1) === null, 20_000);
+  await fixture.start("second", define, options);
+  await fixture.until(async () => (await values()).at(-1) === null, 20_000);
 });
 
 it("reports sessions that it may not be able to retract", async () => {
-  const { stage, send } = await openStage();
+  const { fixture, send } = await openFixture();
   const define = (app: Streams): unknown =>
     app
       .stream([input, right])
@@ -166,35 +166,35 @@ it("reports sessions that it may not be able to retract", async () => {
       .count("sessions")
       .toStream()
       .forEach(() => {});
-  const first = await stage.start("first", define);
-  await stage.brokers.world.runFor(1_500);
+  const first = await fixture.start("first", define);
+  await fixture.brokers.world.runFor(1_500);
   vi.spyOn(Transaction.prototype, "commit").mockRejectedValueOnce(new Error("crashed"));
   await send(added);
-  await stage.brokers.run(first.running.ended.catch(() => {}));
-  const { logged } = await stage.start("second", define);
-  await stage.until(() => logged.some((line) => line.includes("can keep outdated sessions")));
+  await fixture.brokers.run(first.running.ended.catch(() => {}));
+  const { logged } = await fixture.start("second", define);
+  await fixture.until(() => logged.some((line) => line.includes("can keep outdated sessions")));
 });
 
 it("keeps caching after a clean restart, and once the replay has ended", async () => {
-  const { stage, send, values } = await openStage();
+  const { fixture, send, values } = await openFixture();
   const { define } = cases["a table"]!;
-  const burst = (): Promise<void> => stage.send([...added, ...deleted]);
+  const burst = (): Promise<void> => fixture.send([...added, ...deleted]);
   await burst();
-  const first = await stage.start("first", define);
-  await stage.untilCommitted(2);
-  await stage.brokers.run(first.running.close());
+  const first = await fixture.start("first", define);
+  await fixture.untilCommitted(2);
+  await fixture.brokers.run(first.running.close());
   await burst();
-  const second = await stage.start("second", define);
-  await stage.untilCommitted(4);
+  const second = await fixture.start("second", define);
+  await fixture.untilCommitted(4);
   expect(await values()).toEqual([]);
 
   vi.spyOn(Transaction.prototype, "commit").mockRejectedValueOnce(new Error("crashed"));
   await send(added);
-  await stage.brokers.run(second.running.ended.catch(() => {}));
+  await fixture.brokers.run(second.running.ended.catch(() => {}));
   await send(deleted);
-  await stage.start("third", define);
-  await stage.untilCommitted(6);
+  await fixture.start("third", define);
+  await fixture.untilCommitted(6);
   await burst();
-  await stage.untilCommitted(8);
+  await fixture.untilCommitted(8);
   expect(await values()).toEqual(["v", "v", null]);
 });

@@ -29,7 +29,7 @@ export interface ReadRecord {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-export class Stage implements AsyncDisposable {
+export class Fixture implements AsyncDisposable {
   readonly cluster: Cluster;
   readonly admin: Admin;
   readonly producer: Producer;
@@ -41,8 +41,8 @@ export class Stage implements AsyncDisposable {
     this.producer = cluster.producer({ maxRequestBytes: 16_000_000 });
   }
 
-  static async open(settings: Record<string, number> = {}): Promise<Stage> {
-    return new Stage(await Cluster.start({ brokers: 1, settings }));
+  static async open(settings: Record<string, number> = {}): Promise<Fixture> {
+    return new Fixture(await Cluster.start({ brokers: 1, settings }));
   }
 
   async topic(name: string, configs: Record<string, string> = {}, partitions = 1): Promise<TextTopic> {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { retry } from "../../../client/index.ts";
 import type { Table } from "../../../streams/index.ts";
-import { type Define, type Instance, input, keys, output, VirtualStage } from "./virtual-fixture.ts";
+import { type Define, type Instance, input, keys, output, VirtualFixture } from "./virtual-fixture.ts";
 
 const counting =
   (name: string, onTable: (table: Table<string, number>) => void = () => {}): Define =>
@@ -10,11 +10,11 @@ const counting =
     onTable(app.stream(input).groupByKey().count(name));
 
 /** Waits for a stall, ends it with `mend`, and returns its reason once the recovery is reported. */
-async function stallOf(stage: VirtualStage, instance: Instance, mend: () => unknown): Promise<string> {
-  await stage.until(() => instance.eventsOf("stalled").length > 0, 100_000);
+async function stallOf(fixture: VirtualFixture, instance: Instance, mend: () => unknown): Promise<string> {
+  await fixture.until(() => instance.eventsOf("stalled").length > 0, 100_000);
   expect(instance.eventsOf("resumed")).toEqual([]);
   await mend();
-  await stage.until(() => instance.eventsOf("resumed").length > 0);
+  await fixture.until(() => instance.eventsOf("resumed").length > 0);
   const { reason, forMs } = instance.eventsOf("stalled")[0]!;
   expect(forMs).toBeGreaterThanOrEqual(60_000);
   expect(instance.logged).toContain(`the application makes no progress: ${reason}`);
@@ -23,10 +23,10 @@ async function stallOf(stage: VirtualStage, instance: Instance, mend: () => unkn
 
 describe("an error after the start", () => {
   it("is logged and reported", async () => {
-    const stage = await VirtualStage.open();
-    const { eventsOf, logged } = await stage.start("a", counting("counts"));
-    await stage.brokers.run(stage.brokers.admin.createPartitions([{ topic: input.name, partitions: 2 }]));
-    await stage.until(() => eventsOf("failed").length > 0);
+    const fixture = await VirtualFixture.open();
+    const { eventsOf, logged } = await fixture.start("a", counting("counts"));
+    await fixture.brokers.run(fixture.brokers.admin.createPartitions([{ topic: input.name, partitions: 2 }]));
+    await fixture.until(() => eventsOf("failed").length > 0);
     expect(logged).toEqual([`the application has stopped: ${eventsOf("failed")[0]!.error.message}`]);
     expect(logged[0]).toContain("had 1 partitions and now has 2");
   });
@@ -34,62 +34,62 @@ describe("an error after the start", () => {
 
 describe("a stall", () => {
   it("names a record that is retried, although other tasks commit", async () => {
-    const stage = await VirtualStage.open(2);
-    await stage.send([0, 1].map((partition) => ({ key: `k${partition}`, partition })));
+    const fixture = await VirtualFixture.open(2);
+    await fixture.send([0, 1].map((partition) => ({ key: `k${partition}`, partition })));
     let isBroken = true;
     const define: Define = (app) =>
       app.stream(input).peek((_, key) => {
         if (isBroken && key === "k1") throw new Error("no database");
       });
-    const instance = await stage.start("a", define, { onError: retry({ attempts: 1_000 }) });
-    expect(await stallOf(stage, instance, () => (isBroken = false))).toMatch(
+    const instance = await fixture.start("a", define, { onError: retry({ attempts: 1_000 }) });
+    expect(await stallOf(fixture, instance, () => (isBroken = false))).toMatch(
       /^task 0_1: input-1 at offset 0 has failed \d+ times, and onError retries it: .*no database$/,
     );
   });
 
   it("names an async call", async () => {
-    const stage = await VirtualStage.open();
-    await stage.send(keys(1));
+    const fixture = await VirtualFixture.open();
+    await fixture.send(keys(1));
     const { promise, resolve } = Promise.withResolvers<string>();
-    const instance = await stage.start("a", (app) =>
+    const instance = await fixture.start("a", (app) =>
       app
         .stream(input)
         .mapValuesAsync(() => promise, { timeoutMs: 500_000 })
         .to(output),
     );
-    expect(await stallOf(stage, instance, () => resolve("done"))).toMatch(
+    expect(await stallOf(fixture, instance, () => resolve("done"))).toMatch(
       /async call of .* has not returned/,
     );
   });
 
   it("names the cause of restarts in a loop", async () => {
-    const stage = await VirtualStage.open();
-    await stage.send(keys(1));
+    const fixture = await VirtualFixture.open();
+    await fixture.send(keys(1));
     let callMs = 15_000;
-    const instance = await stage.start("a", (app, spend) => app.stream(input).peek(() => spend(callMs)));
-    expect(await stallOf(stage, instance, () => (callMs = 0))).toMatch(
+    const instance = await fixture.start("a", (app, spend) => app.stream(input).peek(() => spend(callMs)));
+    expect(await stallOf(fixture, instance, () => (callMs = 0))).toMatch(
       /^the tasks have restarted \d+ times.*raise sessionTimeoutMs/,
     );
   });
 
   it("names brokers that are away", async () => {
-    const stage = await VirtualStage.open();
-    const instance = await stage.start("a", counting("counts"));
-    await stage.brokers.run(instance.running.ready());
-    stage.brokers.node(1).machine.pause(80_000);
-    expect(await stallOf(stage, instance, () => {})).toMatch(/^the brokers do not answer/);
+    const fixture = await VirtualFixture.open();
+    const instance = await fixture.start("a", counting("counts"));
+    await fixture.brokers.run(instance.running.ready());
+    fixture.brokers.node(1).machine.pause(80_000);
+    expect(await stallOf(fixture, instance, () => {})).toMatch(/^the brokers do not answer/);
   });
 
   it("is not reported without input, without tasks, or after a single restart", async () => {
-    const stage = await VirtualStage.open();
-    await stage.send(keys(1));
+    const fixture = await VirtualFixture.open();
+    await fixture.send(keys(1));
     const instances = [
-      await stage.start("a", counting("counts")),
-      await stage.start("b", counting("counts")),
+      await fixture.start("a", counting("counts")),
+      await fixture.start("b", counting("counts")),
     ];
-    await stage.untilCommitted(1);
+    await fixture.untilCommitted(1);
     for (const { node } of instances) node.pause(15_000);
-    await stage.brokers.world.runFor(100_000);
+    await fixture.brokers.world.runFor(100_000);
     expect(instances.flatMap(({ eventsOf }) => eventsOf("restarted"))).not.toEqual([]);
     expect(instances.flatMap(({ eventsOf }) => eventsOf("stalled"))).toEqual([]);
   });
@@ -97,28 +97,28 @@ describe("a stall", () => {
 
 describe("while another version of the topology has all tasks", () => {
   it("queries and stalls name that as the reason, and the instance is ready", async () => {
-    const stage = await VirtualStage.open();
-    const old = await stage.start("a", counting("old"));
-    await stage.brokers.run(old.running.ready());
+    const fixture = await VirtualFixture.open();
+    const old = await fixture.start("a", counting("old"));
+    await fixture.brokers.run(old.running.ready());
     let table!: Table<string, number>;
-    const next = await stage.start(
+    const next = await fixture.start(
       "b",
       counting("new", (made) => (table = made)),
     );
-    await stage.brokers.run(next.running.ready());
-    const finding = stage.brokers.run(next.running.find(table, "k", { timeoutMs: 100 }));
+    await fixture.brokers.run(next.running.ready());
+    const finding = fixture.brokers.run(next.running.find(table, "k", { timeoutMs: 100 }));
     await expect(finding).rejects.toThrow(/another version of the application leads the group/);
-    const reason = await stallOf(stage, next, () => stage.brokers.run(old.running.close()));
+    const reason = await stallOf(fixture, next, () => fixture.brokers.run(old.running.close()));
     expect(reason).toMatch(/^another version/);
   });
 
   it("the loss of a topic that only the waiting version uses does not call for a reset", async () => {
-    const stage = await VirtualStage.open();
-    await stage.brokers.run((await stage.start("a", counting("new"))).running.ready());
-    const { eventsOf, running } = await stage.start("b", counting("old"));
-    await stage.brokers.run(running.ready());
-    await stage.brokers.run(stage.brokers.admin.deleteTopics(["app-old-changelog"]));
-    await stage.until(() => eventsOf("failed").length > 0);
+    const fixture = await VirtualFixture.open();
+    await fixture.brokers.run((await fixture.start("a", counting("new"))).running.ready());
+    const { eventsOf, running } = await fixture.start("b", counting("old"));
+    await fixture.brokers.run(running.ready());
+    await fixture.brokers.run(fixture.brokers.admin.deleteTopics(["app-old-changelog"]));
+    await fixture.until(() => eventsOf("failed").length > 0);
     expect(eventsOf("failed")[0]!.error.message).toMatch(/while another version .* replace this instance$/);
   });
 });

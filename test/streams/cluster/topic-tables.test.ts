@@ -8,7 +8,7 @@ import { withTimestamp } from "../../../streams/state/entry.ts";
 import { encodeJson, entriesPrefix, progressKey, withPrefix } from "../../../streams/state/state-keys.ts";
 import { DeposedLeaders } from "../../support/fakes/deposed-leaders.ts";
 import { untilEqual } from "../../support/until.ts";
-import { applicationId, input, output, Stage } from "./restore-fixture.ts";
+import { applicationId, Fixture, input, output } from "./restore-fixture.ts";
 
 const changelog = "app-table-changelog";
 const guarantees = ["exactlyOnce", "atLeastOnce"] as const;
@@ -32,31 +32,31 @@ function stored(source: typeof input = input) {
 }
 
 /** Starts an instance, and returns the values that it has for the keys. */
-async function valuesOf(stage: Stage, folder: string, keys: string, source = input): Promise<unknown[]> {
+async function valuesOf(fixture: Fixture, folder: string, keys: string, source = input): Promise<unknown[]> {
   const { app, table } = stored(source);
-  await using running = stage.start(app, folder, { onError: skip() });
-  await stage.caughtUp(running);
+  await using running = fixture.start(app, folder, { onError: skip() });
+  await fixture.caughtUp(running);
   return [...keys].map((key) => running.get(table, key));
 }
 
 /** Commits the end of the input as an earlier release does, or with other metadata. */
 async function commitWithoutChangelog(
-  stage: Stage,
+  fixture: Fixture,
   metadata = '{"v":1,"t":1000,"s":{"":1000}}',
 ): Promise<number> {
-  const offset = await stage.endOf(input.name);
-  await using consumer = stage.cluster.consumer({ groupId: applicationId, autoCommit: false });
+  const offset = await fixture.endOf(input.name);
+  await using consumer = fixture.cluster.consumer({ groupId: applicationId, autoCommit: false });
   await consumer.assign([{ topic: input.name }]);
   await consumer.commit([{ topic: input.name, partition: 0, offset, metadata }]);
   return offset;
 }
 
 async function writeEarlierFolder(
-  stage: Stage,
+  fixture: Fixture,
   offset: number,
   entries: Record<string, string>,
 ): Promise<void> {
-  const disk = await stage.disks.open("earlier/app/0");
+  const disk = await fixture.disks.open("earlier/app/0");
   await disk.write([
     {
       key: progressKey({ name: "table" }, 0),
@@ -70,178 +70,183 @@ async function writeEarlierFolder(
   await disk.close();
 }
 
-async function deleteInputBefore(stage: Stage, before: number): Promise<void> {
-  await stage.admin.deleteRecords([{ topic: input.name, partition: 0, before }]);
+async function deleteInputBefore(fixture: Fixture, before: number): Promise<void> {
+  await fixture.admin.deleteRecords([{ topic: input.name, partition: 0, before }]);
 }
 
 describe.concurrent("a table that is read from a topic", () => {
   it("retracts a value that its topic no longer has, on a new disk", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const counter = (): Streams => {
       const app = new Streams(applicationId);
       app.table(input).groupBy("groups", String, string()).count("counts").to(output);
       return app;
     };
-    await stage.send(["ann", 1], ["bob", 1]);
-    await stage.run(counter(), "one");
-    await stage.send(["ann", 2]);
-    await deleteInputBefore(stage, 2);
-    await stage.run(counter(), "two");
-    expect(await stage.readTable()).toEqual(["1=1", "2=1"]);
+    await fixture.send(["ann", 1], ["bob", 1]);
+    await fixture.run(counter(), "one");
+    await fixture.send(["ann", 2]);
+    await deleteInputBefore(fixture, 2);
+    await fixture.run(counter(), "two");
+    expect(await fixture.readTable()).toEqual(["1=1", "2=1"]);
   });
 
   it("restores neither undecodable records nor those with a rejected timestamp", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const configs = { "message.timestamp.after.max.ms": String(Number.MAX_SAFE_INTEGER) };
-    await stage.admin.alterConfigs([{ subject: { type: "topic", name: input.name }, set: configs }]);
-    await stage.send(["a", 1], ["b", 2], ["a", "{"], ["b", 3, Date.now() * 1_000]);
-    expect(await valuesOf(stage, "one", "ab")).toEqual([1, 2]);
-    expect(await valuesOf(stage, "two", "ab")).toEqual([1, 2]);
-    await stage.send(["c", 4], ["c", "{"], ["c", 5, Date.now() * 1_000]);
-    await commitWithoutChangelog(stage);
-    expect(await valuesOf(stage, "seeded", "abc")).toEqual([1, 2, 4]);
+    await fixture.admin.alterConfigs([{ subject: { type: "topic", name: input.name }, set: configs }]);
+    await fixture.send(["a", 1], ["b", 2], ["a", "{"], ["b", 3, Date.now() * 1_000]);
+    expect(await valuesOf(fixture, "one", "ab")).toEqual([1, 2]);
+    expect(await valuesOf(fixture, "two", "ab")).toEqual([1, 2]);
+    await fixture.send(["c", 4], ["c", "{"], ["c", 5, Date.now() * 1_000]);
+    await commitWithoutChangelog(fixture);
+    expect(await valuesOf(fixture, "seeded", "abc")).toEqual([1, 2, 4]);
   });
 
   it("finds a key that was written in another encoding, and transforms its value once", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const source = topic(input.name, { key: json<string>(), value: inEuros.value });
-    await stage.send(['"a"', 100], [' "a" ', 500], ['"\\u0062"', 700]);
+    await fixture.send(['"a"', 100], [' "a" ', 500], ['"\\u0062"', 700]);
     for (const folder of ["one", "one", "two"])
-      expect(await valuesOf(stage, folder, "ab", source)).toEqual([5, 7]);
-    await stage.send([' "c"', 900]);
-    await commitWithoutChangelog(stage);
-    expect(await valuesOf(stage, "seeded", "abc", source)).toEqual([5, 7, 9]);
+      expect(await valuesOf(fixture, folder, "ab", source)).toEqual([5, 7]);
+    await fixture.send([' "c"', 900]);
+    await commitWithoutChangelog(fixture);
+    expect(await valuesOf(fixture, "seeded", "abc", source)).toEqual([5, 7, 9]);
   });
 });
 
 describe.concurrent("a table whose topic was consumed without a changelog", () => {
   it.for(guarantees)("is seeded once, up to the committed offset, %s", async (guarantee) => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["a", 2], ["b", 3], ["b", null], ["c", 4]);
-    await commitWithoutChangelog(stage);
-    await stage.send(["c", 5]);
-    await stage.run(stored().app, "one", { guarantee });
-    expect(await stage.read(changelog)).toEqual(["a=2", "c=4", "c=5"]);
-    await deleteInputBefore(stage, 6);
-    expect(await valuesOf(stage, "two", "abc")).toEqual([2, null, 5]);
-    expect(stage.restoredTopics()).toEqual([changelog]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["a", 2], ["b", 3], ["b", null], ["c", 4]);
+    await commitWithoutChangelog(fixture);
+    await fixture.send(["c", 5]);
+    await fixture.run(stored().app, "one", { guarantee });
+    expect(await fixture.read(changelog)).toEqual(["a=2", "c=4", "c=5"]);
+    await deleteInputBefore(fixture, 6);
+    expect(await valuesOf(fixture, "two", "abc")).toEqual([2, null, 5]);
+    expect(fixture.restoredTopics()).toEqual([changelog]);
   });
 
   it("is seeded when a program starts to store it", async () => {
-    await using stage = await Stage.open();
+    await using fixture = await Fixture.open();
     const passing = new Streams(applicationId);
     passing.table(input).to(output);
-    await stage.send(["a", 1]);
-    await stage.run(passing, "one");
-    expect(await valuesOf(stage, "one", "a")).toEqual([1]);
-    expect(await valuesOf(stage, "one", "a")).toEqual([1]);
-    expect(stage.restoredTopics()).toEqual([]);
+    await fixture.send(["a", 1]);
+    await fixture.run(passing, "one");
+    expect(await valuesOf(fixture, "one", "a")).toEqual([1]);
+    expect(await valuesOf(fixture, "one", "a")).toEqual([1]);
+    expect(fixture.restoredTopics()).toEqual([]);
   });
 
   it("is seeded again after an instance of an earlier release has had the task", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["b", 2], ["c", 3]);
-    await stage.run(stored().app, "one");
-    await stage.send(["a", 4], ["b", null]);
-    await commitWithoutChangelog(stage);
-    await deleteInputBefore(stage, 3);
-    expect(await valuesOf(stage, "one", "abc")).toEqual([4, null, 3]);
-    expect(await stage.readTable(changelog)).toEqual(["a=4", "c=3"]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["b", 2], ["c", 3]);
+    await fixture.run(stored().app, "one");
+    await fixture.send(["a", 4], ["b", null]);
+    await commitWithoutChangelog(fixture);
+    await deleteInputBefore(fixture, 3);
+    expect(await valuesOf(fixture, "one", "abc")).toEqual([4, null, 3]);
+    expect(await fixture.readTable(changelog)).toEqual(["a=4", "c=3"]);
   });
 
   it.for(guarantees)("is seeded again if the seed was interrupted, %s", async (guarantee) => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["b", 2]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["b", 2]);
     // As an offset reset leaves it.
-    await commitWithoutChangelog(stage, "");
+    await commitWithoutChangelog(fixture, "");
     const leaders = new DeposedLeaders();
-    const first = stage.start(stored().app, "one", { guarantee, env: leaders.env });
+    const first = fixture.start(stored().app, "one", { guarantee, env: leaders.env });
     await first.started();
     leaders.hold("Produce");
     await untilEqual(() => leaders.isHolding("Produce"), true);
     await first.close();
     // Part of the seed has arrived, and a key that the table no longer has.
-    for (const key of ["a", "z"]) await stage.producer.send({ topic: changelog, key, value: "1" });
+    for (const key of ["a", "z"]) await fixture.producer.send({ topic: changelog, key, value: "1" });
     leaders.release();
-    expect(await valuesOf(stage, "two", "abz")).toEqual([1, 2, null]);
+    expect(await valuesOf(fixture, "two", "abz")).toEqual([1, 2, null]);
   });
 
   it("takes entries that the topic has lost from a state folder at the committed offset", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["b", 2], ["b", "{"], ["c", 3]);
-    await writeEarlierFolder(stage, await commitWithoutChangelog(stage), { a: "1", b: "2", c: "3", d: "{" });
-    await deleteInputBefore(stage, 2);
-    expect(await valuesOf(stage, "earlier", "abcd")).toEqual([1, 2, 3, null]);
-    expect(await stage.readTable(changelog)).toEqual(["a=1", "b=2", "c=3"]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["b", 2], ["b", "{"], ["c", 3]);
+    await writeEarlierFolder(fixture, await commitWithoutChangelog(fixture), {
+      a: "1",
+      b: "2",
+      c: "3",
+      d: "{",
+    });
+    await deleteInputBefore(fixture, 2);
+    expect(await valuesOf(fixture, "earlier", "abcd")).toEqual([1, 2, 3, null]);
+    expect(await fixture.readTable(changelog)).toEqual(["a=1", "b=2", "c=3"]);
   });
 
   it("takes no transformed values from that folder", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 500], ["b", 700]);
-    await writeEarlierFolder(stage, await commitWithoutChangelog(stage), { a: "5", b: "7" });
-    await deleteInputBefore(stage, 1);
-    expect(await valuesOf(stage, "earlier", "ab", inEuros)).toEqual([null, 7]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 500], ["b", 700]);
+    await writeEarlierFolder(fixture, await commitWithoutChangelog(fixture), { a: "5", b: "7" });
+    await deleteInputBefore(fixture, 1);
+    expect(await valuesOf(fixture, "earlier", "ab", inEuros)).toEqual([null, 7]);
   });
 
   it("takes no keys from the topic that the earlier release had skipped", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["b", 2]);
-    await writeEarlierFolder(stage, await commitWithoutChangelog(stage), { b: "2" });
-    expect(await valuesOf(stage, "earlier", "ab")).toEqual([null, 2]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["b", 2]);
+    await writeEarlierFolder(fixture, await commitWithoutChangelog(fixture), { b: "2" });
+    expect(await valuesOf(fixture, "earlier", "ab")).toEqual([null, 2]);
   });
 
   it("continues from a folder that is behind, if the topic has all that follows", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["b", 2], ["c", 3], ["b", null], ["c", 4]);
-    await commitWithoutChangelog(stage);
-    await writeEarlierFolder(stage, 3, { a: "1", b: "2", c: "3" });
-    await deleteInputBefore(stage, 3);
-    expect(await valuesOf(stage, "earlier", "abc")).toEqual([1, null, 4]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["b", 2], ["c", 3], ["b", null], ["c", 4]);
+    await commitWithoutChangelog(fixture);
+    await writeEarlierFolder(fixture, 3, { a: "1", b: "2", c: "3" });
+    await deleteInputBefore(fixture, 3);
+    expect(await valuesOf(fixture, "earlier", "abc")).toEqual([1, null, 4]);
   });
 
   it("takes nothing from a folder whose next records are gone", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 1], ["a", null], ["b", 2]);
-    await commitWithoutChangelog(stage);
-    await writeEarlierFolder(stage, 1, { a: "1" });
-    await deleteInputBefore(stage, 2);
-    expect(await valuesOf(stage, "earlier", "ab")).toEqual([null, 2]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 1], ["a", null], ["b", 2]);
+    await commitWithoutChangelog(fixture);
+    await writeEarlierFolder(fixture, 1, { a: "1" });
+    await deleteInputBefore(fixture, 2);
+    expect(await valuesOf(fixture, "earlier", "ab")).toEqual([null, 2]);
   });
 });
 
 describe.concurrent("a global table", () => {
-  async function startGlobal(stage: Stage) {
+  async function startGlobal(fixture: Fixture) {
     const app = new Streams(applicationId);
     const table = app.globalTable(inEuros);
     app.stream(output).forEach(() => {});
-    const running = stage.start(app, "one");
+    const running = fixture.start(app, "one");
     await running.started();
     return () => [..."abc"].map((key) => running.get(table, key));
   }
 
   it("is loaded at the start, and reports an undecodable record without losing the entry", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 100], ["b", 200], ["a", "{"], ["b", null]);
-    const values = await startGlobal(stage);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 100], ["b", 200], ["a", "{"], ["b", null]);
+    const values = await startGlobal(fixture);
     expect(values()).toEqual([1, null, null]);
-    await stage.send(["a", '"text"'], ["c", 300]);
+    await fixture.send(["a", '"text"'], ["c", 300]);
     await untilEqual(values, [1, null, 3]);
     const failure = { reason: "cannot be decoded", topic: input.name, partition: 0 };
-    expect(stage.events.filter(({ kind }) => kind === "recordFailed")).toMatchObject([
+    expect(fixture.events.filter(({ kind }) => kind === "recordFailed")).toMatchObject([
       { ...failure, offset: 2 },
       { ...failure, offset: 4 },
     ]);
   });
 
   it("has only the entries of the new topic after its topic was created again", async () => {
-    await using stage = await Stage.open();
-    await stage.send(["a", 100], ["b", 200]);
-    const values = await startGlobal(stage);
-    await stage.send(["a", 300]);
+    await using fixture = await Fixture.open();
+    await fixture.send(["a", 100], ["b", 200]);
+    const values = await startGlobal(fixture);
+    await fixture.send(["a", 300]);
     await untilEqual(values, [3, 2, null]);
-    await stage.admin.deleteTopics([input.name]);
-    await stage.cluster.createTopic(input, { partitions: 1 });
-    await stage.cluster.producer().send({ topic: input, key: "b", value: 400 });
+    await fixture.admin.deleteTopics([input.name]);
+    await fixture.cluster.createTopic(input, { partitions: 1 });
+    await fixture.cluster.producer().send({ topic: input, key: "b", value: 400 });
     await untilEqual(values, [null, 4, null]);
   });
 });

@@ -32,7 +32,7 @@ export interface Instance {
 /** `spend` makes the synchronous function that calls it take that long. */
 export type Define = (app: Streams, spend: (durationMs: number) => void) => unknown;
 
-export class VirtualStage {
+export class VirtualFixture {
   readonly brokers: VirtualBrokers;
   /** Each instance has the folder of its name. */
   readonly disks = memoryDisks();
@@ -47,13 +47,13 @@ export class VirtualStage {
     partitions = 1,
     settings: Record<string, number> = {},
     brokerCount = 1,
-  ): Promise<VirtualStage> {
+  ): Promise<VirtualFixture> {
     const brokers = await VirtualBrokers.start(brokerCount, settings);
     const configs = { "retention.ms": "-1" };
     await brokers.run(
       brokers.admin.createTopics([input, output].map(({ name }) => ({ name, partitions, configs }))),
     );
-    return new VirtualStage(brokers);
+    return new VirtualFixture(brokers);
   }
 
   async send(records: readonly InputRecord[], to: Topic<string, string> = input): Promise<void> {

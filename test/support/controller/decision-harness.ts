@@ -83,7 +83,7 @@ export class DecisionHarness {
   uncleanElections = 0;
   #lastId = 0;
   #registering: RegisterBrokerRequest | null = null;
-  /** The in-sync set that a leader proposes. Its members have all committed records. */
+  /** The ISR that a leader proposes. Its members have all committed records. */
   #proposed: { topicId: string; isr: readonly number[] } | null = null;
 
   /** A harness with an active controller and these brokers. */
@@ -205,7 +205,7 @@ export class DecisionHarness {
     return findTopic(this.image, topic)!.partitions[partition]!;
   }
 
-  /** The leader proposes an in-sync set, on the metadata that it has seen. Returns the error code. */
+  /** The leader proposes an ISR, on the metadata that it has seen. Returns the error code. */
   proposeIsr(seen: PartitionImage, isr: readonly number[], seenImage: MetadataImage = this.image): number {
     const { leader, topicId, partition, leaderEpoch, partitionEpoch } = seen;
     const epochOf = (id: number): number => seenImage.brokers.get(id)?.epoch ?? -1;
@@ -257,7 +257,7 @@ export class DecisionHarness {
     if (leader >= 0 && !isr.includes(leader)) fail("the leader is not in sync");
     if (!isr.every((id) => isReplicaOnline(this.image, partition, id))) fail("an offline replica is in sync");
     if (isr.length >= minIsr && elr.length + lastKnownElr.length > 0)
-      fail("there is an ELR, and the in-sync set is large enough");
+      fail("there is an ELR, and the ISR is large enough");
     if (leader < 0 && isr.length > 0) fail("a replica is in sync, and none leads");
     const electable = elr.filter((id) => isReplicaOnline(this.image, partition, id));
     if (leader < 0 && electable.length > 0) fail("an eligible leader is online, and none leads");
@@ -290,7 +290,7 @@ export class DecisionHarness {
       if (was.isr.includes(now.leader)) this.cleanElections++;
       else this.elrElections++;
     }
-    // From min.insync.replicas on the high watermark rises, and only the in-sync set has the new records.
+    // From min.insync.replicas on the high watermark rises, and only the ISR has the new records.
     if (now.isr.length >= minIsr) complete.clear();
     for (const id of now.isr) complete.add(id);
     this.complete.set(key, complete);

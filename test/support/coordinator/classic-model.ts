@@ -25,7 +25,7 @@ import {
 } from "../../../cluster/coordinator/classic/sync.ts";
 import type { ClassicGroupImage } from "../../../cluster/coordinator/state/group-image.ts";
 import { BrokerError, ErrorCode, errorName } from "../../../proto/errors.ts";
-import { bytesOf, stageSettings, textOf } from "./group-fixture.ts";
+import { bytesOf, fixtureSettings, textOf } from "./group-fixture.ts";
 
 interface WaitingRequest {
   readonly client: ClassicClient;
@@ -51,7 +51,7 @@ export class ClassicModel {
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
-    this.group = new ClassicGroup("g", 0, stageSettings);
+    this.group = new ClassicGroup("g", 0, fixtureSettings);
   }
 
   get time(): DecisionTime {
@@ -170,8 +170,8 @@ export class ClassicModel {
   #reload(): void {
     this.group =
       this.#committed === null
-        ? new ClassicGroup("g", this.nowMs, stageSettings)
-        : ClassicGroup.load("g", this.#committed, this.nowMs, stageSettings);
+        ? new ClassicGroup("g", this.nowMs, fixtureSettings)
+        : ClassicGroup.load("g", this.#committed, this.nowMs, fixtureSettings);
     this.#generation = this.group.generation;
   }
 

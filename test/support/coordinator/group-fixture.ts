@@ -19,7 +19,7 @@ import { ManualClock } from "../controller/manual-clock.ts";
 import { noMetrics } from "../replication/named-batch.ts";
 import { MemoryPartition } from "./memory-partition.ts";
 
-export const stageSettings: CoordinatorSettings = {
+export const fixtureSettings: CoordinatorSettings = {
   initialRebalanceDelayMs: 500,
   sessionTimeoutMinMs: 6_000,
   sessionTimeoutMaxMs: 1_800_000,
@@ -60,7 +60,7 @@ export interface MemberOptions {
   readonly rebalanceMs?: number;
 }
 
-export interface StageMember {
+export interface FixtureMember {
   readonly memberId: string;
   readonly generation: number;
   readonly joined: JoinReply;
@@ -134,7 +134,7 @@ interface CommitOptions {
   readonly keepMs?: number;
 }
 
-export class GroupStage {
+export class GroupFixture {
   readonly clock = new TurnClock();
   readonly partition = new MemoryPartition();
   readonly halts: string[] = [];
@@ -147,7 +147,7 @@ export class GroupStage {
   #lastId = 0;
 
   constructor(settings: Partial<CoordinatorSettings> = {}) {
-    this.settings = { ...stageSettings, ...settings };
+    this.settings = { ...fixtureSettings, ...settings };
     const write = (fields: object, text: string): void => void this.logged.push({ text, fields });
     const log: Log = { debug: write, info: write, warn: write, error: write, child: () => log };
     this.coordinator = new GroupCoordinator({
@@ -168,11 +168,11 @@ export class GroupStage {
   }
 
   /** With a coordinator that leads the partition and has loaded it. */
-  static async start(settings: Partial<CoordinatorSettings> = {}): Promise<GroupStage> {
-    const stage = new GroupStage(settings);
-    stage.lead();
+  static async start(settings: Partial<CoordinatorSettings> = {}): Promise<GroupFixture> {
+    const fixture = new GroupFixture(settings);
+    fixture.lead();
     await settle();
-    return stage;
+    return fixture;
   }
 
   #image(): MetadataImage {
@@ -347,11 +347,11 @@ export class GroupStage {
   }
 
   /** A stable group, the leader first. Each member has the assignment "for <member id>". */
-  async stable(count = 1, options: MemberOptions = {}): Promise<StageMember[]> {
+  async stable(count = 1, options: MemberOptions = {}): Promise<FixtureMember[]> {
     const { group = "g" } = options;
     const joins = Array.from({ length: count }, () => this.joinTwice(options));
     await this.pass(2 * this.settings.initialRebalanceDelayMs + 2 * tickMs);
-    const members = (await Promise.all(joins)).map(toStageMember);
+    const members = (await Promise.all(joins)).map(toFixtureMember);
     members.sort((one, other) => Number(isLeader(other.joined)) - Number(isLeader(one.joined)));
     const assignments = Object.fromEntries(members.map(({ memberId }) => [memberId, `for ${memberId}`]));
     const syncs = members.map((member, index) =>
@@ -383,7 +383,7 @@ function commitRequest(sender: CommitSender, offset: number, options: CommitOpti
   };
 }
 
-export const toStageMember = (joined: JoinReply): StageMember => ({
+export const toFixtureMember = (joined: JoinReply): FixtureMember => ({
   memberId: joined.memberId,
   generation: joined.generationId,
   joined,

@@ -5,11 +5,11 @@ import { realCodecs } from "../../../base/real/codecs.ts";
 import type { ProducerIdentity } from "../../../cluster/coordinator/shard/coordinator-topic.ts";
 import { tickMs } from "../../../cluster/coordinator/shard/paced-clock.ts";
 import type { LedLog } from "../../../cluster/coordinator/shard/partition-journal.ts";
-import type { Transaction } from "../../../cluster/coordinator/transactions/transaction.ts";
 import {
   TransactionCoordinator,
   type TransactionSettings,
-} from "../../../cluster/coordinator/transactions/transaction-coordinator.ts";
+} from "../../../cluster/coordinator/transactions/coordinator.ts";
+import type { Transaction } from "../../../cluster/coordinator/transactions/transaction.ts";
 import { emptyImage, type MetadataImage, type PartitionImage } from "../../../cluster/metadata/image.ts";
 import { transactionsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import { metadataVersionFeature, requiredVersion } from "../../../cluster/metadata/metadata-version.ts";
@@ -22,7 +22,7 @@ import { MemoryPartition } from "./memory-partition.ts";
 const nodeId = 1;
 export const transactionalId = "orders";
 
-export class TransactionStage {
+export class TransactionFixture {
   readonly clock = new TurnClock();
   readonly partition = new MemoryPartition();
   readonly coordinator: TransactionCoordinator;
@@ -65,11 +65,11 @@ export class TransactionStage {
   }
 
   /** With a coordinator that leads the partition and has loaded it. */
-  static async start(settings: Partial<TransactionSettings> = {}): Promise<TransactionStage> {
-    const stage = new TransactionStage(settings);
-    stage.lead();
+  static async start(settings: Partial<TransactionSettings> = {}): Promise<TransactionFixture> {
+    const fixture = new TransactionFixture(settings);
+    fixture.lead();
     await settle();
-    return stage;
+    return fixture;
   }
 
   stop(): void {

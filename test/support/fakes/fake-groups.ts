@@ -11,11 +11,11 @@ import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, errorName } from "../../../proto/errors.ts";
 import { buildErrorResponse } from "../../../proto/kafka/api.ts";
 import { type ApiDefinition, type ApiName, apis, type RequestOf } from "../../../proto/kafka/apis.ts";
+import type { BrokerDeps } from "../../../services/broker/deps.ts";
 import * as admin from "../../../services/broker/groups/group-admin.ts";
 import * as members from "../../../services/broker/groups/members.ts";
 import * as offsets from "../../../services/broker/groups/offsets.ts";
-import type { BrokerPorts } from "../../../services/broker/ports.ts";
-import { stageSettings } from "../coordinator/group-fixture.ts";
+import { fixtureSettings } from "../coordinator/group-fixture.ts";
 import { MemoryPartition } from "../coordinator/memory-partition.ts";
 import { recordsOfGroup, type StandingGroup } from "./standing-groups.ts";
 
@@ -32,8 +32,8 @@ interface GroupRequest {
   readonly body: unknown;
 }
 
-type Handler = (ports: BrokerPorts, request: never, context: RequestContext) => Promise<object>;
-type PartitionsOfTransaction = Parameters<BrokerPorts["transactionPartitions"]["ask"]>[0];
+type Handler = (deps: BrokerDeps, request: never, context: RequestContext) => Promise<object>;
+type PartitionsOfTransaction = Parameters<BrokerDeps["transactionPartitions"]["ask"]>[0];
 
 const handlers: Partial<Record<ApiName, Handler>> = {
   JoinGroup: members.handleJoinGroup,
@@ -54,7 +54,7 @@ const handlers: Partial<Record<ApiName, Handler>> = {
 export const groupApis = ["FindCoordinator", ...Object.keys(handlers)] as readonly ApiName[];
 
 const settings = {
-  ...stageSettings,
+  ...fixtureSettings,
   initialRebalanceDelayMs: 50,
   sessionTimeoutMinMs: 1,
   consumerSessionTimeoutMs: 5_000,
@@ -211,7 +211,7 @@ export class FakeGroups {
     return this.placed.get(groupId) ?? this.coordinator;
   }
 
-  #portsOf(broker: number, code: number | null): BrokerPorts {
+  #portsOf(broker: number, code: number | null): BrokerDeps {
     const { env, coordinator } = this.#running;
     const shard = (): GroupShard => {
       if (code !== null) throw new BrokerError(errorName(code));
@@ -236,7 +236,7 @@ export class FakeGroups {
       transactionPartitions: {
         ask: async (asked: PartitionsOfTransaction) => [{ errorCode: this.checkTransaction(asked) }],
       },
-    } as unknown as BrokerPorts;
+    } as unknown as BrokerDeps;
   }
 
   #find({ version, body }: GroupRequest, code: number | null): object {

@@ -31,7 +31,7 @@ export interface ReadingOptions extends Partial<ConsumerOptions<RawTopic>> {
   readonly subscribe?: readonly string[] | RegExp | { readonly re2: string };
 }
 
-export class GroupStage {
+export class GroupFixture {
   readonly cluster: FakeCluster;
   readonly protocol: Protocol;
   readonly all: Reading[] = [];

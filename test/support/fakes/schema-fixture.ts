@@ -6,7 +6,7 @@ import type { Codec } from "../../../client/topics/codecs.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import { withIdPrefix } from "../../../proto/schemas/framing.ts";
 import { type SchemaCodecOptions, schemaCodec } from "../../../registry/codecs/schema-codec.ts";
-import { TransactionStage } from "./transaction-fixture.ts";
+import { TransactionFixture } from "./transaction-fixture.ts";
 
 export function framed(id: number, text: string): Buffer {
   return withIdPrefix(id, Buffer.from(text));
@@ -34,7 +34,7 @@ export function textCodec(text = "own", options: SchemaCodecOptions = {}): Codec
 
 export const answer = (status: number, body: unknown): HttpAnswer => ({ status, body: JSON.stringify(body) });
 
-export class SchemaStage extends TransactionStage {
+export class SchemaFixture extends TransactionFixture {
   /** The id of a schema is its index plus one. */
   readonly schemas = ["first", "second"];
   readonly calls: HttpCall[] = [];

@@ -21,7 +21,7 @@ interface StageOptions extends Omit<FakeOptions, "more" | "features" | "versions
   readonly groupProtocol?: Protocol;
 }
 
-export class TransactionStage {
+export class TransactionFixture {
   readonly cluster: FakeCluster;
   readonly transactions = new FakeTransactions();
 

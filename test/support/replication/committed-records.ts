@@ -54,7 +54,7 @@ export class CommittedRecords {
     this.#checked.set(partition, highWatermark);
   }
 
-  /** Leaders come from the in-sync set, so they have all committed records. */
+  /** Leaders come from the ISR, so they have all committed records. */
   checkLeader(node: CheckedNode, index: number, log: ReplicaLog): void {
     const held = this.#compare(node, index, { log, from: 0, upTo: log.end, learns: false });
     for (const offset of this.#committed[index]!.keys())

@@ -1,4 +1,4 @@
-// test: a controller without a metadata log, for registrations, fencing, elections from the in-sync set and
+// test: a controller without a metadata log, for registrations, fencing, elections from the ISR and
 // changes of it. Each change publishes a new image.
 
 import {
@@ -104,7 +104,7 @@ export class FakeController {
     this.#commit();
   }
 
-  /** A fenced broker leaves the in-sync set, unless it is the last member, and leads no more. */
+  /** A fenced broker leaves the ISR, unless it is the last member, and leads no more. */
   #leave(one: PartitionImage, id: number): void {
     const others = one.isr.filter((other) => other !== id);
     const isr = others.length > 0 ? others : one.isr;
@@ -138,7 +138,7 @@ export class FakeController {
     this.#commit();
   }
 
-  /** Moves leadership to another member of the in-sync set. */
+  /** Moves leadership to another member of the ISR. */
   moveLeader(topicId: string, partition: number, to: number): void {
     const one = this.image.topics.get(topicId)!.partitions[partition]!;
     if (one.leader === to || !one.isr.includes(to) || this.image.brokers.get(to)!.fenced) return;

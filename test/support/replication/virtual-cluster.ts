@@ -16,7 +16,7 @@ import {
 } from "../../../cluster/metadata/image.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import { ReplicaSet } from "../../../cluster/replication/replica-set.ts";
-import type { PartitionConfig, ReplicationEvent } from "../../../cluster/replication/replication-ports.ts";
+import type { PartitionConfig, ReplicationEvent } from "../../../cluster/replication/replication-deps.ts";
 import type {
   AlterPartitionRequest,
   AlterPartitionResponse,

@@ -95,7 +95,7 @@ export const bindsRealEnv = [
   "connect/rest/worker-client.ts",
   "connect/real/rest-security.ts",
   "streams/runtime/query-server.ts",
-  "streams/runtime/query-ports.ts",
+  "streams/runtime/query-deps.ts",
   "services/http/http-security.ts",
   "registry/http/registry-server.ts",
   // Only the size check of snappy blocks.

@@ -1,6 +1,6 @@
 // test: the options that select tables.
 import { expect, it } from "vitest";
-import { needOptions } from "../../../options.ts";
+import { requireOptions } from "../../../options.ts";
 import type { Table } from "./source-database.ts";
 import { sourceOptions } from "./source-options.ts";
 import { selectTables } from "./table-filter.ts";
@@ -30,7 +30,11 @@ it.for([
   [{ "schema.pattern": "eu\\_%" }, "items"],
   [{ "catalog.pattern": "other" }, ""],
 ] as const)("%j selects %j", ([config, expected]) => {
-  const options = needOptions(sourceOptions, { "connection.url": "jdbc:sqlite:a", mode: "bulk", ...config });
+  const options = requireOptions(sourceOptions, {
+    "connection.url": "jdbc:sqlite:a",
+    mode: "bulk",
+    ...config,
+  });
   expect(
     selectTables(all, options)
       .tables.map((item) => item.table)

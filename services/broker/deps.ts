@@ -6,7 +6,7 @@ import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import type { CoordinatorSettings } from "../../cluster/coordinator/coordinator-settings.ts";
 import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinator.ts";
-import type * as transactions from "../../cluster/coordinator/transactions/transaction-coordinator.ts";
+import type * as transactions from "../../cluster/coordinator/transactions/coordinator.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import type { BrokerQuotas, CancelSignal, RecordIntake } from "../../proto/broker-api.ts";
@@ -143,7 +143,7 @@ export interface LogDirState {
   }>;
 }
 
-export interface BrokerPorts {
+export interface BrokerDeps {
   readonly nodeId: number;
   readonly clusterId: string;
   readonly clock: Clock;

@@ -6,7 +6,7 @@ import { tokenLogins } from "../../base/real/http-logins.ts";
 import { serverTlsOf } from "../../base/real/http-server.ts";
 import { asError, ClientError } from "../../client/core.ts";
 import { clientTlsOf } from "../../client/shells.ts";
-import type { QueryPorts } from "../queries/query-protocol.ts";
+import type { QueryDeps } from "../queries/query-protocol.ts";
 import { askInstance, serveQueries } from "./query-server.ts";
 import type { StreamsSettings } from "./run-options.ts";
 
@@ -39,7 +39,7 @@ function checkExposure(settings: StreamsSettings): void {
 }
 
 /** Throws ClientError INVALID_OPTION. */
-export function queryPorts(env: ClientEnv, settings: StreamsSettings): QueryPorts {
+export function queryDeps(env: ClientEnv, settings: StreamsSettings): QueryDeps {
   const tls = loadTls(env, settings);
   const tokens = [settings.queryToken ?? []].flat();
   const access = { tls, authorization: tokens.length === 0 ? null : `Bearer ${tokens[0]}` };

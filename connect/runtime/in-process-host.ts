@@ -10,7 +10,7 @@ import type { HostedTask, TaskEvents, TaskHost, TaskSpec } from "./task-host.ts"
 /** The time for closing its clients, after a task has given up waiting for its connector. */
 const closeMs = 5_000;
 
-export class HereHost implements TaskHost {
+export class InProcessHost implements TaskHost {
   readonly #env: ClientEnv;
   readonly #facts: WorkerFacts;
 

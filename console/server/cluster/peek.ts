@@ -4,7 +4,7 @@ import { pause } from "../../../base/real/pause.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import type { Source } from "../source.ts";
 
-export interface Glance<T> {
+export interface Peek<T> {
   /** Undefined until the origin has answered. */
   readonly data: T | undefined;
   readonly ageMs: number;
@@ -12,22 +12,21 @@ export interface Glance<T> {
 }
 
 const waitMs = 250;
-const lastGlances = new WeakMap<object, Omit<Glance<unknown>, "ageMs"> & { readonly atMs: number }>();
+const lastPeeks = new WeakMap<object, Omit<Peek<unknown>, "ageMs"> & { readonly atMs: number }>();
 
-export async function glance<T>(source: Source<T>): Promise<Glance<T>> {
+export async function peek<T>(source: Source<T>): Promise<Peek<T>> {
   const reading = source.read().then(
-    ({ data, ageMs, problem }) => lastGlances.set(source, { data, problem, atMs: performance.now() - ageMs }),
-    (error) =>
-      lastGlances.set(source, { data: undefined, problem: problemOf(error), atMs: performance.now() }),
+    ({ data, ageMs, problem }) => lastPeeks.set(source, { data, problem, atMs: performance.now() - ageMs }),
+    (error) => lastPeeks.set(source, { data: undefined, problem: problemOf(error), atMs: performance.now() }),
   );
   await Promise.race([reading, pause(waitMs)]);
-  const last = lastGlances.get(source);
+  const last = lastPeeks.get(source);
   if (last === undefined) return { data: undefined, ageMs: 0, problem: null };
   return { data: last.data as T | undefined, ageMs: performance.now() - last.atMs, problem: last.problem };
 }
 
 /** The data, unless it has failed or is too old to pass for the present. */
-export function current<T>({ data, ageMs, problem }: Glance<T>, ageMaxMs = 6_000): T | undefined {
+export function current<T>({ data, ageMs, problem }: Peek<T>, ageMaxMs = 6_000): T | undefined {
   return problem === null && ageMs <= ageMaxMs ? data : undefined;
 }
 

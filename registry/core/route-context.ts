@@ -15,7 +15,7 @@ import {
 } from "./state.ts";
 import { splitSubject } from "./subject-names.ts";
 
-export interface Scene {
+export interface RouteContext {
   readonly state: RegistryState;
   readonly call: Call;
   /** Hashes of schemas' keys, so that searching a long subject does not parse all its versions each time. */
@@ -59,7 +59,7 @@ export function checkWritable(state: RegistryState, scope: string): void {
 }
 
 /** Never empty. */
-export function existingVersions({ state, call }: Scene, withDeleted: boolean): readonly Version[] {
+export function existingVersions({ state, call }: RouteContext, withDeleted: boolean): readonly Version[] {
   const versions = versionsOf(state, call.subject, withDeleted);
   if (versions.length > 0) return versions;
   throw new Refusal("noSubject", `Subject ${quoted(call.subject)} not found.`);

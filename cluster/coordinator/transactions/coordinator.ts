@@ -27,7 +27,7 @@ export interface TransactionSettings {
   readonly expirationCheckIntervalMs: number;
 }
 
-interface TransactionPorts {
+interface TransactionDeps {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly codecs: Codecs;
@@ -74,7 +74,7 @@ export function requireTransactions(image: Pick<MetadataImage, "features">): voi
 }
 
 export class TransactionCoordinator {
-  readonly #ports: TransactionPorts;
+  readonly #deps: TransactionDeps;
   readonly #log: Log;
   readonly #markers: MarkerSender;
   readonly #metrics: TransactionMetrics;
@@ -82,18 +82,18 @@ export class TransactionCoordinator {
   #expiryTimer: Timer | null = null;
   #isStopped = false;
 
-  constructor(ports: TransactionPorts) {
-    const { nodeId, clock, codecs, settings, halt } = ports;
-    this.#ports = ports;
-    this.#log = ports.log.child({ component: "transactions" });
-    const image = (): MetadataImage => ports.image();
+  constructor(deps: TransactionDeps) {
+    const { nodeId, clock, codecs, settings, halt } = deps;
+    this.#deps = deps;
+    this.#log = deps.log.child({ component: "transactions" });
+    const image = (): MetadataImage => deps.image();
     this.#markers = new MarkerSender({
       clock,
       log: this.#log,
       image,
-      writeMarkers: (id, request, options) => ports.writeMarkers(id, request, options),
+      writeMarkers: (id, request, options) => deps.writeMarkers(id, request, options),
     });
-    this.#metrics = new TransactionMetrics(ports.metrics, {
+    this.#metrics = new TransactionMetrics(deps.metrics, {
       transactions: () => this.all(),
       markersPending: () => this.#markers.count,
       wallMs: () => clock.wallMs(),
@@ -104,7 +104,7 @@ export class TransactionCoordinator {
       topic: transactionsTopic,
       keyName: "transactional id",
       image,
-      ledLog: (topicId, partition) => ports.ledLog(topicId, partition),
+      ledLog: (topicId, partition) => deps.ledLog(topicId, partition),
       // Called after this constructor, when `context` exists.
       createShard: (partition, ledLog) => this.#createShard(partition, ledLog, context),
     });
@@ -117,7 +117,7 @@ export class TransactionCoordinator {
       markers: this.#markers,
       pacedClock: this.#shards.pacedClock,
       expirationMs: settings.expirationMs,
-      newProducerId: () => ports.newProducerId(),
+      newProducerId: () => deps.newProducerId(),
     };
     this.#scheduleExpiry();
   }
@@ -157,7 +157,7 @@ export class TransactionCoordinator {
    * transaction that they have left open.
    */
   async init(request: InitRequest): Promise<ProducerIdentity> {
-    const { timeoutMaxMs } = this.#ports.settings;
+    const { timeoutMaxMs } = this.#deps.settings;
     if (request.timeoutMs <= 0 || request.timeoutMs > timeoutMaxMs) {
       const text =
         `the transaction timeout of "${request.transactionalId}" is ${request.timeoutMs} ms; it must be ` +
@@ -171,7 +171,7 @@ export class TransactionCoordinator {
   async addPartitions(request: TxnPartitionsQuery, version: number): Promise<void> {
     // Markers could never be written to partitions that this broker does not know.
     for (const { topic, partition } of request.partitions) {
-      if (findTopic(this.#ports.image(), topic)?.partitions[partition] !== undefined) continue;
+      if (findTopic(this.#deps.image(), topic)?.partitions[partition] !== undefined) continue;
       throw new BrokerError("UNKNOWN_TOPIC_OR_PARTITION", `there is no partition ${topic}-${partition} here`);
     }
     await this.#shardFor(request.transactionalId).addPartitions(request, version);
@@ -190,7 +190,7 @@ export class TransactionCoordinator {
   #shardFor(transactionalId: string): TransactionShard {
     // Checked first, because a broker that has just started knows neither metadata.version nor its shards.
     const shard = this.#shards.shardFor(transactionalId);
-    requireTransactions(this.#ports.image());
+    requireTransactions(this.#deps.image());
     return shard;
   }
 
@@ -219,7 +219,7 @@ export class TransactionCoordinator {
   /** The next check starts some time after the last one has ended. */
   #scheduleExpiry(): void {
     if (this.#isStopped) return;
-    this.#expiryTimer = this.#ports.clock.after(this.#ports.settings.expirationCheckIntervalMs, () => {
+    this.#expiryTimer = this.#deps.clock.after(this.#deps.settings.expirationCheckIntervalMs, () => {
       void this.#expire().then(() => this.#scheduleExpiry());
     });
   }
