@@ -9,11 +9,11 @@ export function timelineTable(): string {
     const named = fields.map((field) => `\`${field}\``).join(", ");
     return `| \`${kind}\` | ${by} | ${named} | ${meaning} |`;
   });
-  return ["| kind | noted by | fields | meaning |", "|---|---|---|---|", ...rows].join("\n");
+  return ["| Kind | Recorded by | Fields | Meaning |", "|---|---|---|---|", ...rows].join("\n");
 }
 
 if (import.meta.main) {
   const file = new URL("../docs/operate/timeline.md", import.meta.url);
   const text = readFileSync(file, "utf8");
-  writeFileSync(file, text.replace(/\| kind \|[\s\S]*?(?=\n\n|\n$|$)/, timelineTable()));
+  writeFileSync(file, text.replace(/\| Kind \|[\s\S]*?(?=\n\n|\n$|$)/, timelineTable()));
 }

@@ -39,17 +39,17 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   started: {
     by: "every node",
     fields: ["node"],
-    meaning: "the process has started and takes part in the cluster",
+    meaning: "the process started",
   },
   stopping: {
     by: "every node",
     fields: ["node"],
-    meaning: "the node was asked to stop, and moves its leaderships to others",
+    meaning: "the node was asked to stop",
   },
   "peer-heard": {
     by: "every node",
     fields: ["node", "peer"],
-    meaning: "the first message arrived from another voter, at startup or after a lost connection",
+    meaning: "another voter was heard from",
   },
   "peer-connection-lost": {
     by: "every node",
@@ -59,23 +59,22 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   "pre-candidate": {
     by: "every node",
     fields: ["node", "term"],
-    meaning:
-      "the node knows no leader and asks whether it could be elected; recorded once until a leader is known",
+    meaning: "the node knows no leader, and starts a pre-vote",
   },
   candidate: {
     by: "every node",
     fields: ["node", "term"],
-    meaning: "the node asks for votes to become the active controller in this term",
+    meaning: "the node requests votes",
   },
   elected: {
     by: "every node",
     fields: ["node", "term"],
-    meaning: "`node` is the leader of the metadata log; on that node itself: it was elected",
+    meaning: "`node` leads the metadata log",
   },
   "controller-lost": {
     by: "every node",
     fields: ["node", "term"],
-    meaning: "no leader of the metadata log is known; `node` is -1",
+    meaning: "the metadata log has no known leader",
   },
   "session-opened": {
     by: "broker",
@@ -85,54 +84,52 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   "session-lost": {
     by: "broker",
     fields: ["broker", "controller", "reason"],
-    meaning:
-      "the session ended: closed, silent (no response for half a session), refused, or moved (to another " +
-      "controller)",
+    meaning: "the session ended: closed, silent, refused or moved",
   },
   "controller-active": {
     by: "active controller",
     fields: ["epoch"],
-    meaning: "this node is the active controller",
+    meaning: "this node became the active controller",
   },
   "controller-resigned": {
     by: "active controller",
     fields: ["epoch"],
-    meaning: "this node is no longer the active controller",
+    meaning: "this node resigned",
   },
   "session-connection-lost": {
     by: "active controller",
     fields: ["broker"],
-    meaning: "a broker's heartbeat connection closed; its session ends soon unless it reconnects",
+    meaning: "a broker's heartbeat connection closed",
   },
   "heartbeat-missed": {
     by: "active controller",
     fields: ["broker"],
-    meaning: "a broker missed two heartbeats; recorded once until the next one arrives",
+    meaning: "a broker missed two heartbeats",
   },
   "session-expired": {
     by: "active controller",
     fields: ["broker"],
-    meaning: "a broker's session expired because no heartbeat arrived in time",
+    meaning: "a broker's session expired",
   },
   registered: {
     by: "active controller",
     fields: ["broker", "brokerEpoch"],
-    meaning: "a broker's process registered",
+    meaning: "a broker registered",
   },
   fenced: {
     by: "active controller",
     fields: ["broker"],
-    meaning: "a broker was fenced: it leads no partition, and clients do not see it",
+    meaning: "a broker was fenced, and hidden from clients",
   },
   unfenced: {
     by: "active controller",
     fields: ["broker"],
-    meaning: "a broker was unfenced: it can lead partitions, and clients see it",
+    meaning: "a broker can lead partitions",
   },
   "shutting-down": {
     by: "active controller",
     fields: ["broker"],
-    meaning: "a broker is shutting down, and its leaderships move to others",
+    meaning: "a broker is handing over its leaderships",
   },
   unregistered: {
     by: "active controller",
@@ -142,22 +139,22 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   "replicas-changed": {
     by: "active controller",
     fields: ["topic", "partition", "replicas", "adding", "removing"],
-    meaning: "a reassignment of a partition began, finished, or was cancelled",
+    meaning: "a reassignment began, finished or was cancelled",
   },
   "leader-moved": {
     by: "active controller",
     fields: ["topic", "partition", "from", "to", "epoch"],
-    meaning: "a new leader epoch of a partition is committed; -1: it has no leader",
+    meaning: "a new leader epoch began; -1 means no leader",
   },
   "unclean-election": {
     by: "active controller",
     fields: ["topic", "partition", "leader"],
-    meaning: "the new leader may lack committed records, which are then lost",
+    meaning: "the new leader may lack committed records",
   },
   "in-sync-changed": {
     by: "active controller",
     fields: ["topic", "partition", "isr", "left", "joined"],
-    meaning: "a change of the in-sync replicas of a partition is committed",
+    meaning: "an ISR change was committed",
   },
   "topic-created": {
     by: "active controller",
@@ -172,37 +169,36 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
   "became-leader": {
     by: "leader",
     fields: replicaFields("end", "highWatermark"),
-    meaning: "this broker leads the partition and accepts writes; `end` and `highWatermark` of its log",
+    meaning: "this broker leads the partition",
   },
   "first-acknowledged-write": {
     by: "leader",
     fields: replicaFields("highWatermark"),
-    meaning: "the first record written under this leader is committed: producers with acks=all get responses",
+    meaning: "this leader committed its first record",
   },
   "in-sync-shrunk": {
     by: "leader",
     fields: replicaFields("isr", "left"),
-    meaning: "replicas left the in-sync replicas of this leader",
+    meaning: "replicas left the ISR",
   },
   "in-sync-expanded": {
     by: "leader",
     fields: replicaFields("isr", "joined"),
-    meaning: "replicas joined the in-sync replicas of this leader",
+    meaning: "replicas joined the ISR",
   },
   "caught-up": {
     by: "follower",
     fields: replicaFields("end", "records"),
-    meaning:
-      "a replica that was behind has all committed records of its leader; `records` is how many it copied",
+    meaning: "a replica caught up by copying `records` records",
   },
   truncated: {
     by: "follower",
     fields: replicaFields("from", "to", "belowHighWatermark"),
-    meaning: "a replica truncated its log from `from` to `to`: its leader does not have those records",
+    meaning: "a replica dropped records that its leader lacks",
   },
   "replica-offline": {
     by: "replica",
     fields: replicaFields("reason"),
-    meaning: "the log directory of a replica failed",
+    meaning: "a replica's log directory failed",
   },
 };

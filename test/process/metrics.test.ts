@@ -6,9 +6,14 @@ import { Consumer, Producer } from "../../client/index.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const page = readFileSync(new URL("../../docs/operate/metrics.md", import.meta.url), "utf8");
-const [daily, trouble] = page
-  .split("## Metrics for troubleshooting")
-  .map((part) => [...part.matchAll(/^\| `(\w+)` \|/gm)].map((match) => match[1]!)) as [string[], string[]];
+/** The names of the metrics under a heading of the page, without their labels. */
+function namesUnder(heading: string): string[] {
+  const section = page.split("\n## ").find((part) => part.startsWith(heading))!;
+  return [...section.matchAll(/`((?:kafka|ottla)_\w+)[`{]/g)].map((match) => match[1]!);
+}
+
+const daily = namesUnder("Everyday metrics");
+const trouble = namesUnder("Metrics for troubleshooting");
 
 /** The values of one node's metrics: by name, then by series. */
 type Scrape = Map<string, Map<string, number>>;
@@ -154,4 +159,5 @@ it("metrics change with what happens, and agree with the client", { timeout: 180
   const found = new Set(names.filter((name) => /^(kafka|ottla)_/.test(name)));
   expect([...found].filter((name) => !daily.includes(name) && !trouble.includes(name))).toEqual([]);
   expect(daily.filter((name) => !found.has(name))).toEqual([]);
+  expect([...daily, ...trouble]).toEqual(expect.arrayContaining(namesUnder("What to alert on")));
 });

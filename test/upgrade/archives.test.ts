@@ -6,8 +6,8 @@ import { expect, it } from "vitest";
 import { commitOf, dataSets } from "./archives.ts";
 
 const manual = readFileSync(join(import.meta.dirname, "../../docs/operate/upgrade.md"), "utf8");
-const rows = [...manual.matchAll(/^\| (\w+) (\d+) \| ([0-9a-f]{7,}) \|/gm)].map(
-  ([, kind, number, commit]) => ({ dataSet: `${kind}-${number}`, commit: commit! }),
+const rows = [...manual.matchAll(/^\| [\d.]+ \| ([0-9a-f]{7,}) \| \d+ \| (.+) \|$/gm)].flatMap(
+  ([, commit, names]) => names!.match(/\w+-\d+/g)!.map((dataSet) => ({ dataSet, commit: commit! })),
 );
 
 it("has each data set of docs/operate/upgrade.md, written by the commit that the page names", () => {
