@@ -153,7 +153,7 @@ export const sourceOptions = {
     "Transaction Boundary",
     "SHORT",
     oneOf(
-      "Whether to commit as soon as records arrive (poll) or periodically (interval).",
+      "Commit as records arrive (poll) or periodically (interval).",
       ["poll", "interval", "connector"],
       "poll",
     ),

@@ -14,8 +14,8 @@ export const csvOptions = {
   "csv.columns": list("The CSV columns, in order. By default, the fields of the first records.", []),
   "csv.separator": oneOf("The CSV column separator.", ["comma", "semicolon", "tab", "pipe"], "comma"),
   "csv.escape": oneOf(
-    "Which strings get a leading apostrophe to keep them as text in spreadsheets: formulas, all (also text " +
-      "that looks like a number, a date or a boolean), or none.",
+    "Which strings get a leading apostrophe for spreadsheets: formulas, all (also numbers, dates " +
+      "and booleans) or none.",
     ["formulas", "all", "none"],
     "formulas",
   ),

@@ -110,7 +110,7 @@ export const generator: Source = source({
       "Whether records get a schema, as a registry's converters need.",
       false,
     ),
-    "random.seed": seed("Selects a different sequence of records. The same seed gives the same records."),
+    "random.seed": seed("Selects a different sequence of records."),
     "schema.filename": unsupported(onlyQuickstarts, ""),
     "schema.string": unsupported(onlyQuickstarts, ""),
     "generate.timeout": ignored("Records are generated instantly."),

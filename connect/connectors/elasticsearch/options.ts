@@ -29,7 +29,7 @@ export const elasticsearchOptions = {
     "The index or alias. ${topic} is replaced by the topic's name in lower case.",
     "${topic}",
   ),
-  "key.ignore": flag("Use topic+partition+offset as the document's id instead of the key.", false, high),
+  "key.ignore": flag("Use topic+partition+offset as the id instead of the key.", false, high),
   "topic.key.ignore": list("Topics for which key.ignore is true.", []),
   "write.method": oneOf(
     "insert replaces the document, and upsert merges fields into it.",
@@ -40,9 +40,13 @@ export const elasticsearchOptions = {
   "bulk.size.bytes": integer("The maximum size of a request, or -1 for no limit.", 5 * 1024 * 1024, {
     min: -1,
   }),
-  "behavior.on.null.values": oneOf("What to do with a tombstone.", ["fail", "ignore", "delete"], "fail"),
+  "behavior.on.null.values": oneOf(
+    "For a tombstone: fail, ignore or delete.",
+    ["fail", "ignore", "delete"],
+    "fail",
+  ),
   "behavior.on.malformed.documents": oneOf(
-    "What to do with a document that the index cannot parse. With fail, errors.tolerance applies.",
+    "For a document that cannot be parsed: fail (errors.tolerance applies), ignore or warn.",
     ["fail", "ignore", "warn"],
     "fail",
   ),

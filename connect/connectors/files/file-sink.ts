@@ -12,12 +12,11 @@ import { type CsvRow, CsvWriter, csvColumns, csvOptions, csvRow } from "../csv-w
 import { AppendedFile, type LineFormat } from "./appended-file.ts";
 
 const table = {
-  file: filePath("The file to append to. Without it, the connector writes to standard output.", null, {
+  file: filePath("The file to append to. By default, standard output.", null, {
     importance: "HIGH",
   }),
   format: oneOf(
-    "text writes strings as they are and other values as JSON, json writes every value as JSON, and csv " +
-      "writes a header and a row per record.",
+    "text writes strings as they are, json quotes them, and csv writes a row per record.",
     ["text", "json", "csv"],
     "text",
   ),

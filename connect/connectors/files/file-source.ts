@@ -26,13 +26,13 @@ import {
 } from "./rotation-order.ts";
 
 const table = {
-  file: filePath("The file to read. Without it, the connector reads standard input.", null, {
+  file: filePath("The file to read. By default, standard input.", null, {
     importance: "HIGH",
   }),
   topic: text("The topic to write to."),
   "file.charset": charset("The encoding of a file without a byte order mark. By default UTF-8."),
   "file.invalid.bytes": oneOf(
-    "What to do with invalid bytes: fail the line (errors.tolerance applies), or replace them and warn.",
+    "With fail, invalid bytes make a bad record; replace keeps the line and warns.",
     ["fail", "replace"],
     "fail",
   ),
@@ -42,12 +42,12 @@ const table = {
     "auto",
   ),
   "file.missing.lines": oneOf(
-    "What to do if a rotated file is gone or cannot be read: fail the task, or skip its lines and warn.",
+    "If a rotated file is gone or unreadable, fail the task or skip it with a warning.",
     ["fail", "skip"],
     "fail",
   ),
   "batch.size": integer("The maximum number of lines in a batch.", 2_000, { min: 1 }),
-  "poll.interval.ms": duration("How often to check for new lines, in milliseconds.", 500),
+  "poll.interval.ms": duration("Polling interval in milliseconds.", 500),
 };
 
 /** `previous` is the end of the file before, to which a writer may still append. */

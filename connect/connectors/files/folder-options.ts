@@ -54,25 +54,21 @@ const oneTask = "One task reads the folder, so that its files stay in order.";
 export const folderOptions = {
   "input.path": filePath("The folder to read."),
   "input.file.pattern": text("A regular expression that the whole file name must match.", ".*"),
-  "input.path.walk.recursively": flag("Whether to read subfolders too.", false),
+  "input.path.walk.recursively": flag("Read subfolders too.", false),
   topic: text("The topic to write to."),
   format: oneOf(
-    "The format of the files. auto decides by name and content; json includes JSON Lines.",
+    "csv, json (including JSON Lines) or text. auto decides by name and content.",
     ["auto", "csv", "json", "text"],
     "auto",
   ),
   "cleanup.policy": oneOf(
-    "What to do with a file that has been read. MOVEBYDATE uses a subfolder per modification date.",
+    "MOVE, DELETE or NONE for finished files. MOVEBYDATE uses a subfolder per modification date.",
     ["MOVE", "MOVEBYDATE", "DELETE", "NONE"],
     "MOVE",
   ),
-  "finished.path": filePath(
-    "Where to move files that have been read. By default input.path/finished.",
-    null,
-    high,
-  ),
+  "finished.path": filePath("Where finished files go. By default input.path/finished.", null, high),
   "error.path": filePath("Where to move invalid files. By default input.path/failed.", null, high),
-  "halt.on.error": flag("Whether an invalid file fails the task. If false, it is moved to error.path.", true),
+  "halt.on.error": flag("Fail at an invalid file, instead of moving it to error.path.", true),
   "file.minimum.age.ms": integer(
     "How long a file must be unchanged before it is read. By default 1000, or 10000 if its last line has " +
       "no line break.",
@@ -81,26 +77,26 @@ export const folderOptions = {
   "files.sort.attributes": sortOrderList(`The order in which files are read: ${sortOrders.join(", ")}.`),
   "file.charset": charset("The encoding of files without a byte order mark. By default UTF-8."),
   "file.headers": oneOf(
-    "The record headers: basic has file.name and file.line, spooldir adds those of that connector.",
+    "basic adds the headers file.name and file.line, and spooldir also Spooldir's.",
     ["basic", "spooldir"],
     "basic",
   ),
   "key.fields": list("The columns or fields that form the key, joined with a hyphen.", []),
   "batch.size": integer("The maximum number of records in a batch.", 1_000),
-  "poll.interval.ms": duration("How often to check for new files, in milliseconds.", 500),
+  "poll.interval.ms": duration("Polling interval in milliseconds.", 500),
   "empty.poll.wait.ms": duration(
     "How long to wait after finding no files, if longer than poll.interval.ms.",
     0,
   ),
 
   "csv.first.row.as.header": oneOf(
-    "Whether the first row names the columns. If false, the names come from value.schema, or are column01, " +
-      "column02 and so on. auto is false if a schema is given or generated.",
+    "If false, column names come from value.schema, or are column01 and so on. auto is false if a " +
+      "schema is given or generated.",
     ["true", "false", "auto"],
     "true",
   ),
   "csv.separator.char": integer(
-    "The separator's character code: 44 is a comma, 59 a semicolon, 9 a tab. By default it is detected.",
+    "The separator's character code, such as 9 for a tab. Detected by default.",
     null,
     character,
   ),
@@ -108,7 +104,7 @@ export const folderOptions = {
   "csv.ignore.quotations": flag("Whether quotes are ordinary characters.", false),
   "csv.skip.lines": integer("The number of lines to skip at the start of each file.", 0),
   "csv.null.field.indicator": oneOf(
-    "Which empty cells are null: none, those without quotes, those with quotes, or both.",
+    "Which empty cells are null.",
     ["NEITHER", "EMPTY_SEPARATORS", "EMPTY_QUOTES", "BOTH"],
     "NEITHER",
   ),
@@ -119,10 +115,7 @@ export const folderOptions = {
     readValueSchema,
   ),
   "key.schema": schema("The fields of the key and their types, in spooldir's JSON format."),
-  "schema.generation.enabled": flag(
-    "Whether CSV rows get a schema in which every column is a string.",
-    false,
-  ),
+  "schema.generation.enabled": flag("Give CSV rows a schema of string columns.", false),
   "schema.generation.key.fields": list("With schema generation, the fields that form a struct key.", []),
   "schema.generation.key.name": text(
     "The name of the generated key schema.",
@@ -138,14 +131,14 @@ export const folderOptions = {
   ]),
   "parser.timestamp.timezone": text("The time zone of timestamps that have none.", "UTC"),
   "parser.timestamp.repeated.hour": oneOf(
-    "Which time to use if a local time occurs twice, because the clocks go back.",
+    "If a local time occurs twice: fail, or use the earlier or later one.",
     ["fail", "earlier", "later"],
     "fail",
   ),
   "parser.timestamp.two.digit.year.start": integer("The earliest year that yy can stand for.", null),
-  "parser.timestamp.unit": unixUnit("The unit of JSON numbers. By default milliseconds."),
+  "parser.timestamp.unit": unixUnit("The unit of JSON numbers."),
   "timestamp.mode": oneOf(
-    "The record timestamp: the processing time, the file's modification time, or timestamp.field.",
+    "Where a record's timestamp comes from.",
     ["PROCESS_TIME", "FILE_TIME", "FIELD"],
     "PROCESS_TIME",
   ),

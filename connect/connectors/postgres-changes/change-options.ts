@@ -45,7 +45,7 @@ function withoutDefault<T>(option: Option<T>): Option<T | null> {
 }
 
 const connection = {
-  "database.hostname": text("Host name or IP address of the PostgreSQL server."),
+  "database.hostname": text("The server's host name or address."),
   "database.port": integer("Port of the server.", 5_432, { min: 1, max: 65_535 }),
   "database.user": text("A role with the REPLICATION attribute."),
   "database.password": secret("The role's password.", null, { importance: "HIGH" }),
@@ -92,7 +92,7 @@ const replication = {
     ),
   ),
   "publish.via.partition.root": flag(
-    "Create the publication so that changes to partitions carry the name of their partitioned table.",
+    "Publish changes to partitions under their partitioned table's name.",
     false,
   ),
   "heartbeat.interval.ms": duration(
@@ -123,9 +123,7 @@ const snapshot = {
     "Tables (schema.table) whose snapshot uses a custom query.",
     [],
   ),
-  "snapshot.select.statement.overrides.*": family(
-    text("The snapshot query for the table named in the option's suffix."),
-  ),
+  "snapshot.select.statement.overrides.*": family(text("The snapshot query for the table in the suffix.")),
 };
 
 const selection = {

@@ -14,36 +14,36 @@ import type { BufferedFile, Entry, RoundRules } from "./file-rounds.ts";
 const ownCache = ignored("Schemas are cached for as long as they are used.");
 
 export const storageOptions = {
-  "flush.size": integer("The number of records of a partition after which its files are written."),
+  "flush.size": integer("Write a partition's files after this many records."),
   "rotate.interval.ms": integer(
     "Rotate a partition's files when their records span this many milliseconds. -1 disables it.",
     -1,
     { min: -1 },
   ),
   "rotate.schedule.interval.ms": integer(
-    "Rotate all files at this wall-clock interval, even if no more records arrive. -1 disables it.",
+    "Rotate all files at this wall-clock interval. -1 disables it.",
     -1,
     { min: -1 },
   ),
   "max.buffered.bytes": integer(
-    "Memory limit for a task's open files. When it is exceeded, the largest are written early.",
+    "Memory limit for a task's open files. The largest are written early.",
     134_217_728,
     { min: 1, max: 1_073_741_824 },
   ),
   ...formatOptions,
   ...pathOptions,
-  "store.kafka.keys": flag("Write keys to a separate file next to each value file.", false),
+  "store.kafka.keys": flag("Write keys to separate files.", false),
   "keys.format.class": text("The format of key files.", "JsonFormat"),
-  "store.kafka.headers": flag("Write headers to a separate file next to each value file.", false),
+  "store.kafka.headers": flag("Write headers to separate files.", false),
   "headers.format.class": text("The format of header files.", "JsonFormat"),
   "behavior.on.null.values": oneOf(
-    "Whether a tombstone is a bad record, is skipped, or has its key written (needs store.kafka.keys).",
+    "For a tombstone: fail, ignore it, or write its key (needs store.kafka.keys).",
     ["fail", "ignore", "write"],
     "fail",
   ),
   "tombstone.encoded.partition": text("The folder for the keys of tombstones.", "tombstone"),
   "behavior.on.existing.files": oneOf(
-    "What to do if a file exists with different content. overwrite leaves old files of other names in place.",
+    "If a file of that name has different content: fail or overwrite.",
     ["fail", "overwrite"],
     "fail",
   ),

@@ -10,7 +10,7 @@ import type { SinkRecord } from "../../record.ts";
 import { timeFolders, ZoneOffsets } from "./time-folders.ts";
 
 export const pathOptions = {
-  "topics.dir": text("The top-level folder, which has a subfolder for each topic.", "topics"),
+  "topics.dir": text("The top-level folder.", "topics"),
   "partitioner.class": text(
     "How folders are named: DefaultPartitioner, FieldPartitioner, TimeBasedPartitioner, DailyPartitioner " +
       "or HourlyPartitioner.",
@@ -24,12 +24,12 @@ export const pathOptions = {
     { min: -1 },
   ),
   "timestamp.extractor": oneOf(
-    "The time that selects a folder: the wall clock, the record's timestamp, or timestamp.field.",
+    "The time that selects a folder.",
     ["Wallclock", "Record", "RecordField"],
     "Wallclock",
   ),
   "timestamp.field": text("The field that holds the time, for the RecordField extractor.", "timestamp"),
-  "timestamp.unit": unixUnit("The unit of a plain number in timestamp.field. By default, milliseconds."),
+  "timestamp.unit": unixUnit("The unit of a plain number in timestamp.field."),
   timezone: text("The time zone of folder names and scheduled rotation, such as Europe/Berlin.", "UTC"),
   locale: text("The language of month and weekday names in path.format. English by default.", ""),
   "directory.delim": text("The separator between the parts of a path.", "/"),

@@ -22,11 +22,7 @@ const options = {
   ),
   "store.url": text("Alias for hdfs.url. Takes precedence if both are set.", null),
   "hdfs.user": text("The user who writes the files.", null, high),
-  "hdfs.compression.type": oneOf(
-    "The compression applied to each file as a whole.",
-    ["none", "gzip"],
-    "none",
-  ),
+  "hdfs.compression.type": oneOf("The compression of whole files.", ["none", "gzip"], "none"),
   "hdfs.authentication.kerberos": unsupported(noKerberos, "false"),
   "connect.hdfs.*": ignored(noKerberos, ""),
   "hdfs.namenode.principal": ignored(noKerberos, ""),

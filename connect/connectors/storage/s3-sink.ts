@@ -33,7 +33,7 @@ const wholeFiles = ignored(
 const options = {
   ...storageOptions,
   ...s3Options,
-  "s3.compression.type": oneOf("The compression applied to each file as a whole.", ["none", "gzip"], "none"),
+  "s3.compression.type": oneOf("The compression of whole files.", ["none", "gzip"], "none"),
   "s3.compression.level": integer("The gzip level, from 0 to 9. -1 is zlib's default.", -1, {
     min: -1,
     max: 9,

@@ -6,12 +6,12 @@ import { avroOptions } from "./avro-options.ts";
 import { protobufOptions } from "./protobuf-options.ts";
 import { registryConverter } from "./registry-converter.ts";
 
-const jsonSchemaOptions = {
+export const jsonSchemaOptions = {
   "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
   "object.additional.properties": flag("Allow other properties in the objects of structs.", true),
   "use.optional.for.nonrequired": flag("Read properties that are not required as optional fields.", false),
   "undeclared.properties": oneOf(
-    "Whether a property that the schema lacks stops the task or is dropped. keep ignores the schema.",
+    "For a property that the schema lacks: fail or drop. keep ignores the schema.",
     ["fail", "drop", "keep"],
     "fail",
   ),

@@ -8,7 +8,7 @@ export const protobufOptions = {
   "wrapper.for.nullables": flag("Keep null with wrapper types such as google.protobuf.StringValue.", false),
   "null.as.empty": flag("Write null as 0, false or empty where a field cannot be null.", false),
   "submillisecond.times": oneOf(
-    "Whether a time with digits beyond the millisecond stops the task, is truncated, or keeps them.",
+    "For a time with digits beyond the millisecond: fail, truncate or keep them.",
     ["fail", "truncate", "keep"],
     "fail",
   ),

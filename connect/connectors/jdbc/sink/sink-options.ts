@@ -34,7 +34,7 @@ const unitNanos = new Map([
 
 export const sinkOptions = {
   "insert.mode": oneOf(
-    "The statement for each record. Aiven's multi is the same as insert.",
+    "insert, upsert or update. Aiven's multi means insert.",
     ["insert", "upsert", "update", "multi"],
     "insert",
     high,
@@ -46,7 +46,7 @@ export const sinkOptions = {
   ),
   "delete.enabled": flag("Delete the row when a record's value is null. Needs pk.mode=record_key.", false),
   "update.missing.row": oneOf(
-    "With insert.mode=update, what to do with a record that matches no row. warn and ignore skip it.",
+    "If an update matches no row: warn, ignore it or reject the record.",
     ["warn", "reject", "ignore"],
     "warn",
   ),
@@ -57,10 +57,7 @@ export const sinkOptions = {
   "constraint.wait.records": integer("Pause a partition that has this many waiting records.", 10_000, {
     min: 1,
   }),
-  "table.name.format": text(
-    "The table's name, in which ${topic} stands for the topic. A dot separates schema and table.",
-    "${topic}",
-  ),
+  "table.name.format": text("The table's name. A dot separates schema and table.", "${topic}"),
   "table.name.normalize": flag(
     "Replace everything but letters and digits in the table's name with _.",
     false,
@@ -112,7 +109,7 @@ export const sinkOptions = {
     low,
   ),
   "unavailable.value.on.insert": oneOf(
-    "If a new row has that marker: fail the task, or omit the column and warn. auto is the same as fail.",
+    "If a new row has that marker: fail (like auto), or omit the column and warn.",
     ["auto", "fail", "omit"],
     "auto",
     low,
@@ -127,7 +124,7 @@ export const sinkOptions = {
     low,
   ),
   "collection.naming.strategy": oneOf(
-    "Debezium's default strategy replaces the dots of the topic's name with underscores.",
+    "Debezium's default strategy replaces dots in topics with underscores.",
     [dotsKept, dotsToUnderscores],
     dotsKept,
     low,

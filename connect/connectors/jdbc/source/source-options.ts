@@ -28,12 +28,7 @@ const int64 = (help: string): Option<bigint | null> => ({
 
 export const sourceOptions = {
   ...connectionOptions,
-  mode: oneOf("How to find new rows. bulk reads all rows at every poll.", [
-    "bulk",
-    "incrementing",
-    "timestamp",
-    "timestamp+incrementing",
-  ]),
+  mode: oneOf("How to find new rows.", ["bulk", "incrementing", "timestamp", "timestamp+incrementing"]),
   "topic.prefix": text(
     "Prepended to a table's name to form the topic. With query, the full topic name.",
     "",
@@ -45,7 +40,7 @@ export const sourceOptions = {
     high,
   ),
   "timestamp.column.name": list(
-    "The column with the time of the last change. If you list several, the first non-null value is used.",
+    "Columns with the time of the last change. The first non-null value is used.",
     [],
     high,
   ),
