@@ -27,9 +27,13 @@ function isOptional(field: Field): boolean {
   return field.options?.proto3_optional === true;
 }
 
+function docText({ comment }: Type | Field, indent = ""): string {
+  return comment ? `${indent}/** ${comment.replaceAll("\n", " ")} */\n` : "";
+}
+
 function messageText(type: Type): string {
-  const fields = type.fieldsArray.map((field) => `  ${field.name}: ${fieldType(field)};`);
-  return `export interface ${type.name} {\n${fields.join("\n")}\n}\n`;
+  const fields = type.fieldsArray.map((one) => `${docText(one, "  ")}  ${one.name}: ${fieldType(one)};`);
+  return `${docText(type)}export interface ${type.name} {\n${fields.join("\n")}\n}\n`;
 }
 
 function tableText(type: Type): string {
@@ -63,7 +67,7 @@ function enumText(item: Enum): string {
 
 /** The content of proto/peer/generated/messages.ts for this text of peer.proto. */
 export function peerMessageTypes(proto: string): string {
-  const root = protobuf.parse(proto, { keepCase: false }).root;
+  const root = protobuf.parse(proto, { keepCase: false, alternateCommentMode: true }).root;
   root.resolveAll();
   const namespace = root.lookup("ottla.peer.v1") as Namespace;
   const enums = namespace.nestedArray.filter((item) => item instanceof protobuf.Enum);

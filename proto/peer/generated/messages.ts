@@ -5,11 +5,14 @@ import type { EnumTable, MessageTable } from "../table-codec.ts";
 export type RaftMessageKind = "hello" | "preVote" | "preVoteReply" | "vote" | "voteReply" | "append" | "appendReply" | "snapshot" | "snapshotReply" | "timeoutNow" | "voters";
 export const raftMessageKindTable: EnumTable = { values: ["hello", "preVote", "preVoteReply", "vote", "voteReply", "append", "appendReply", "snapshot", "snapshotReply", "timeoutNow", "voters"] };
 
+/** A client's request that only the controller can handle, forwarded by the broker that received it. */
 export interface ForwardRequest {
   apiKey: number;
   apiVersion: number;
   clientId: string;
+  /** The Kafka request without its header. */
   body: Uint8Array;
+  /** Whose mutation quota applies. Null in a node's own requests, and while the cluster has no quotas. */
   principal: string | null;
 }
 
@@ -25,8 +28,11 @@ export const forwardRequestTable: MessageTable<ForwardRequest> = {
 };
 
 export interface ForwardResponse {
+  /** NOT_CONTROLLER if this node is not the active controller, otherwise 0. */
   errorCode: number;
+  /** The Kafka response without its header, in the version of the request. */
   body: Uint8Array;
+  /** An image with at least this `end` has the request's changes. 0 from releases that do not send it. */
   metadataEnd: number;
 }
 
@@ -54,13 +60,18 @@ export const registeredListenerTable: MessageTable<RegisteredListener> = {
   ],
 };
 
+/** Which of a broker's registrations a log directory has seen. */
 export interface DirectoryUse {
   directoryId: string;
+  /** The broker epoch of the last one; 0 if that is unknown, and -1 if the directory holds no records. */
   brokerEpoch: number;
   hasHistory: boolean;
+  /** The process of that registration, and those that have started with the directory since. */
   incarnationIds: string[];
+  /** Of the last metadata that was applied to its logs; 0 if that is unknown, or it holds no records. */
   metadataEnd: number;
   nextProducerId: number;
+  /** Another of the broker's directories remembers a later registration with this one. */
   isBehindOthers: boolean;
 }
 
@@ -80,19 +91,28 @@ export const directoryUseTable: MessageTable<DirectoryUse> = {
 export interface RegisterBrokerRequest {
   nodeId: number;
   clusterId: string;
+  /** A new one for each start of the process. */
   incarnationId: string;
   listeners: RegisteredListener[];
+  /** The address for other brokers. */
   peerHost: string;
   peerPort: number;
   rack: string | null;
   directoryIds: string[];
+  /** Log directories that may have lost records: they are empty, replaced or damaged, or were not synced before a power cut. / */
   uncleanDirectoryIds: string[];
+  /** The range of metadata.version that this broker supports; 0 from the first release, which does not send it. / */
   versionMin: number;
   versionMax: number;
+  /** Those of them in which only `damagedLogs` are affected. Older controllers distrust all their logs. */
   partlyDamagedDirectoryIds: string[];
+  /** As topic-partition. */
   damagedLogs: string[];
+  /** Of an extra broker: the id of the first broker of its node. Null for all others. */
   parentId: number | null;
+  /** One for each of `directoryIds`. Empty from earlier releases, which do not wait for a missing directory. / */
   directoryUses: DirectoryUse[];
+  /** Those of them whose losses an operator has accepted with `ottla log salvage`. */
   salvagedLogs: string[];
 }
 
@@ -118,12 +138,16 @@ export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
   ],
 };
 
+/** Where the log of a partition without a leader ends. */
 export interface LogEnd {
   topicId: string;
   partition: number;
+  /** The partition's, when the log was looked at. */
   leaderEpoch: number;
+  /** Of the last record; -1 if there is none. */
   lastEpoch: number;
   end: number;
+  /** Records before the end are lost. */
   isSalvaged: boolean;
 }
 
@@ -143,6 +167,7 @@ export interface RegisterBrokerResponse {
   errorCode: number;
   errorMessage: string;
   brokerEpoch: number;
+  /** The directories that are copies from before the broker's last run, or have lost files since. */
   outdatedDirectoryIds: string[];
 }
 
@@ -173,6 +198,7 @@ export interface AlterPartitionItem {
   topicId: string;
   partition: number;
   leaderEpoch: number;
+  /** The partition epoch on which the new ISR is based. */
   partitionEpoch: number;
   isr: IsrMember[];
 }
@@ -262,11 +288,17 @@ export const allocateProducerIdsResponseTable: MessageTable<AllocateProducerIdsR
 export interface SessionBeat {
   nodeId: number;
   brokerEpoch: number;
+  /** End of the metadata log that this broker has applied. */
   metadataEnd: number;
+  /** The broker asks to shut down, and heartbeats continue until `shouldShutdown` is true. */
   wantShutdown: boolean;
+  /** Log directories that failed since the broker started. */
   offlineDirectoryIds: string[];
+  /** Log directories that cannot commit writes for now, because they hang or are full. */
   stalledDirectoryIds: string[];
+  /** Log directories that are stalled or may soon be. They should take over no leaderships. */
   strainedDirectoryIds: string[];
+  /** Unfenced brokers that this one cannot connect to. */
   unreachableBrokerIds: number[];
   leaderlessLogs: LogEnd[];
 }
@@ -287,8 +319,10 @@ export const sessionBeatTable: MessageTable<SessionBeat> = {
 };
 
 export interface SessionAnswer {
+  /** After NOT_CONTROLLER the broker looks for another controller, after STALE_BROKER_EPOCH and BROKER_ID_NOT_REGISTERED it registers again. / */
   errorCode: number;
   fenced: boolean;
+  /** The broker asked to shut down, and may do so: it leads no partition, and the other brokers know that. */
   shouldShutdown: boolean;
 }
 
@@ -314,10 +348,12 @@ export const txnPartitionTable: MessageTable<TxnPartition> = {
   ],
 };
 
+/** From the leader of partitions that a producer writes to for the first time in a transaction. */
 export interface TxnPartitionsRequest {
   transactionalId: string;
   producerId: number;
   producerEpoch: number;
+  /** Only check that the transaction has these partitions. Otherwise they are added to it. */
   verifyOnly: boolean;
   partitions: TxnPartition[];
 }
@@ -350,6 +386,7 @@ export const txnPartitionResultTable: MessageTable<TxnPartitionResult> = {
   ],
 };
 
+/** One result for each partition, in the order of the request. */
 export interface TxnPartitionsResponse {
   results: TxnPartitionResult[];
 }
@@ -361,13 +398,17 @@ export const txnPartitionsResponseTable: MessageTable<TxnPartitionsResponse> = {
   ],
 };
 
+/** Ends a producer's transaction in these partitions, as its coordinator has decided. */
 export interface TxnMarker {
   producerId: number;
   producerEpoch: number;
+  /** Leader epoch of the coordinator's partition of __transaction_state. */
   coordinatorEpoch: number;
   isCommit: boolean;
+  /** The epoch is higher than that of the transaction (KIP-890), so a marker that arrives late cannot end the next transaction of the producer. Older clients keep their epoch. / */
   raisesEpoch: boolean;
   partitions: TxnPartition[];
+  /** Rises with each transaction that this coordinator ends, so that a late marker is recognized although the epoch is the same. 0: an administrator ends the transaction. / */
   endNumber: number;
 }
 
@@ -395,6 +436,7 @@ export const txnMarkersRequestTable: MessageTable<TxnMarkersRequest> = {
   ],
 };
 
+/** One result for each partition of each marker, in the order of the request. */
 export interface TxnMarkersResponse {
   results: TxnPartitionResult[];
 }
@@ -406,10 +448,14 @@ export const txnMarkersResponseTable: MessageTable<TxnMarkersResponse> = {
   ],
 };
 
+/** Where the reader is. Apart from `topicId`, the fields are those of its last response. */
 export interface SchemaReadRequest {
   topicId: string;
+  /** The next offset that the reader needs; 0 at first. */
   offset: number;
+  /** The leader epoch of the offset before it; -1 at first. */
   lastEpoch: number;
+  /** Below this offset, tombstones were already missing when the reader began. */
   purgedEnd: number;
 }
 
@@ -424,6 +470,7 @@ export const schemaReadRequestTable: MessageTable<SchemaReadRequest> = {
 };
 
 export interface SchemaRecord {
+  /** Empty if the record has none. */
   key: Uint8Array;
   value: Uint8Array;
   isTombstone: boolean;
@@ -441,11 +488,14 @@ export const schemaRecordTable: MessageTable<SchemaRecord> = {
 export interface SchemaReadResponse {
   errorCode: number;
   errorMessage: string;
+  /** The records begin at the start of the log, and replace whatever the reader has. */
   isFromStart: boolean;
+  /** Committed, and without those of aborted transactions. */
   records: SchemaRecord[];
   offset: number;
   lastEpoch: number;
   purgedEnd: number;
+  /** The reader now has every record that was committed before it sent the request. */
   isAtEnd: boolean;
 }
 
@@ -463,6 +513,7 @@ export const schemaReadResponseTable: MessageTable<SchemaReadResponse> = {
   ],
 };
 
+/** An authorized request to the registry's REST API. */
 export interface SchemaWriteRequest {
   method: string;
   path: string;
@@ -487,6 +538,7 @@ export const schemaWriteRequestTable: MessageTable<SchemaWriteRequest> = {
 };
 
 export interface SchemaWriteResponse {
+  /** REQUEST_TIMED_OUT: the change may still be committed. After other errors, nothing was written. */
   errorCode: number;
   errorMessage: string;
   status: number;
@@ -506,8 +558,11 @@ export const schemaWriteResponseTable: MessageTable<SchemaWriteResponse> = {
 };
 
 export interface CallRequest {
+  /** Unique within the stream. */
   id: number;
+  /** The name of the method in `PeerApi`. */
   method: string;
+  /** The request, encoded as for a unary call. */
   body: Uint8Array;
 }
 
@@ -534,6 +589,7 @@ export const callRequestsTable: MessageTable<CallRequests> = {
 export interface CallResponse {
   id: number;
   body: Uint8Array;
+  /** Why the call failed; null if `body` is its response. */
   error: string | null;
 }
 
@@ -546,6 +602,7 @@ export const callResponseTable: MessageTable<CallResponse> = {
   ],
 };
 
+/** Responses come in any order. The first message has none, and shows that the peer serves the stream. */
 export interface CallResponses {
   responses: CallResponse[];
 }
@@ -557,6 +614,7 @@ export const callResponsesTable: MessageTable<CallResponses> = {
   ],
 };
 
+/** Fields that a kind does not use have their default value: 0, "", false or no bytes. */
 export interface RaftMessage {
   kind: RaftMessageKind;
   clusterId: string;
@@ -564,20 +622,31 @@ export interface RaftMessage {
   fromDirectoryId: string;
   toId: number;
   term: number;
+  /** append: the entry before the payload. vote: the end and last epoch of the candidate's log. Replies: those of the follower's log. / */
   previousEnd: number;
   previousEpoch: number;
+  /** append: record batches, whose leader epoch is the term. snapshot: a part of it. */
   payload: Uint8Array;
   commitEnd: number;
+  /** append, appendReply: number of the append, for check-quorum and linearizable reads. */
   round: number;
+  /** Replies: the vote was granted or the entries accepted. hello: the sender could be a leader if it were a voter. / */
   granted: boolean;
+  /** appendReply: the follower has the leader's entries up to here on disk. */
   durableEnd: number;
+  /** snapshot: it replaces the log up to this end and epoch. */
   snapshotEnd: number;
   snapshotEpoch: number;
+  /** snapshot: position of the payload in it, in bytes. */
   piecePosition: number;
   lastPiece: boolean;
+  /** vote: the leader transfers its leadership, so voters grant it although they still hear from the leader. / */
   transfer: boolean;
+  /** The highest metadata.version that the sender supports; 0 from the first release, which does not send it. / */
   versionMax: number;
+  /** hello: the node that opened the stream asks for a hello on the same stream, which has this flag too. Older releases neither ask nor answer. / */
   echo: boolean;
+  /** appendReply: the number of observers that keep asking the sender for the leader, so cannot reach it. */
   seekers: number;
 }
 
@@ -621,6 +690,7 @@ export const partitionIdTable: MessageTable<PartitionId> = {
   ],
 };
 
+/** From a leader to the replicas that could succeed it. */
 export interface LeaderEpochsRequest {
   partitions: PartitionId[];
 }
@@ -633,6 +703,7 @@ export const leaderEpochsRequestTable: MessageTable<LeaderEpochsRequest> = {
 };
 
 export interface LeaderEpochsResponse {
+  /** The latest that the broker knows, in the order of the request; -1: it cannot tell. */
   leaderEpochs: number[];
 }
 
@@ -647,12 +718,18 @@ export interface PullPosition {
   topicId: string;
   partition: number;
   leaderEpoch: number;
+  /** The next offset that the follower needs. */
   readOffset: number;
+  /** Leader epoch of its last record; -1: its log is empty. */
   lastEpoch: number;
+  /** End of its log on disk. */
   durableOffset: number;
   logStartOffset: number;
+  /** Grows each time the follower starts or restarts this partition on this stream. In a new round, the leader sends records from `readOffset` on. Further positions of the same round only report how far the follower is. / */
   round: number;
+  /** The follower wants no further records of this partition. */
   stop: boolean;
+  /** The log directory of this replica. Empty after the first response of the round. */
   directoryId: string;
 }
 
@@ -675,6 +752,7 @@ export const pullPositionTable: MessageTable<PullPosition> = {
 export interface PullPositions {
   nodeId: number;
   brokerEpoch: number;
+  /** Bytes of records received on this stream. The leader limits how many more it sends by this number. */
   receivedBytes: number;
   positions: PullPosition[];
 }
@@ -696,11 +774,16 @@ export interface PullPart {
   errorCode: number;
   highWatermark: number;
   logStartOffset: number;
+  /** If not -1, the logs differ: the follower truncates its log to the end of this epoch and sends a new position. With OFFSET_OUT_OF_RANGE, the epoch is -1 and `divergingEnd` is the end of the leader's log. / */
   divergingEpoch: number;
   divergingEnd: number;
+  /** From the position to which this is a response. The follower ignores other rounds. */
   round: number;
+  /** The offset from which the records were read: the requested one, then the end of the part before. */
   readOffset: number;
+  /** Complete record batches in Kafka's format (magic 2). A view that is valid as long as the message. */
   records: Uint8Array;
+  /** Tombstones and transaction markers below this offset may be missing from the leader's log; 0 if the follower is past it. With OFFSET_OUT_OF_RANGE it is the reason: the follower must copy the log again. / */
   purgedEnd: number;
 }
 
