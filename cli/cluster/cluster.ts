@@ -203,7 +203,7 @@ async function levelsOf(admin: Admin): Promise<BrokerLevels[]> {
     brokers.map(async ({ id: broker }) => {
       const all = await admin.describeFeatures(broker);
       const found = all.find(({ name }) => name === feature);
-      // Release 0.1 does not report the feature.
+      // Builds before 0.1 do not report the feature.
       const unsaid = { name: feature, supportedMin: 1, supportedMax: 1, finalized: null };
       return { broker, ...(found ?? unsaid), features: all };
     }),

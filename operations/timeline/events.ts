@@ -16,7 +16,7 @@ export interface TimelineAnswer {
   readonly node: number;
   /** Differs after each start of the process. */
   readonly incarnation: string;
-  /** The node's clock when it answered. Release 0.1 does not send it. */
+  /** The node's clock when it answered. Builds before 0.1 do not send it. */
   readonly nowMs?: number;
   readonly next: number;
   /** Requested events that the node does not have in memory. */
