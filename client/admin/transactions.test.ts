@@ -10,7 +10,7 @@ const hourMs = 3_600_000;
 
 function setUp() {
   const transactions = new StandingTransactions();
-  const cluster = new FakeCluster({ brokers: 3, more: transactions.answers });
+  const cluster = new FakeCluster({ brokers: 3, more: transactions.handlers });
   const admin = new AdminClient(cluster.client, { bootstrap: cluster.bootstrap, apiTimeoutMs: 5_000 });
   cluster.addTopic("t", 3);
   const { world } = cluster;

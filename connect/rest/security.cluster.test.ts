@@ -262,7 +262,7 @@ describe("a single worker", { timeout: 60_000 }, () => {
     ] as const) {
       await using worker = await TestWorker.start(cluster, { vault }, settings);
       await worker.put("vault", config);
-      expect(await worker.ask("GET", "/connectors/vault/config")).toMatchObject({ pin });
+      expect(await worker.request("GET", "/connectors/vault/config")).toMatchObject({ pin });
     }
   });
 

@@ -53,7 +53,7 @@ describe("a group of workers", () => {
     const { last_progress } = (await first.tasks("leaky"))[0]!;
     expect(Date.parse(last_progress!)).toBeGreaterThanOrEqual(startMs);
     isBroken = true;
-    await first.ask("POST", "/connectors/leaky/restart?includeTasks=true");
+    await first.request("POST", "/connectors/leaky/restart?includeTasks=true");
     await expect
       .poll(async () =>
         (await second.tasks("leaky")).map((task) => [task.state, task.warnings, task.last_progress]),
@@ -118,7 +118,7 @@ describe("a group of workers", () => {
       await progress();
       await configure(3);
       for (const name of ["counter", "store"]) {
-        await second.ask("POST", `/connectors/${name}/restart?includeTasks=true`);
+        await second.request("POST", `/connectors/${name}/restart?includeTasks=true`);
       }
       await progress();
     }
@@ -147,12 +147,12 @@ describe("a group of workers", () => {
     await worker.put("counted", { topics: "capitals" });
     await expect.poll(() => worker.state("counted")).toMatch(/^RUNNING/);
     const before = starts;
-    expect(await worker.ask("POST", "/connectors/counted/restart?includeTasks=True")).toMatchObject({
+    expect(await worker.request("POST", "/connectors/counted/restart?includeTasks=True")).toMatchObject({
       tasks: [{ state: "RESTARTING" }],
     });
     await expect.poll(() => starts).toBeGreaterThan(before);
     const path = "/connectors/counted/restart?includeTasks=true&onlyFailed=True";
-    expect(await worker.ask("POST", path)).toMatchObject({ connector: { state: "RUNNING" } });
+    expect(await worker.request("POST", path)).toMatchObject({ connector: { state: "RUNNING" } });
   });
 
   it("shows why a task is stalled on every worker, also after a late status overwrote it", async () => {
@@ -209,11 +209,11 @@ describe("a worker", () => {
     await using worker = await TestWorker.start(cluster, { echo });
     await worker.put("echo", { ...config, word: "old" });
     await expect.poll(() => seen).toContain("old");
-    await worker.ask("PUT", "/connectors/echo/pause");
+    await worker.request("PUT", "/connectors/echo/pause");
     await expect.poll(() => worker.state("echo")).toBe("PAUSED");
     await worker.put("echo", { ...config, word: "new" });
     seen.length = 0;
-    await worker.ask("PUT", "/connectors/echo/resume");
+    await worker.request("PUT", "/connectors/echo/resume");
     await expect.poll(() => seen).toContain("new");
     expect(seen).not.toContain("old");
   });
@@ -222,9 +222,9 @@ describe("a worker", () => {
     await using worker = await TestWorker.start(cluster, { echo });
     for (const state of ["STOPPED", "PAUSED"]) {
       const body = { name: state, config: { ...config, word: state }, initial_state: state };
-      await worker.ask("POST", "/connectors", body);
+      await worker.request("POST", "/connectors", body);
       await expect
-        .poll(() => worker.ask("GET", `/connectors/${state}/status`))
+        .poll(() => worker.request("GET", `/connectors/${state}/status`))
         .toMatchObject({
           connector: { state },
           tasks: [],
@@ -237,12 +237,12 @@ describe("a worker", () => {
     const stored = { name: "idle", "connector.class": "idle", topics: "idle", "tasks.max": "2147483647" };
     await worker.worker.herder.state.writeConfigs([configRecords.connector("idle", stored)]);
     await expect
-      .poll(() => worker.ask("GET", "/connectors/idle/status"))
+      .poll(() => worker.request("GET", "/connectors/idle/status"))
       .toMatchObject({
         connector: { state: "FAILED", trace: expect.stringContaining("no more than 1000") },
       });
     await worker.put("idle", { ...stored, "tasks.max": 1_000 });
-    await expect.poll(() => worker.ask("GET", "/connectors/idle/tasks")).toHaveLength(16);
+    await expect.poll(() => worker.request("GET", "/connectors/idle/tasks")).toHaveLength(16);
   });
 });
 

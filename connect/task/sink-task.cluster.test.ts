@@ -60,13 +60,13 @@ it("a task that is paused or has failed reports no lag", async () => {
     },
   });
   await using task = await run(picky, ["1"], { "errors.restart": "never" });
-  const reports = () => task.ask("GET", "/ottla/tasks");
+  const reports = () => task.request("GET", "/ottla/tasks");
   const hasLag = (lag: number | null) =>
     expect.poll(reports).toContainEqual(expect.objectContaining({ connector: task.name, lag }));
   await hasLag(0);
-  await task.ask("PUT", `/connectors/${task.name}/pause`);
+  await task.request("PUT", `/connectors/${task.name}/pause`);
   await hasLag(null);
-  await task.ask("PUT", `/connectors/${task.name}/resume`);
+  await task.request("PUT", `/connectors/${task.name}/resume`);
   await hasLag(0);
   await using producer = cluster.producer();
   await producer.send({ topic: task.name, value: "2" });
@@ -140,11 +140,11 @@ describe("an offset that is not in the log", () => {
     await producer.sendBatch(["2", "3", "4"].map((value) => ({ topic: name, value })));
     await using admin = cluster.admin();
     await admin.deleteRecords([{ topic: name, partition: 0, before: 4 }]);
-    const resume = () => task.ask("PUT", `/connectors/${name}/resume`);
+    const resume = () => task.request("PUT", `/connectors/${name}/resume`);
     const resumeAt = async (kafka_offset: number): Promise<void> => {
       await task.stop(name);
       const offsets = [{ partition: { kafka_topic: name, kafka_partition: 0 }, offset: { kafka_offset } }];
-      await task.ask("PATCH", `/connectors/${name}/offsets`, { offsets });
+      await task.request("PATCH", `/connectors/${name}/offsets`, { offsets });
       await resume();
     };
     return Object.assign(task, { read, resume, resumeAt });
@@ -175,7 +175,7 @@ describe("an offset that is not in the log", () => {
     await worker.stop("halves");
     await own.broker(dead).stop();
     await producer.send({ topic: "halves", partition: 0, value: "2" });
-    await worker.ask("PUT", "/connectors/halves/resume");
+    await worker.request("PUT", "/connectors/halves/resume");
     await expect.poll(() => read).toEqual([1, 1, 2]);
   });
 
@@ -204,7 +204,7 @@ describe("an offset that is not in the log", () => {
       await cluster.createTopic(name, { partitions: 1 });
       await using producer = cluster.producer();
       await producer.send({ topic: name, value: "0" });
-    } else await task.ask("DELETE", `/connectors/${name}/offsets`);
+    } else await task.request("DELETE", `/connectors/${name}/offsets`);
     await task.resume();
     await expect.poll(() => task.read).toEqual([0, 1, change === "recreated" ? 0 : 4]);
   });
@@ -458,9 +458,9 @@ describe("a sink that stores its own offsets", () => {
     });
     await using task = await run(own, ["1"]);
     await expect.poll(task.committed).toEqual([1]);
-    await task.ask("PUT", `/connectors/${task.name}/pause`);
+    await task.request("PUT", `/connectors/${task.name}/pause`);
     await expect.poll(task.shown).toBe("PAUSED");
-    await task.ask("POST", `/connectors/${task.name}/tasks/0/restart`);
+    await task.request("POST", `/connectors/${task.name}/tasks/0/restart`);
     await expect.poll(() => task.worker.herder.jobs.get(`${task.name}-0`)?.metrics?.partitions).toBe(1);
     await task.stop(task.name);
     expect(events).toEqual(["started", "released"]);

@@ -75,7 +75,7 @@ describe.each([
     });
     await using task = await run(endless, config, { "task.shutdown.graceful.timeout.ms": 60_000 });
     await expect.poll(() => events).toEqual(["halfway"]);
-    await task.ask("PUT", `/connectors/${task.name}/stop`);
+    await task.request("PUT", `/connectors/${task.name}/stop`);
     release.resolve();
     await task.stop(task.name);
     expect(events).toEqual(["halfway", "stored 1, aborted false", "ended"]);
@@ -112,7 +112,7 @@ describe.each([
     await expect
       .poll(() => task.state(task.name))
       .toMatch(/^FAILED: .*max\.request\.size.* after offset \{"next":1\}/);
-    expect(await task.ask("GET", "/ottla/tasks")).toMatchObject([{ nextAttemptMs: null }]);
+    expect(await task.request("GET", "/ottla/tasks")).toMatchObject([{ nextAttemptMs: null }]);
     await task.configure({ "producer.override.max.request.size": 9_000 });
     await expect.poll(task.values).toEqual(values);
   });
@@ -125,7 +125,7 @@ describe.each([
     await task.stop(task.name);
     values.push(2);
     await task.configure({ "offsets.storage.topic": own });
-    await task.ask("PUT", `/connectors/${task.name}/resume`);
+    await task.request("PUT", `/connectors/${task.name}/resume`);
     await expect.poll(() => task.offsets(task.name)).toEqual([{ next: 2 }]);
     expect((await recordsOf(cluster, own)).flatMap(({ value }) => value?.toString() ?? [])).toEqual([
       '{"next":2}',
@@ -138,9 +138,9 @@ describe.each([
     await task.stop(task.name);
     await task.configure({ "offsets.storage.topic": own });
     const path = `/connectors/${task.name}/offsets`;
-    await task.ask("PATCH", path, { offsets: [{ partition: {}, offset: { next: 7 } }] });
+    await task.request("PATCH", path, { offsets: [{ partition: {}, offset: { next: 7 } }] });
     expect(await task.offsets(task.name)).toEqual([{ next: 7 }]);
-    await task.ask("DELETE", path);
+    await task.request("DELETE", path);
     expect(await task.offsets(task.name)).toEqual([]);
   });
 
@@ -251,12 +251,12 @@ describe("a source", () => {
     const { clock } = task.worker.herder.env;
     const after = clock.after.bind(clock);
     using _spy = vi.spyOn(clock, "after").mockImplementation((ms, run) => after(ms === 5_000 ? 50 : ms, run));
-    await task.ask("PUT", `/connectors/${task.name}/pause`);
+    await task.request("PUT", `/connectors/${task.name}/pause`);
     await expect.poll(() => task.state(task.name)).toBe("PAUSED");
     paused.resolve();
     await new Promise((resolve) => setTimeout(resolve, 700));
     expect(await task.values()).toEqual([1]);
-    await task.ask("PUT", `/connectors/${task.name}/resume`);
+    await task.request("PUT", `/connectors/${task.name}/resume`);
     await expect.poll(task.values).toEqual([1, 2, 3]);
   });
 
@@ -282,7 +282,7 @@ describe("a source", () => {
     await cluster.producer().send({ topic: "connect-offsets", key, value: '{"next":5}' });
     await worker.put("renamed", { topic: "renamed" });
     const offsets = [{ partition: { table: "orders" }, offset: { next: 6 } }];
-    await expect.poll(() => worker.ask("GET", "/connectors/renamed/offsets")).toEqual({ offsets });
+    await expect.poll(() => worker.request("GET", "/connectors/renamed/offsets")).toEqual({ offsets });
     expect(await valuesOf(cluster, "renamed")).toEqual([5]);
   });
 
@@ -296,8 +296,8 @@ describe("a source", () => {
       .poll(() => worker.state("garbled"))
       .toMatch(/^FAILED: the stored offset of \{\} is not JSON/);
     await worker.stop("garbled");
-    await worker.ask("DELETE", "/connectors/garbled/offsets");
-    await worker.ask("PUT", "/connectors/garbled/resume");
+    await worker.request("DELETE", "/connectors/garbled/offsets");
+    await worker.request("PUT", "/connectors/garbled/resume");
     await expect.poll(() => valuesOf(cluster, "garbled")).toEqual([1]);
   });
 
@@ -376,7 +376,7 @@ it("a source keeps the offset key that Kafka Connect wrote for a null partition"
   await task.worker.herder.state.writeOffsets([{ key: '["java",null]', value: '{"next":1}' }]);
   await task.put("java", { topic: "java" });
   await expect
-    .poll(() => task.ask("GET", "/connectors/java/offsets"))
+    .poll(() => task.request("GET", "/connectors/java/offsets"))
     .toEqual({
       offsets: [{ partition: {}, offset: { next: 2 } }],
     });

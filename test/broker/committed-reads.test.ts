@@ -116,7 +116,7 @@ describe("offsets", () => {
     const list = async (timestamp: number, isolationLevel: number): Promise<number> => {
       const partitions = [{ partitionIndex: 0, timestamp }];
       const request = { isolationLevel, topics: [{ name: topic, partitions }] };
-      const { topics } = await wire.ask(wire.leaderOf(topic), "ListOffsets", request, 9);
+      const { topics } = await wire.request(wire.leaderOf(topic), "ListOffsets", request, 9);
       const [found] = topics[0]!.partitions;
       expect(errorName(found!.errorCode)).toBe("NONE");
       return found!.offset;

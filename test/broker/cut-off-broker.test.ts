@@ -38,13 +38,13 @@ describe("a broker that is cut off from the others is left by", { timeout: 25_00
     using wire = await Wire.open(cluster);
     await using producer = new Producer({ bootstrap: cluster.bootstrap, idempotent: false });
     await producer.send(record);
-    const { responses: before } = await wire.ask(2, "Fetch", fetchFrom(0), 11);
+    const { responses: before } = await wire.request(2, "Fetch", fetchFrom(0), 11);
     const records = before[0]!.partitions[0]!.records!.slice();
     await cluster.broker(2).isolate({ from: "brokers" });
-    const fetched = await wire.ask(2, "Fetch", fetchFrom(1), 11);
+    const fetched = await wire.request(2, "Fetch", fetchFrom(1), 11);
     expect(errorName(fetched.responses[0]!.partitions[0]!.errorCode)).toBe("NOT_LEADER_OR_FOLLOWER");
     const topicData = [{ name: "orders", partitionData: [{ index: 0, records }] }];
-    const produced = await wire.ask(2, "Produce", { acks: -1, timeoutMs: 100, topicData }, 9);
+    const produced = await wire.request(2, "Produce", { acks: -1, timeoutMs: 100, topicData }, 9);
     expect(errorName(produced.responses[0]!.partitionResponses[0]!.errorCode)).toBe("NOT_LEADER_OR_FOLLOWER");
   });
 
@@ -93,6 +93,6 @@ it("a leader keeps its waiting consumers while no controller runs", { timeout: 2
   await using cluster = await startCluster();
   using wire = await Wire.open(cluster);
   await cluster.broker(1).kill();
-  const { responses } = await wire.ask(2, "Fetch", fetchFrom(0), 11);
+  const { responses } = await wire.request(2, "Fetch", fetchFrom(0), 11);
   expect(errorName(responses[0]!.partitions[0]!.errorCode)).toBe("NONE");
 });

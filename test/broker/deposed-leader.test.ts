@@ -19,13 +19,14 @@ async function startCluster(settings: Record<string, number> = {}): Promise<Clus
 async function endAt(wire: Wire, broker: number, isolationLevel = 0): Promise<number | ErrorName> {
   const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }];
   const request = { replicaId: -1, isolationLevel, topics: [{ name: "orders", partitions }] };
-  const { errorCode, offset } = (await wire.ask(broker, "ListOffsets", request)).topics[0]!.partitions[0]!;
+  const { errorCode, offset } = (await wire.request(broker, "ListOffsets", request)).topics[0]!
+    .partitions[0]!;
   return errorCode === 0 ? offset : errorName(errorCode);
 }
 
 async function committedAt(wire: Wire, broker: number): Promise<number | ErrorName> {
   const request = { groupId: "billing", topics: [{ name: "orders", partitionIndexes: [0] }] };
-  const { errorCode, topics } = await wire.ask(broker, "OffsetFetch", request, 7);
+  const { errorCode, topics } = await wire.request(broker, "OffsetFetch", request, 7);
   return errorCode === 0 ? topics[0]!.partitions[0]!.committedOffset : errorName(errorCode);
 }
 
@@ -64,8 +65,8 @@ describe.concurrent("a broker", { timeout: 30_000 }, () => {
   });
 
   it("reports the end while an in-sync follower hangs", async () => {
-    const patient = { "broker.session.timeout.ms": 60_000, "replica.lag.time.max.ms": 60_000 };
-    await using cluster = await startCluster(patient);
+    const longTimeouts = { "broker.session.timeout.ms": 60_000, "replica.lag.time.max.ms": 60_000 };
+    await using cluster = await startCluster(longTimeouts);
     using wire = await Wire.open(cluster);
     await cluster.broker(3).pause();
     await vi.waitFor(async () => expect(await endAt(wire, 2)).toBe(1), { timeout: 10_000 });

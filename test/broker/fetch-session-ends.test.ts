@@ -39,7 +39,7 @@ const emptyRead: Truth = {
   records: null,
 };
 
-class Scene {
+class SessionModel {
   readonly client = new FetchSessionHandler();
   readonly random: SeededRandom;
   broker: FetchSessions;
@@ -230,11 +230,11 @@ describe("the client and the broker of a fetch session", () => {
     let incremental = 0;
     let quiet = 0;
     const run = (seed: number): void => {
-      const scene = new Scene(seed);
-      for (let step = 0; step < steps; step++) scene.step();
-      expect(scene.accepted).toBeGreaterThan(steps / 3);
-      incremental += scene.incremental;
-      quiet += scene.quiet;
+      const model = new SessionModel(seed);
+      for (let step = 0; step < steps; step++) model.step();
+      expect(model.accepted).toBeGreaterThan(steps / 3);
+      incremental += model.incremental;
+      quiet += model.quiet;
     };
     fc.assert(fc.property(fc.integer({ min: 1, max: 1_000_000_000 }), run), { numRuns: 60 });
     // Otherwise the sessions were hardly used.

@@ -19,7 +19,7 @@ let other: Connection;
 
 type Versions = { version?: number; at?: Connection };
 
-function ask<Name extends ApiName>(
+function send<Name extends ApiName>(
   name: Name,
   request: Input<RequestOf<Name>>,
   { version, at = coordinator }: Versions = {},
@@ -31,7 +31,7 @@ function ask<Name extends ApiName>(
 
 async function findCoordinator(key: string): Promise<number> {
   for (;;) {
-    const found = await ask("FindCoordinator", { key }, { version: 3, at: connections[0]! });
+    const found = await send("FindCoordinator", { key }, { version: 3, at: connections[0]! });
     if (found.errorCode === ErrorCode.NONE) return found.nodeId;
     expect(found.errorCode).toBe(ErrorCode.COORDINATOR_NOT_AVAILABLE);
   }
@@ -67,7 +67,7 @@ beforeEach(async () => {
     leader === 1 ? [connections[0]!, connections[1]!] : [connections[1]!, connections[0]!];
   // The broker learns that it is the leader shortly after the response.
   for (;;) {
-    const { errorCode } = await ask("Heartbeat", { groupId, memberId: "m", generationId: 1 });
+    const { errorCode } = await send("Heartbeat", { groupId, memberId: "m", generationId: 1 });
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return;
   }
 });
@@ -83,12 +83,12 @@ const joinBody = (change: Input<RequestOf<"JoinGroup">> = {}): Input<RequestOf<"
 
 /** Creates a stable group with one member, with these versions of JoinGroup and SyncGroup. */
 async function member({ join = 9, sync = 5 } = {}): Promise<{ memberId: string; generationId: number }> {
-  const first = await ask("JoinGroup", joinBody(), { version: join });
+  const first = await send("JoinGroup", joinBody(), { version: join });
   const { memberId } = first;
-  const joined = join < 4 ? first : await ask("JoinGroup", joinBody({ memberId }), { version: join });
+  const joined = join < 4 ? first : await send("JoinGroup", joinBody({ memberId }), { version: join });
   const { generationId } = joined;
   const assignments = [{ memberId, assignment: new Uint8Array([1]) }];
-  const synced = await ask("SyncGroup", { groupId, memberId, generationId, assignments }, { version: sync });
+  const synced = await send("SyncGroup", { groupId, memberId, generationId, assignments }, { version: sync });
   expect([joined.errorCode, synced.errorCode, [...synced.assignment]]).toEqual([0, 0, [1]]);
   return { memberId, generationId };
 }
@@ -101,10 +101,10 @@ const commitBody = (offset: number, who: Committer = {}, partition = 0, topic = 
   topics: [{ name: topic, partitions: [{ partitionIndex: partition, committedOffset: offset }] }],
 });
 const commit = async (...given: Parameters<typeof commitBody>): Promise<number> =>
-  (await ask("OffsetCommit", commitBody(...given))).topics[0]!.partitions[0]!.errorCode;
+  (await send("OffsetCommit", commitBody(...given))).topics[0]!.partitions[0]!.errorCode;
 const flights = (...partitionIndexes: number[]) => [{ name: "flights", partitionIndexes }];
 async function committed(): Promise<number> {
-  const { groups } = await ask("OffsetFetch", { groups: [{ groupId, topics: flights(0) }] }, { version: 9 });
+  const { groups } = await send("OffsetFetch", { groups: [{ groupId, topics: flights(0) }] }, { version: 9 });
   return groups[0]!.topics[0]!.partitions[0]!.committedOffset;
 }
 
@@ -112,7 +112,7 @@ describe("members, by version", () => {
   it("a session outside of the broker's bounds is refused", async () => {
     for (const sessionTimeoutMs of [5_999, 1_800_001, 0, -1])
       for (const version of [0, 9]) {
-        const { errorCode } = await ask("JoinGroup", joinBody({ sessionTimeoutMs }), { version });
+        const { errorCode } = await send("JoinGroup", joinBody({ sessionTimeoutMs }), { version });
         expect(errorCode).toBe(ErrorCode.INVALID_SESSION_TIMEOUT);
       }
   });
@@ -120,7 +120,7 @@ describe("members, by version", () => {
   it("every version makes a stable group; 0 has no rebalance timeout", async () => {
     for (let version = 0; version <= 9; version++) {
       const one = await member({ join: version, sync: Math.min(version, 5) });
-      const left = await ask("LeaveGroup", { groupId, memberId: one.memberId }, { version: 1 });
+      const left = await send("LeaveGroup", { groupId, memberId: one.memberId }, { version: 1 });
       expect(left.errorCode).toBe(0);
     }
   });
@@ -128,26 +128,26 @@ describe("members, by version", () => {
   it("LeaveGroup 0 to 2 has one member and one error code; 3 and newer have a list", async () => {
     const { memberId } = await member();
     for (const version of [0, 1, 2]) {
-      const answer = await ask("LeaveGroup", { groupId, memberId: "nobody" }, { version });
+      const answer = await send("LeaveGroup", { groupId, memberId: "nobody" }, { version });
       expect(answer.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID);
     }
     for (const version of [3, 4, 5]) {
-      const answer = await ask("LeaveGroup", { groupId, members: [{ memberId: "nobody" }] }, { version });
+      const answer = await send("LeaveGroup", { groupId, members: [{ memberId: "nobody" }] }, { version });
       expect(answer.errorCode).toBe(0);
       expect(answer.members.map((one) => one.errorCode)).toEqual([ErrorCode.UNKNOWN_MEMBER_ID]);
     }
     const members = [{ memberId }, { memberId }];
-    const answer = await ask("LeaveGroup", { groupId, members }, { version: 5 });
+    const answer = await send("LeaveGroup", { groupId, members }, { version: 5 });
     expect(answer.members.map((one) => one.errorCode)).toEqual([0, ErrorCode.UNKNOWN_MEMBER_ID]);
   });
 
   it("errors of JoinGroup can be decoded in every version", async () => {
     for (let version = 0; version <= 9; version++) {
-      const answer = await ask("JoinGroup", joinBody({ memberId: "nobody" }), { version });
+      const answer = await send("JoinGroup", joinBody({ memberId: "nobody" }), { version });
       // Versions before 7 have no null here; all versions have "".
       expect(answer).toMatchObject({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID, protocolName: "" });
       expect(answer).toMatchObject({ memberId: "nobody", generationId: -1 });
-      const elsewhere = await ask("JoinGroup", joinBody(), { version, at: other });
+      const elsewhere = await send("JoinGroup", joinBody(), { version, at: other });
       expect(elsewhere.errorCode).toBe(ErrorCode.NOT_COORDINATOR);
     }
   });
@@ -157,19 +157,19 @@ describe("offsets, by version", () => {
   it("OffsetFetch 1 to 7 has one group, 8 and newer many; unknown groups are no error", async () => {
     expect(await commit(5)).toBe(0);
     for (let version = 1; version <= 7; version++) {
-      const answer = await ask("OffsetFetch", { groupId, topics: flights(0, 2) }, { version });
+      const answer = await send("OffsetFetch", { groupId, topics: flights(0, 2) }, { version });
       expect(answer.errorCode).toBe(0);
       const [topic] = answer.topics;
       expect(topic!.partitions.map((one) => [one.committedOffset, one.errorCode])).toEqual([
         [5, 0],
         [-1, 0],
       ]);
-      const stranger = await ask("OffsetFetch", { groupId, topics: [] }, { version });
+      const stranger = await send("OffsetFetch", { groupId, topics: [] }, { version });
       expect(stranger).toMatchObject({ errorCode: 0, topics: [] });
     }
     for (const version of [8, 9]) {
       const groups = [{ groupId, topics: flights(0) }];
-      const answer = await ask("OffsetFetch", { groups }, { version });
+      const answer = await send("OffsetFetch", { groups }, { version });
       expect(answer.groups[0]).toMatchObject({ groupId, errorCode: 0 });
       expect(answer.groups[0]!.topics[0]!.partitions[0]!.committedOffset).toBe(5);
     }
@@ -180,30 +180,34 @@ describe("offsets, by version", () => {
     const offsets = (topics: { partitions: { committedOffset: number }[] }[]) =>
       topics.flatMap(({ partitions }) => partitions.map(({ committedOffset }) => committedOffset));
     for (const version of [2, 5, 7]) {
-      const { topics } = await ask("OffsetFetch", { groupId, topics: null }, { version });
+      const { topics } = await send("OffsetFetch", { groupId, topics: null }, { version });
       expect(offsets(topics)).toEqual([5, 6]);
     }
-    const { groups } = await ask("OffsetFetch", { groups: [{ groupId, topics: null }] }, { version: 9 });
+    const { groups } = await send("OffsetFetch", { groups: [{ groupId, topics: null }] }, { version: 9 });
     expect(offsets(groups[0]!.topics)).toEqual([5, 6]);
   });
 
   it("other brokers return NOT_COORDINATOR, in the field of each version", async () => {
     const code = ErrorCode.NOT_COORDINATOR;
-    const one = await ask("OffsetFetch", { groupId, topics: flights(0) }, { version: 1, at: other });
+    const one = await send("OffsetFetch", { groupId, topics: flights(0) }, { version: 1, at: other });
     expect(one.topics[0]!.partitions[0]).toMatchObject({ errorCode: code, committedOffset: -1 });
     for (const version of [2, 7]) {
-      const { errorCode } = await ask("OffsetFetch", { groupId, topics: flights(0) }, { version, at: other });
+      const { errorCode } = await send(
+        "OffsetFetch",
+        { groupId, topics: flights(0) },
+        { version, at: other },
+      );
       expect(errorCode).toBe(code);
     }
     const groups = [{ groupId, topics: flights(0) }];
-    const many = await ask("OffsetFetch", { groups }, { version: 9, at: other });
+    const many = await send("OffsetFetch", { groups }, { version: 9, at: other });
     expect(many.groups.map(({ errorCode }) => errorCode)).toEqual([code]);
   });
 
   it("commits of every version are stored", async () => {
     const who = await member();
     for (let version = 2; version <= 9; version++) {
-      const answer = await ask("OffsetCommit", commitBody(version, who), { version });
+      const answer = await send("OffsetCommit", commitBody(version, who), { version });
       expect(answer.topics[0]!.partitions).toEqual([{ partitionIndex: 0, errorCode: 0 }]);
       expect(await committed()).toBe(version);
     }
@@ -212,7 +216,7 @@ describe("offsets, by version", () => {
   it("a topic that is twice in a commit is twice in the response", async () => {
     const partitions = (partitionIndex: number) => [{ partitionIndex, committedOffset: 7 }];
     const topics = [0, 1].map((index) => ({ name: "flights", partitions: partitions(index) }));
-    const answer = await ask("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
+    const answer = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
     expect(answer.topics.map((topic) => topic.partitions[0]!.errorCode)).toEqual([0, 0]);
   });
 });
@@ -220,12 +224,12 @@ describe("offsets, by version", () => {
 describe("finding and listing", () => {
   it("FindCoordinator creates the topic, in every version", async () => {
     for (const version of [0, 1, 2, 3]) {
-      const answer = await ask("FindCoordinator", { key: groupId }, { version });
+      const answer = await send("FindCoordinator", { key: groupId }, { version });
       expect(answer.errorCode).toBe(0);
       expect(answer.port).toBeGreaterThan(0);
     }
     for (const version of [4, 5, 6]) {
-      const answer = await ask("FindCoordinator", { coordinatorKeys: [groupId, "x"] }, { version });
+      const answer = await send("FindCoordinator", { coordinatorKeys: [groupId, "x"] }, { version });
       expect(answer.coordinators.map(({ key, errorCode }) => [key, errorCode])).toEqual([
         [groupId, 0],
         ["x", 0],
@@ -236,7 +240,7 @@ describe("finding and listing", () => {
   it("ListGroups lists the groups of this broker, by state and by type", async () => {
     await member();
     const names = async (request: Input<RequestOf<"ListGroups">>, options: Versions = {}) =>
-      (await ask("ListGroups", request, options)).groups.map((group) => group.groupId);
+      (await send("ListGroups", request, options)).groups.map((group) => group.groupId);
     for (let version = 0; version <= 5; version++) expect(await names({}, { version })).toContain(groupId);
     expect(await names({}, { at: other })).not.toContain(groupId);
     expect(await names({ statesFilter: ["stable"] })).toContain(groupId);
@@ -249,16 +253,16 @@ describe("finding and listing", () => {
 
   it("a missing group is Dead without an error, in every version", async () => {
     for (let version = 0; version <= 5; version++) {
-      const { groups } = await ask("DescribeGroups", { groups: [groupId] }, { version });
+      const { groups } = await send("DescribeGroups", { groups: [groupId] }, { version });
       expect(groups[0]).toMatchObject({ groupId, errorCode: 0, groupState: "Dead", members: [] });
     }
-    const { groups } = await ask("DescribeGroups", { groups: [groupId] }, { at: other });
+    const { groups } = await send("DescribeGroups", { groups: [groupId] }, { at: other });
     expect(groups[0]!.errorCode).toBe(ErrorCode.NOT_COORDINATOR);
   });
 
   it("DeleteGroups has a result for each group", async () => {
     await member();
-    const { results } = await ask("DeleteGroups", { groupsNames: [groupId, ""] });
+    const { results } = await send("DeleteGroups", { groupsNames: [groupId, ""] });
     const codes = results.map(({ errorCode }) => errorCode);
     expect(codes).toEqual([ErrorCode.NON_EMPTY_GROUP, ErrorCode.INVALID_GROUP_ID]);
   });
@@ -277,27 +281,27 @@ describe("invalid requests", () => {
     ] as const;
     for (const [sender, code] of cases) {
       expect(await commit(9, sender)).toBe(code);
-      expect((await ask("Heartbeat", { groupId, ...sender })).errorCode).toBe(code);
-      expect((await ask("SyncGroup", { groupId, ...sender })).errorCode).toBe(code);
+      expect((await send("Heartbeat", { groupId, ...sender })).errorCode).toBe(code);
+      expect((await send("SyncGroup", { groupId, ...sender })).errorCode).toBe(code);
     }
     // Offsets are reset from outside while the group has members.
     expect(await commit(0)).toBe(UNKNOWN_MEMBER_ID);
     const topics = [{ name: "flights", partitions: [{ partitionIndex: 0 }] }];
-    const deleted = await ask("OffsetDelete", { groupId, topics });
+    const deleted = await send("OffsetDelete", { groupId, topics });
     const [partition] = deleted.topics[0]!.partitions;
     expect(partition!.errorCode).toBe(ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC);
     expect(await committed()).toBe(5);
-    expect((await ask("Heartbeat", { groupId, ...who })).errorCode).toBe(0);
+    expect((await send("Heartbeat", { groupId, ...who })).errorCode).toBe(0);
   });
 
   it("only a member that requests it gets a heartbeat interval", async () => {
-    const memberId = (await ask("JoinGroup", joinBody())).memberId;
-    const { generationId } = await ask("JoinGroup", joinBody({ memberId }));
-    await ask("SyncGroup", { groupId, memberId, generationId, assignments: [] });
+    const memberId = (await send("JoinGroup", joinBody())).memberId;
+    const { generationId } = await send("JoinGroup", joinBody({ memberId }));
+    await send("SyncGroup", { groupId, memberId, generationId, assignments: [] });
     const who = { groupId, memberId, generationId };
-    const asked = await ask("Heartbeat", { ...who, asksForInterval: true });
+    const asked = await send("Heartbeat", { ...who, asksForInterval: true });
     expect(asked).toMatchObject({ errorCode: 0, heartbeatIntervalMs: 50 });
-    expect(await ask("Heartbeat", who)).toMatchObject({ errorCode: 0, heartbeatIntervalMs: 0 });
+    expect(await send("Heartbeat", who)).toMatchObject({ errorCode: 0, heartbeatIntervalMs: 0 });
   });
 
   it("unknown partitions and topics are refused, and the others are committed", async () => {
@@ -305,15 +309,15 @@ describe("invalid requests", () => {
     expect(await commit(5, {}, 3)).toBe(unknown);
     expect(await commit(5, {}, -1)).toBe(unknown);
     expect(await commit(5, {}, 0, "nowhere")).toBe(unknown);
-    const { groups } = await ask("OffsetFetch", { groups: [{ groupId, topics: null }] });
+    const { groups } = await send("OffsetFetch", { groups: [{ groupId, topics: null }] });
     expect(groups[0]!.topics).toEqual([]);
     const partitions = [0, 99].map((partitionIndex) => ({ partitionIndex, committedOffset: 7 }));
     const topics = [{ name: "flights", partitions }];
-    const answer = await ask("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
+    const answer = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
     expect(answer.topics[0]!.partitions.map((one) => one.errorCode)).toEqual([0, unknown]);
     expect(await committed()).toBe(7);
     const forget = [{ name: "nowhere", partitions: [{ partitionIndex: 0 }] }];
-    const forgotten = await ask("OffsetDelete", { groupId, topics: forget });
+    const forgotten = await send("OffsetDelete", { groupId, topics: forget });
     expect(forgotten.topics[0]!.partitions[0]!.errorCode).toBe(unknown);
   });
 
@@ -329,7 +333,7 @@ describe("invalid requests", () => {
       committedMetadata: "x".repeat(bytes),
     });
     const topics = [{ name: "flights", partitions: [one(0, 4_096), one(1, 4_097), one(2, 30_000)] }];
-    const answer = await ask("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
+    const answer = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
     const tooLarge = ErrorCode.OFFSET_METADATA_TOO_LARGE;
     expect(answer.topics[0]!.partitions.map((one) => one.errorCode)).toEqual([0, tooLarge, tooLarge]);
   });
@@ -339,26 +343,26 @@ describe("invalid requests", () => {
     for (const bad of ["", "g".repeat(1_025), "ü".repeat(600)]) {
       groupId = bad;
       const memberId = "m";
-      expect((await ask("JoinGroup", joinBody())).errorCode).toBe(code);
-      expect((await ask("SyncGroup", { groupId, memberId })).errorCode).toBe(code);
-      expect((await ask("Heartbeat", { groupId, memberId })).errorCode).toBe(code);
-      expect((await ask("LeaveGroup", { groupId, members: [{ memberId }] })).errorCode).toBe(code);
+      expect((await send("JoinGroup", joinBody())).errorCode).toBe(code);
+      expect((await send("SyncGroup", { groupId, memberId })).errorCode).toBe(code);
+      expect((await send("Heartbeat", { groupId, memberId })).errorCode).toBe(code);
+      expect((await send("LeaveGroup", { groupId, members: [{ memberId }] })).errorCode).toBe(code);
       expect(await commit(5)).toBe(code);
-      const fetched = await ask("OffsetFetch", { groups: [{ groupId, topics: flights(0) }] });
+      const fetched = await send("OffsetFetch", { groups: [{ groupId, topics: flights(0) }] });
       expect(fetched.groups[0]!.errorCode).toBe(code);
-      expect((await ask("OffsetDelete", { groupId, topics: [] })).errorCode).toBe(code);
-      expect((await ask("DescribeGroups", { groups: [bad] })).groups[0]!.errorCode).toBe(code);
-      expect((await ask("DeleteGroups", { groupsNames: [bad] })).results[0]!.errorCode).toBe(code);
-      const found = await ask("FindCoordinator", { coordinatorKeys: [bad] }, { version: 6 });
+      expect((await send("OffsetDelete", { groupId, topics: [] })).errorCode).toBe(code);
+      expect((await send("DescribeGroups", { groups: [bad] })).groups[0]!.errorCode).toBe(code);
+      expect((await send("DeleteGroups", { groupsNames: [bad] })).results[0]!.errorCode).toBe(code);
+      const found = await send("FindCoordinator", { coordinatorKeys: [bad] }, { version: 6 });
       expect(found.coordinators[0]!.errorCode).toBe(code);
     }
   });
 
   it("missing protocols, and coordinators of unknown types, are refused", async () => {
     const inconsistent = ErrorCode.INCONSISTENT_GROUP_PROTOCOL;
-    expect((await ask("JoinGroup", joinBody({ protocolType: "" }))).errorCode).toBe(inconsistent);
-    expect((await ask("JoinGroup", joinBody({ protocols: [] }))).errorCode).toBe(inconsistent);
-    const found = await ask("FindCoordinator", { coordinatorKeys: ["x"], keyType: 9 }, { version: 6 });
+    expect((await send("JoinGroup", joinBody({ protocolType: "" }))).errorCode).toBe(inconsistent);
+    expect((await send("JoinGroup", joinBody({ protocols: [] }))).errorCode).toBe(inconsistent);
+    const found = await send("FindCoordinator", { coordinatorKeys: ["x"], keyType: 9 }, { version: 6 });
     expect(found.coordinators[0]!.errorCode).toBe(ErrorCode.INVALID_REQUEST);
   });
 });

@@ -47,6 +47,6 @@ it("transactions work from their level of metadata.version on", async () => {
   const { producerId, producerEpoch } = producer;
   const end = { producerId, producerEpoch, coordinatorEpoch: 0, transactionResult: false };
   const topics = [{ name: topic, partitionIndexes: [0] }];
-  await wire.ask(wire.leaderOf(topic), "WriteTxnMarkers", { markers: [{ ...end, topics }] });
+  await wire.request(wire.leaderOf(topic), "WriteTxnMarkers", { markers: [{ ...end, topics }] });
   await expect.poll(async () => (await read(wire, topic)).lastStableOffset).toBe(4);
 });

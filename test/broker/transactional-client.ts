@@ -34,7 +34,7 @@ export class Wire implements Disposable {
     for (const connection of this.#connections) connection.close();
   }
 
-  ask<Name extends ApiName>(
+  request<Name extends ApiName>(
     broker: number,
     name: Name,
     request: Input<RequestOf<Name>>,
@@ -50,7 +50,7 @@ export class Wire implements Disposable {
   async coordinatorOf(transactionalId: string): Promise<number> {
     for (;;) {
       const asked = { coordinatorKeys: [transactionalId], keyType: transactionKey };
-      const [found] = (await this.ask(1, "FindCoordinator", asked, 6)).coordinators;
+      const [found] = (await this.request(1, "FindCoordinator", asked, 6)).coordinators;
       if (found!.errorCode === ErrorCode.NONE) return found!.nodeId;
       if (found!.errorCode !== ErrorCode.COORDINATOR_NOT_AVAILABLE) throw new Error(found!.errorMessage!);
     }
@@ -94,7 +94,7 @@ export class RawProducer {
     for (;;) {
       const { transactionalId } = this;
       const request = { transactionalId, transactionTimeoutMs: 60_000 };
-      const answer = await this.#wire.ask(this.coordinator, "InitProducerId", request);
+      const answer = await this.#wire.request(this.coordinator, "InitProducerId", request);
       if (answer.errorCode === ErrorCode.NONE) return this.#become(answer);
       const { COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR } = ErrorCode;
       // The broker learns that it is the leader shortly after the others.
@@ -115,7 +115,7 @@ export class RawProducer {
       v3AndBelowProducerEpoch: this.producerEpoch,
       v3AndBelowTopics: [{ name: this.#topic, partitions }],
     };
-    const answer = await this.#wire.ask(this.coordinator, "AddPartitionsToTxn", request, 3);
+    const answer = await this.#wire.request(this.coordinator, "AddPartitionsToTxn", request, 3);
     return errorName(answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode);
   }
 
@@ -134,7 +134,7 @@ export class RawProducer {
     const topicData = [{ name: this.#topic, partitionData: [{ index: partition, records }] }];
     const leader = this.#wire.leaderOf(this.#topic, partition);
     const request = { transactionalId, acks: -1, timeoutMs: 5_000, topicData };
-    const { responses } = await this.#wire.ask(leader, "Produce", request, version);
+    const { responses } = await this.#wire.request(leader, "Produce", request, version);
     const error = errorName(responses[0]!.partitionResponses[0]!.errorCode);
     if (error === "NONE") this.#sequences.set(partition, baseSequence + 1);
     return error;
@@ -144,7 +144,7 @@ export class RawProducer {
   async end(committed: boolean, version = 5): Promise<ErrorName> {
     const { transactionalId, producerId, producerEpoch } = this;
     const request = { transactionalId, producerId, producerEpoch, committed };
-    const answer = await this.#wire.ask(this.coordinator, "EndTxn", request, version);
+    const answer = await this.#wire.request(this.coordinator, "EndTxn", request, version);
     if (answer.errorCode === ErrorCode.NONE && version >= 5) this.#become(answer);
     return errorName(answer.errorCode);
   }
@@ -178,7 +178,7 @@ export async function read(
     topics: [{ topic, partitions }],
   };
   const broker = options.broker ?? wire.leaderOf(topic, partition);
-  const { responses } = await wire.ask(broker, "Fetch", request, 12);
+  const { responses } = await wire.request(broker, "Fetch", request, 12);
   const [found] = responses[0]!.partitions;
   if (found!.errorCode !== ErrorCode.NONE) throw new Error(errorName(found!.errorCode));
   const records = [...readBatches(found!.records!, realCodecs)]

@@ -55,7 +55,7 @@ describe("a write of a transaction", () => {
     for (const partition of [0, 1]) expect(await producer.write("a", { partition })).toBe("NONE");
     const { transactionalId, coordinator } = producer;
     const request = { transactionalIds: [transactionalId] };
-    const { transactionStates } = await wire.ask(coordinator, "DescribeTransactions", request);
+    const { transactionStates } = await wire.request(coordinator, "DescribeTransactions", request);
     expect(transactionStates[0]).toMatchObject({
       transactionState: "Ongoing",
       topics: [{ topic, partitions: [0, 1] }],
@@ -133,13 +133,13 @@ describe("a marker", () => {
     const { producerId, producerEpoch } = producer;
     const topics = [{ name, partitionIndexes: [0] }];
     const marker = { producerId, producerEpoch, coordinatorEpoch, transactionResult: false, topics };
-    const { markers } = await wire.ask(broker, "WriteTxnMarkers", { markers: [marker] });
+    const { markers } = await wire.request(broker, "WriteTxnMarkers", { markers: [marker] });
     return errorName(markers[0]!.topics[0]!.partitions[0]!.errorCode);
   }
 
   async function describeProducer() {
     const request = { topics: [{ name: topic, partitionIndexes: [0] }] };
-    const { topics } = await wire.ask(wire.leaderOf(topic), "DescribeProducers", request);
+    const { topics } = await wire.request(wire.leaderOf(topic), "DescribeProducers", request);
     return topics[0]!.partitions[0]!.activeProducers.find((one) => one.producerId === producer.producerId);
   }
 
@@ -178,7 +178,7 @@ it("producer ids are unique, over brokers and restarts", async () => {
   const take = async (from: Wire): Promise<void> => {
     for (const { id } of cluster.brokers)
       for (let times = 0; times < 3; times++) {
-        const answer = await from.ask(id, "InitProducerId", { transactionalId: null });
+        const answer = await from.request(id, "InitProducerId", { transactionalId: null });
         expect(errorName(answer.errorCode)).toBe("NONE");
         ids.push(answer.producerId);
       }

@@ -81,7 +81,7 @@ describe("one broker", () => {
     await createTopic(admin, topic, 1, 1);
     const client = await kind.start(bootstrap);
     try {
-      expect(await client.ask("topics", {})).toContain(topic);
+      expect(await client.request("topics", {})).toContain(topic);
       const records = Array.from({ length: 100 }, (_, n) => ({
         partition: 0,
         key: `key ${n}`,
@@ -89,17 +89,17 @@ describe("one broker", () => {
         headers: { from: kind.name },
         timestamp: Date.UTC(2026, 0, 1) + n,
       }));
-      await client.ask("write", { topic, codec: "gzip", records });
-      const read = await client.ask("read", { topic, count: records.length });
+      await client.request("write", { topic, codec: "gzip", records });
+      const read = await client.request("read", { topic, count: records.length });
       // kcat sets no timestamps.
       const expected = records.map(({ timestamp, ...record }, offset) => ({ ...record, offset }));
       expect(read).toMatchObject(expected);
 
       const group = `of-${kind.name}`;
-      await client.ask("join", { member: "only", group, topic, protocol: "classic" });
-      const values = async () => (await client.ask("members", {})).only?.values;
+      await client.request("join", { member: "only", group, topic, protocol: "classic" });
+      const values = async () => (await client.request("members", {})).only?.values;
       await expect.poll(values, pollOptions).toEqual(records.map(({ value }) => value));
-      await client.ask("leave", { member: "only" });
+      await client.request("leave", { member: "only" });
       await waitForCommits({ bootstrap, group, topic }, records.length);
     } finally {
       await client.stop();

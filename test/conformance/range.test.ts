@@ -66,7 +66,7 @@ describe.each(clusterKinds)("positions in time on $name", (clusterKind) => {
     const [address] = parseBootstrap(running.bootstrap);
     const settings = { clientId: "t", connectTimeoutMs: 5_000, requestTimeoutMs: 5_000 };
     const connection = await Connection.open(realClientEnv(), address!, settings);
-    const ask = async (timestamps: number[], version: number): Promise<string[]> => {
+    const listOffsets = async (timestamps: number[], version: number): Promise<string[]> => {
       const epoch = version >= 4 ? { currentLeaderEpoch: -1 } : {};
       const partitions = timestamps.map((timestamp) => ({ partitionIndex: 0, timestamp, ...epoch }));
       const body = { replicaId: -1, topics: [{ name: times.name, partitions }] };
@@ -81,12 +81,12 @@ describe.each(clusterKinds)("positions in time on $name", (clusterKind) => {
       [-4, 8],
       [-5, 9],
     ] as const) {
-      expect(await ask([timestamp], since)).toEqual(["NONE"]);
-      if (since > 1) expect(await ask([timestamp], since - 1)).toEqual(["UNSUPPORTED_VERSION"]);
+      expect(await listOffsets([timestamp], since)).toEqual(["NONE"]);
+      if (since > 1) expect(await listOffsets([timestamp], since - 1)).toEqual(["UNSUPPORTED_VERSION"]);
     }
-    expect(await ask([-77], 9)).toEqual(["UNSUPPORTED_VERSION"]);
+    expect(await listOffsets([-77], 9)).toEqual(["UNSUPPORTED_VERSION"]);
     // Two results for the same partition would be ambiguous.
-    expect(await ask([-1, -2], 9)).toEqual(["INVALID_REQUEST"]);
+    expect(await listOffsets([-1, -2], 9)).toEqual(["INVALID_REQUEST"]);
     connection.close();
   });
 

@@ -39,7 +39,7 @@ export class TestWorker implements AsyncDisposable {
     return new TestWorker(worker);
   }
 
-  async ask<T>(method: string, path: string, body?: unknown): Promise<T> {
+  async request<T>(method: string, path: string, body?: unknown): Promise<T> {
     const headers = { "content-type": "application/json" };
     const init = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
     const answer = await fetch(this.worker.localUrl + path, init);
@@ -50,17 +50,17 @@ export class TestWorker implements AsyncDisposable {
 
   /** The connector's class defaults to its name. */
   async put(name: string, config: Settings): Promise<void> {
-    await this.ask("PUT", `/connectors/${name}/config`, { "connector.class": name, ...config });
+    await this.request("PUT", `/connectors/${name}/config`, { "connector.class": name, ...config });
   }
 
   /** Resolves when its tasks have ended. */
   async stop(name: string): Promise<void> {
-    await this.ask("PUT", `/connectors/${name}/stop`);
+    await this.request("PUT", `/connectors/${name}/stop`);
     expect(await this.worker.herder.untilStopped(name, 30_000)).toBe(true);
   }
 
   async tasks(name: string): Promise<readonly ShownStatus[]> {
-    return (await this.ask<{ tasks: ShownStatus[] }>("GET", `/connectors/${name}/status`)).tasks;
+    return (await this.request<{ tasks: ShownStatus[] }>("GET", `/connectors/${name}/status`)).tasks;
   }
 
   /** The first task's state and the first line of its trace. */
@@ -70,7 +70,7 @@ export class TestWorker implements AsyncDisposable {
   }
 
   async offsets(name: string): Promise<unknown[]> {
-    const { offsets } = await this.ask<{ offsets: { offset: unknown }[] }>(
+    const { offsets } = await this.request<{ offsets: { offset: unknown }[] }>(
       "GET",
       `/connectors/${name}/offsets`,
     );
@@ -78,7 +78,7 @@ export class TestWorker implements AsyncDisposable {
   }
 
   async log(name: string): Promise<string> {
-    const lines = await this.ask<{ message: string }[]>("GET", `/ottla/logs?connector=${name}`);
+    const lines = await this.request<{ message: string }[]>("GET", `/ottla/logs?connector=${name}`);
     return lines.map(({ message }) => message).join("\n");
   }
 

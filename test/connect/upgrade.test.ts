@@ -200,7 +200,7 @@ describe.for(commits)("connectors of the release %s", skipWhen(missing), (commit
       await feed(bootstrap, pipelines, [4, 5, 6]);
       await expectUpTo(6, bootstrap, working);
       // A request that the stop interrupts is repeated, although its rows have arrived.
-      const committed = async () => (await workers.ask("GET", "/connectors/webhook/offsets")).body;
+      const committed = async () => (await workers.request("GET", "/connectors/webhook/offsets")).body;
       await expect
         .poll(committed, { timeout: 120_000, interval: 500 })
         .toMatchObject({ offsets: [{ offset: { kafka_offset: 6 } }] });

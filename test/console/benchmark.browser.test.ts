@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { Admin } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { missingChromium, openConsole } from "./browser.ts";
-import { devWithConsole, patiently } from "./dev-console.ts";
+import { devWithConsole, pollOptions } from "./dev-console.ts";
 
 const options = { ...skipWhen(missingChromium), timeout: 280_000 };
 
@@ -43,11 +43,11 @@ it("runs, cancels, saves and opens a benchmark", options, async () => {
   await press("New benchmark");
   await page.getByLabel("Seconds per count").fill("30");
   await press("Run");
-  await expect.poll(topics, patiently).toHaveLength(1);
+  await expect.poll(topics, pollOptions).toHaveLength(1);
   await page.getByText("0 of 3 measured").waitFor();
   await press("Cancel");
   await see("Cancelled.", "cancelled");
-  await expect.poll(topics, patiently).toEqual([]);
+  await expect.poll(topics, pollOptions).toEqual([]);
 
   const picker = page.locator("input[type=file]");
   await picker.setInputFiles({

@@ -16,7 +16,7 @@ import { PemFiles } from "../security/pem-files.ts";
 import { runMain } from "../support/commands/run-main.ts";
 import { unusedServer } from "../support/commands/unused-server.ts";
 import { testConsole } from "./api-client.ts";
-import { patiently } from "./dev-console.ts";
+import { pollOptions } from "./dev-console.ts";
 import { allRoutes, mentions, readEverything, recorder, send, shownAndHidden } from "./security-fixture.ts";
 
 let files: PemFiles;
@@ -30,7 +30,7 @@ afterAll(() => files[Symbol.dispose]());
 async function started(args: readonly string[], ready: RegExp) {
   const command = runCommand(args);
   try {
-    await expect.poll(() => command.output(), patiently).toMatch(ready);
+    await expect.poll(() => command.output(), pollOptions).toMatch(ready);
   } catch (error) {
     await command.stop();
     throw error;

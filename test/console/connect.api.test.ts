@@ -221,7 +221,7 @@ it("changes only the Connect cluster that the page showed", { timeout: 90_000 },
   expect((await connect.manage.$post({ json: { cluster: "the group prod" } })).status).toBe(200);
   expect(await view()).toMatchObject({ cluster: "the group prod" });
   expect(await remove(staging)).toBe(409);
-  expect(await prod.ask("GET", "/connectors")).toEqual(["vault"]);
+  expect(await prod.request("GET", "/connectors")).toEqual(["vault"]);
   expect(await remove("the group prod")).toBe(200);
 });
 

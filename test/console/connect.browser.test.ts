@@ -28,7 +28,7 @@ it("creates, edits, pauses and deletes a connector", {
   const { page } = tab;
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const field = (name: string) => page.getByLabel(new RegExp(`^${name}`));
-  const look = async (name: string): Promise<void> => {
+  const checkView = async (name: string): Promise<void> => {
     await tab.check(`connect-${name}`);
     expect(await page.locator("body").innerText()).not.toContain(pin);
   };
@@ -44,17 +44,17 @@ it("creates, edits, pauses and deletes a connector", {
   await field("pin").fill(pin);
   await press("Validate");
   await page.locator("[aria-invalid=true]").waitFor();
-  await look("create");
+  await checkView("create");
   await field("address").fill("db");
   await press("Create");
   await page.getByRole("link", { name: "orders" }).waitFor();
   await page.getByText("The PIN [hidden] is about to <b>expire</b>.").waitFor();
   await page.getByRole("cell", { name: /^\d{4}-\d\d-\d\d [\d:]{8}/ }).waitFor();
-  await look("tasks");
+  await checkView("tasks");
   for (const name of ["Settings", "Offsets", "Log"]) {
     await page.getByRole("link", { name, exact: true }).click();
     await page.getByRole("table", { name }).waitFor();
-    await look(name.toLowerCase());
+    await checkView(name.toLowerCase());
   }
   await press("Pause");
   await press("Resume");
@@ -63,16 +63,16 @@ it("creates, edits, pauses and deletes a connector", {
   await field("address").fill("broken");
   await press("Save and restart");
   await page.getByText("Enter this value again.").waitFor();
-  await look("edit");
+  await checkView("edit");
   await field("pin").fill(pin);
   await press("Save and restart");
   await page.getByRole("link", { name: "Tasks", exact: true }).click();
   await page.getByText("Error of task 0").waitFor();
-  await look("failed");
+  await checkView("failed");
   await worker.put("billing", { "connector.class": "vault", topics: "orders", address: "db", pin });
   await tab.go("connect");
   await page.getByRole("link", { name: "billing" }).waitFor();
-  await look("list");
+  await checkView("list");
   await tab.go("connect?tab=workers");
   await page.getByRole("table", { name: "Workers" }).waitFor();
   await tab.check("connect-workers");
@@ -87,11 +87,11 @@ it("creates, edits, pauses and deletes a connector", {
   await tab.go("");
   await page.getByText("Connector archive: 1 of 1 task failed.").waitFor();
   expect(await page.getByText("No problems found").count()).toBe(0);
-  await look("overview");
+  await checkView("overview");
   await page.getByRole("link", { name: "Show the connector" }).click();
   await press("Delete");
   await tab.check("connect-delete");
   await press("Delete connector");
   await page.getByText("Deleted archive.").waitFor();
-  expect(await worker.ask("GET", "/connectors")).toEqual(["billing"]);
+  expect(await worker.request("GET", "/connectors")).toEqual(["billing"]);
 });

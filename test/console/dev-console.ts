@@ -6,7 +6,7 @@ import type { Api } from "../../console/server/api.ts";
 import { tokenHeader } from "../../console/server/guard.ts";
 import { type RunningCommand, runCommand } from "../process/command.ts";
 
-export const patiently = { timeout: 90_000, interval: 200 };
+export const pollOptions = { timeout: 90_000, interval: 200 };
 
 export interface DevWithConsole extends RunningCommand {
   readonly port: number;
@@ -19,7 +19,7 @@ export async function devWithConsole(args: readonly string[], firstPort?: number
   const dev = runCommand(["dev", "--port", String(port), ...args]);
   const announced = /Open the console: ((\S+)\/#token=(\S+))\n/;
   try {
-    await expect.poll(() => dev.output(), patiently).toMatch(announced);
+    await expect.poll(() => dev.output(), pollOptions).toMatch(announced);
   } catch (error) {
     await dev.stop();
     throw error;

@@ -5,7 +5,7 @@ import type { StartCanary } from "../../console/server/failover/canary-writer.ts
 import { Cluster } from "../../testing/index.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 
-const patiently = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 const lanesOf = async ({ api }: TestConsole) =>
   (await (await api.failover.lanes.$get({ query: { spanMs: "60000" } })).json()).data;
 const renew = async ({ api }: TestConsole) =>
@@ -28,9 +28,9 @@ it("runs one canary, only when it is on and a page is open", { timeout: 60_000 }
   await Promise.all([1, 2].map(() => failover.canary.$post({ json: { isOn: true } })));
   expect(started).toBe(1);
   const written = async (): Promise<number> => (await renew(served)) && (await lanesOf(served)).waits.length;
-  await expect.poll(written, patiently).toBeGreaterThan(1);
+  await expect.poll(written, pollOptions).toBeGreaterThan(1);
   await expect
-    .poll(async () => (await lanesOf(served)).canary, patiently)
+    .poll(async () => (await lanesOf(served)).canary, pollOptions)
     .toMatchObject({ isWriting: false });
   expect(await renew(served)).toMatchObject({ isOn: true, isWriting: true });
 });
@@ -67,5 +67,7 @@ it("switches the canary off if the login may not write", { timeout: 60_000 }, as
   await using served = await testConsole({ connection: await cluster.addUser("visitor") });
   await served.api.failover.canary.$post({ json: { isOn: true } });
   const problem = { kind: "denied", message: expect.stringContaining(canaryTopic) };
-  await expect.poll(() => renew(served), patiently).toMatchObject({ isOn: false, isWriting: false, problem });
+  await expect
+    .poll(() => renew(served), pollOptions)
+    .toMatchObject({ isOn: false, isWriting: false, problem });
 });

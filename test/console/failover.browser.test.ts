@@ -11,7 +11,7 @@ import { testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";
 
 const options = { ...skipWhen(missingChromium), timeout: 240_000 };
-const patiently = { timeout: 90_000, interval: 200 };
+const pollOptions = { timeout: 90_000, interval: 200 };
 
 it("shows the failover of a killed controller, and of a paused broker", options, async () => {
   const firstPort = await freeFirstPort("127.0.0.1", 3);
@@ -21,7 +21,7 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await cluster.ready({ timeoutMs: 90_000 });
   await ottla(["topic", "create", "orders", "--partitions", "24", "--bootstrap", cluster.bootstrap]);
   await using served = runCommand(["console", "--data", cluster.folder.path, "--listen", "127.0.0.1:0"]);
-  await expect.poll(() => served.output(), patiently).toMatch(/#token=\S+\n/);
+  await expect.poll(() => served.output(), pollOptions).toMatch(/#token=\S+\n/);
   await using tab = await openConsole(/http:\S+/.exec(served.output())![0]);
   const { page } = tab;
   const button = (name: string) => page.getByRole("button", { name });
@@ -43,7 +43,7 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   // This failover can fit between two of the canary's records, and then its last phase is unknown.
   const measured = Array(3).fill(expect.stringMatching(/^[\d.]+ m?s$/));
   const phases = () => killed.locator("dd").allTextContents();
-  await expect.poll(phases, patiently).toEqual([...measured, expect.any(String)]);
+  await expect.poll(phases, pollOptions).toEqual([...measured, expect.any(String)]);
   // The chart has opened, and zoomed to the failover.
   await page.locator(".band").first().waitFor();
   await tab.checkLayout("failover-failing");
@@ -62,7 +62,7 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   const paused = incident(`Broker ${id} was paused`);
   await paused.getByText(/led no partition|moved/).waitFor();
   await paused.getByText(/The producer waited/).waitFor();
-  await expect.poll(() => paused.locator("dd").last().textContent(), patiently).toEqual(measured[0]);
+  await expect.poll(() => paused.locator("dd").last().textContent(), pollOptions).toEqual(measured[0]);
   await button(`Resume broker ${id}`).click();
   await paused.getByText("Recovered").waitFor();
 

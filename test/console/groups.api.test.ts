@@ -7,7 +7,7 @@ import { Survey } from "../../operations/survey/survey.ts";
 import { Cluster } from "../../testing/index.ts";
 import { testConsole } from "./api-client.ts";
 
-const patiently = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 const read = async <T>(call: Promise<{ json(): Promise<{ data: T }> }>): Promise<T> =>
   (await (await call).json()).data;
 
@@ -53,7 +53,7 @@ test("any group id is listed, measured and deleted, in a few requests", async ()
   }
   for (const group of [...odd, ""])
     await expect
-      .poll(async () => (await api.read.groups.one.$post({ json: { group } })).status, patiently)
+      .poll(async () => (await api.read.groups.one.$post({ json: { group } })).status, pollOptions)
       .toBe(404);
 });
 
@@ -65,11 +65,11 @@ test("a reset applies its preview, or nothing", async () => {
   const group = "billing";
   const commit = (offset: number): Promise<void> =>
     admin.alterGroupOffsets(group, [{ topic: "orders", partition: 0, offset }]);
-  const ask = (to: ResetChoice["to"], value = "") =>
+  const preview = (to: ResetChoice["to"], value = "") =>
     api.read.groups.reset.$post({ json: { group, topic: "", partitions: "", to, value } });
   /** Returns the status of applying a preview after `meanwhile`. */
   const reset = async (to: ResetChoice["to"], meanwhile: () => Promise<unknown>): Promise<number> => {
-    const plan = await (await ask(to)).json();
+    const plan = await (await preview(to)).json();
     await meanwhile();
     const rows = plan.rows.map((row) => ({ topic: row.topic, partition: row.partition, new: row.new }));
     return (await api.groups.reset.$post({ json: { group, basis: plan.basis, rows } })).status;
@@ -87,9 +87,9 @@ test("a reset applies its preview, or nothing", async () => {
     ["file", "orders,0,7", 7],
   ] as const;
   for (const [to, value, offset] of targets)
-    expect((await (await ask(to, value)).json()).rows).toMatchObject([{ now: 4, new: offset }]);
+    expect((await (await preview(to, value)).json()).rows).toMatchObject([{ now: 4, new: offset }]);
   for (const to of ["offset", "shift", "time", "duration", "file"] as const)
-    expect((await ask(to, "soon")).status).toBe(400);
+    expect((await preview(to, "soon")).status).toBe(400);
 
   expect(await reset("latest", () => write(cluster, "orders", 0, 5))).toBe(200);
   expect(await admin.listGroupOffsets(group)).toMatchObject([{ offset: 10 }]);
@@ -104,11 +104,11 @@ test("a reset applies its preview, or nothing", async () => {
   const join = async (): Promise<void> => {
     await cluster.consumer({ groupId: group }).subscribe(["orders"]);
     await expect
-      .poll(async () => (await admin.describeGroups([group]))[0]!.members, patiently)
+      .poll(async () => (await admin.describeGroups([group]))[0]!.members, pollOptions)
       .toHaveLength(1);
   };
   expect(await reset("earliest", join)).toBe(409);
-  expect((await ask("earliest")).status).toBe(409);
+  expect((await preview("earliest")).status).toBe(409);
   expect((await api.groups.delete.$post({ json: { group } })).status).toBe(409);
 });
 
@@ -138,10 +138,10 @@ test("a broker that is down makes only its own rows unknown", async () => {
 
   await cluster.broker(2).kill();
   await expect
-    .poll(lags, patiently)
+    .poll(lags, pollOptions)
     .toEqual(groups.map(({ coordinatorId }) => [coordinatorId === 1 ? 3 : null, true]));
   await expect
-    .poll(() => read(api.groups.list.$get()), patiently)
+    .poll(() => read(api.groups.list.$get()), pollOptions)
     .toMatchObject({
       groups: groups.map(({ coordinatorId }) => ({ state: coordinatorId === 1 ? "Empty" : "Unknown" })),
       problem: { kind: "unavailable" },
@@ -152,7 +152,7 @@ test("a broker that is down makes only its own rows unknown", async () => {
     partitions: [{ end: 3 }, { end: null, sizeBytes: null }],
   });
   await cluster.broker(2).restart();
-  await expect.poll(lags, patiently).toEqual(names.map(() => [7, false]));
+  await expect.poll(lags, pollOptions).toEqual(names.map(() => [7, false]));
 });
 
 test("a paused broker makes only its own rows unknown, before any request times out", async () => {
@@ -164,10 +164,10 @@ test("a paused broker makes only its own rows unknown, before any request times 
   for (const id of names) await admin.alterGroupOffsets(id, [{ topic: "orders", partition: 0, offset: 0 }]);
   const survey = new Survey(realClientEnv(), { ...cluster.connection, requestTimeoutMs: 600_000 });
   onTestFinished(() => survey.close());
-  const look = () => Promise.all([survey.logs(["orders"]), survey.groups(names), survey.listGroups()]);
-  await look();
+  const readAll = () => Promise.all([survey.logs(["orders"]), survey.groups(names), survey.listGroups()]);
+  await readAll();
   await cluster.broker(2).pause();
-  const [logs, groups, lists] = await look();
+  const [logs, groups, lists] = await readAll();
   expect(logs.get("orders")).toMatchObject({ partitions: [{ end: 0 }, { end: null }] });
   expect(new Set(groups.map(({ offsets }) => offsets instanceof Error)).size).toBe(2);
   expect(lists.find(({ broker }) => broker === 1)!.groups).toHaveLength(2);
@@ -198,7 +198,7 @@ test("a login with few permissions sees what it may, and no false zeros", async 
   await using shown = await testConsole({ connection: { ...cluster.connection, sasl } });
   const json = { names: ["closed", "open"] };
   await expect
-    .poll(() => read(shown.api.read.groups.summaries.$post({ json })), patiently)
+    .poll(() => read(shown.api.read.groups.summaries.$post({ json })), pollOptions)
     .toMatchObject([{ lag: null }, { lag: 2 }]);
   expect(await read(shown.api.read.topics.figures.$post({ json }))).toMatchObject([
     { name: "open", offsets: 3, sizeBytes: null, cleanup: null },
@@ -212,7 +212,9 @@ test("a login with few permissions sees what it may, and no false zeros", async 
   ];
   await admin.alterGroupOffsets(group, offsets);
   await cluster.consumer({ groupId: group }).subscribe(["open", "closed"]);
-  await expect.poll(async () => (await admin.describeGroups([group]))[0]!.members, patiently).toHaveLength(1);
+  await expect
+    .poll(async () => (await admin.describeGroups([group]))[0]!.members, pollOptions)
+    .toHaveLength(1);
   await expect
     .poll(() => read(shown.api.read.groups.summaries.$post({ json: { names: [group] } })), { timeout: 5_000 })
     .toMatchObject([{ lag: null, isPartial: true, problem: { kind: "denied" } }]);

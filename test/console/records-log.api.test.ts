@@ -21,7 +21,7 @@ afterAll(async () => {
 });
 
 const slow = { timeout: 90_000 };
-const patiently = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 const marksOf = (rows: readonly Row[]) => rows.map(({ transaction }) => transaction ?? "committed");
 
 /** Follows until `isDone`, and returns all lines. Rejects with the message of a problem. */
@@ -68,7 +68,7 @@ test.for([false, true])("marks interleaved transactions (behind an open one: %s)
   }
   const marks = expected.map(({ outcome }) => outcome);
   const found = async (from: "oldest" | "newest") => (await searchPage(web, { topic, from })).rows;
-  await expect.poll(async () => marksOf(await found("oldest")), patiently).toEqual(marks);
+  await expect.poll(async () => marksOf(await found("oldest")), pollOptions).toEqual(marks);
   const rows = (await found("newest")).toReversed();
   expect(marksOf(rows), JSON.stringify(steps)).toEqual(marks);
   const opened: Row[] = [];
@@ -127,7 +127,7 @@ test(
     const live = read(seen.at(-1)!.positions, 1).catch((error: Error) => error.message);
     const ahead = cluster.leaderOf(topic);
     await Promise.all([ahead.stop(), behind.restart()]);
-    await expect.poll(async () => (await state()).leader, patiently).toBe(behind.id);
+    await expect.poll(async () => (await state()).leader, pollOptions).toBe(behind.id);
     await write("new 1", "new 2", "new 3");
     const lost = /Partition 0 has lost its last records/;
     expect(await live).toMatch(lost);

@@ -22,7 +22,7 @@ afterAll(async () => {
 });
 
 const slow = { timeout: 90_000 };
-const patiently = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 const numbers = (count: number, first = 0): string[] =>
   Array.from({ length: count }, (_, at) => `${first + at}`);
 
@@ -124,7 +124,7 @@ test("slow patterns leave the server free; a fifth search is refused", slow, asy
   stop.abort();
   const quick = [{ field: "value", operator: "matches", text: "^a{3}" } as const];
   await expect
-    .poll(() => searchPage(web, { topic: "slow", conditions: quick }), patiently)
+    .poll(() => searchPage(web, { topic: "slow", conditions: quick }), pollOptions)
     .toMatchObject({ rows: [{ offset: 0 }] });
 });
 
@@ -244,7 +244,7 @@ test("reads the other partitions while one has no leader, and catches up later",
   expect(stalled).toMatchObject({ scanned: 2, left: 1, offline: [{ partition: 1 }] });
   await broker.restart();
   await expect
-    .poll(() => searchPage(ownWeb, { topic: "split", cursor: stalled.cursor }), patiently)
+    .poll(() => searchPage(ownWeb, { topic: "split", cursor: stalled.cursor }), pollOptions)
     .toMatchObject({ reason: "end", rows: [{ partition: 1 }] });
 });
 

@@ -7,7 +7,7 @@ import { Cluster } from "../../testing/index.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole } from "./api-client.ts";
-import { devWithConsole, patiently } from "./dev-console.ts";
+import { devWithConsole, pollOptions } from "./dev-console.ts";
 
 it("runs through a failover, resumes on its own topics, and is removed", { timeout: 280_000 }, async () => {
   using folder = temporaryFolder("ottla-samples-");
@@ -18,8 +18,8 @@ it("runs through a failover, resumes on its own topics, and is removed", { timeo
   const grows = async (topic: string): Promise<void> => {
     const written = async (): Promise<number> =>
       (await admin.listOffsets({ topic, at: "latest" })).reduce((sum, { offset }) => sum + offset, 0);
-    await expect.poll(written, patiently).toBeGreaterThan(0);
-    await expect.poll(written, patiently).toBeGreaterThan((await written()) + 20);
+    await expect.poll(written, pollOptions).toBeGreaterThan(0);
+    await expect.poll(written, pollOptions).toBeGreaterThan((await written()) + 20);
   };
   const empty = { isRunning: false, failure: null, topics: { hasSamples: false, hasUserTopics: false } };
   expect(await status()).toEqual({ ...empty, isElsewhere: false });
@@ -38,7 +38,7 @@ it("runs through a failover, resumes on its own topics, and is removed", { timeo
     const connection = { bootstrap: `127.0.0.1:${dev.port}` };
     await using other = await testConsole({ connection, runCommand: vi.fn() });
     await expect
-      .poll(async () => await (await other.api.samples.status.$get()).json(), patiently)
+      .poll(async () => await (await other.api.samples.status.$get()).json(), pollOptions)
       .toMatchObject({ isRunning: false, isElsewhere: true });
   }
   signalBroker(folder.path, 3, "SIGKILL");
@@ -51,8 +51,8 @@ it("runs through a failover, resumes on its own topics, and is removed", { timeo
   expect(groups).toEqual(Object.values(sampleGroups));
   const json = { topics: [...topics, "orders"], groups: [...groups] };
   // A member that could not leave in time stays until its session ends.
-  await expect.poll(async () => (await samples.remove.$post({ json })).status, patiently).toBe(200);
-  await expect.poll(() => admin.listTopics(), patiently).toMatchObject([{ name: "orders" }]);
+  await expect.poll(async () => (await samples.remove.$post({ json })).status, pollOptions).toBe(200);
+  await expect.poll(() => admin.listTopics(), pollOptions).toMatchObject([{ name: "orders" }]);
   expect(await admin.listGroups()).toEqual([]);
 });
 

@@ -22,7 +22,7 @@ export async function allRoutes(options: ConsoleOptions): Promise<Route[]> {
   return [...new Map(routes.map(({ method, path }) => [method + path, { method, path }])).values()];
 }
 
-export interface Answer {
+export interface HttpResult {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -34,7 +34,7 @@ export async function send(
   { method, path }: Route,
   given: Readonly<Record<string, string | undefined>> = {},
   json: unknown = {},
-): Promise<Answer> {
+): Promise<HttpResult> {
   const all = Object.entries({ [tokenHeader]: token, "content-type": "application/json", ...given });
   const headers = Object.fromEntries(all.filter(([, value]) => value !== undefined));
   const sent = request(url, { method, path, headers, agent: false });

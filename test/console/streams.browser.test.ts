@@ -21,9 +21,6 @@ it("draws an application, and says when it has stopped", {
   await using shown = await testConsole({ connection: { bootstrap }, pages: await builtPages() });
   await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
   const { page } = tab;
-  const look = async (name: string): Promise<void> => {
-    await tab.check(`streams-${name}`);
-  };
   await tab.go("streams");
   await page.getByText("No Streams applications").waitFor();
   await tab.checkLayout("streams-empty");
@@ -35,23 +32,23 @@ it("draws an application, and says when it has stopped", {
   });
   await cluster.producer().send({ topic: "lines", key: "k", value: "a - b - a" });
   await page.getByText("Running").waitFor();
-  await look("list");
+  await tab.check("streams-list");
   await page.getByRole("link", { name: "words", exact: true }).click();
   await page.getByText("2 dropped").waitFor();
-  await look("topology");
+  await tab.check("streams-topology");
   await page.getByRole("region", { name: "Topology graph" }).focus();
   await page.keyboard.press("Tab");
   expect(await page.locator(":focus").getAttribute("href")).toBe("#/topic?name=lines");
   for (const name of ["Tasks", "Instances", "Dropped records"]) {
     await page.getByRole("link", { name, exact: true }).click();
     await page.getByRole("table", { name }).waitFor();
-    await look(name.split(" ")[0]!.toLowerCase());
+    await tab.check(`streams-${name.split(" ")[0]!.toLowerCase()}`);
   }
 
   await running.close();
   await tab.go("application?name=words");
   await page.getByText("No instance is running.").waitFor();
-  await look("stopped");
+  await tab.check("streams-stopped");
   await tab.go("application?name=nobody");
   await page.getByText("Not found.").waitFor();
   await tab.checkLayout("streams-missing");

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { Cluster } from "../../testing/index.ts";
 import { testConsole } from "./api-client.ts";
 
-const patiently = { timeout: 20_000 };
+const pollOptions = { timeout: 20_000 };
 const read = async <T>(call: Promise<{ json(): Promise<{ data: T }> }>): Promise<T> =>
   (await (await call).json()).data;
 
@@ -31,7 +31,7 @@ test("a topic is created, measured, grown, cut and configured", async () => {
   });
   await api.topics["add-partitions"].$post({ json: { name, topicId, partitions: 3 } });
   await expect
-    .poll(async () => (await read(api.topics.logs.$get({ query: { name } }))).partitions, patiently)
+    .poll(async () => (await read(api.topics.logs.$get({ query: { name } }))).partitions, pollOptions)
     .toMatchObject([{ start: 3, end: 6 }, { end: 0 }, { end: 0 }]);
 
   const owner = { type: "topic", name } as const;
@@ -43,15 +43,15 @@ test("a topic is created, measured, grown, cut and configured", async () => {
   const change = (value: string | null) =>
     api.settings.change.$post({ json: { ...owner, topicId, setting: "retention.ms", value } });
   await change("9223372036854775807");
-  await expect.poll(own, patiently).toEqual(["retention.ms=9223372036854775807", "segment.ms=3600000"]);
+  await expect.poll(own, pollOptions).toEqual(["retention.ms=9223372036854775807", "segment.ms=3600000"]);
   expect((await change("soon")).status).toBe(400);
   await change(null);
-  await expect.poll(own, patiently).toEqual(["segment.ms=3600000"]);
+  await expect.poll(own, pollOptions).toEqual(["segment.ms=3600000"]);
 
   const broker = { type: "broker", name: "1" } as const;
   await api.settings.change.$post({ json: { ...broker, setting: "log.retention.ms", value: "777777" } });
   await expect
-    .poll(() => read(api.settings.list.$get({ query: broker })), patiently)
+    .poll(() => read(api.settings.list.$get({ query: broker })), pollOptions)
     .toContainEqual(
       expect.objectContaining({ name: "log.retention.ms", value: "777777", source: "dynamicBroker" }),
     );
@@ -76,7 +76,7 @@ test("no change reaches a newer topic of the same name", async () => {
   expect(await read(api.topics.list.$get())).toMatchObject([{ topicId, partitions: 1 }]);
   expect((await api.topics.delete.$post({ json: { ...old, topicId } })).status).toBe(200);
   await expect
-    .poll(async () => (await api.topics.one.$get({ query: { name: "orders" } })).status, patiently)
+    .poll(async () => (await api.topics.one.$get({ query: { name: "orders" } })).status, pollOptions)
     .toBe(404);
 });
 
@@ -87,7 +87,7 @@ test("the topics of the canary and of a registry are listed as internal", async 
   await cluster.createTopic("my-schemas", { partitions: 1, configs: { "cleanup.policy": "compact" } });
   await cluster.producer().send({ topic: "my-schemas", key: '{"keytype":"NOOP","magic":0}', value: null });
   await expect
-    .poll(() => read(shown.api.topics.list.$get()), patiently)
+    .poll(() => read(shown.api.topics.list.$get()), pollOptions)
     .toMatchObject([
       { name: "__ottla_canary", isInternal: true },
       { name: "my-schemas", isInternal: true, owner: { kind: "registry" } },

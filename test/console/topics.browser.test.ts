@@ -8,7 +8,7 @@ import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";
 import { windowWidths } from "./layout-faults.ts";
 
 const options = { ...skipWhen(missingChromium), timeout: 240_000 };
-const patiently = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 
 function driver(tab: ConsoleTab) {
   const { page } = tab;
@@ -129,7 +129,7 @@ test("a topic is created, configured, cut and deleted", options, async () => {
   ] as const) {
     await tab.go(view);
     await press(title);
-    await expect.poll(firstName, patiently).toBe("t179");
+    await expect.poll(firstName, pollOptions).toBe("t179");
   }
   for (const width of windowWidths) {
     await page.setViewportSize({ width, height: 800 });
@@ -186,7 +186,7 @@ test("a group is reset as previewed and deleted, and a dead leader shows", optio
   await press("Delete group");
   await inspect("groups-delete");
   await confirm("Delete");
-  await expect.poll(async () => (await admin.listGroups()).length, patiently).toBe(2);
+  await expect.poll(async () => (await admin.listGroups()).length, pollOptions).toBe(2);
 
   await cluster.broker(3).kill();
   await tab.go("topics");

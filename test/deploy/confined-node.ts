@@ -27,8 +27,8 @@ const within = (...args: string[]): string[] => ["--mount", "sh", "-c", readOnly
 /** Why a confined node cannot run here; null if it can. */
 export function whyNotConfined(): string | null {
   const folder = tmpdir();
-  const look = "require('node:fs').readFileSync(process.argv[1])";
-  const command = [process.execPath, "-e", look, launcher];
+  const readScript = "require('node:fs').readFileSync(process.argv[1])";
+  const command = [process.execPath, "-e", readScript, launcher];
   const tried = spawnSync("unshare", within(folder, folder, ...command), { encoding: "utf8" });
   if (tried.status === 0) return null;
   const [reason] = (tried.stderr || "unshare is missing").trim().split("\n");

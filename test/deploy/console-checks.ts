@@ -6,7 +6,7 @@ import { expect } from "vitest";
 import { tokenHeader } from "../../console/server/guard.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
-const patiently = { timeout: 60_000, interval: 300 };
+const pollOptions = { timeout: 60_000, interval: 300 };
 
 /** `args` have this machine's addresses and paths. Without `token`, the console must print one. */
 export async function expectWorkingConsole(
@@ -20,15 +20,15 @@ export async function expectWorkingConsole(
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (output += text));
   try {
     const link = /^console (http:\S+?)\/(?:#token=(\S+))?\n/m;
-    await expect.poll(() => output, patiently).toMatch(link);
+    await expect.poll(() => output, pollOptions).toMatch(link);
     const [, url, printed] = link.exec(output)!;
     expect(printed === undefined).toBe(token !== undefined);
     const headers = { [tokenHeader]: token ?? printed! };
     const get = async (path: string): Promise<string> => await (await fetch(url + path, { headers })).text();
     expect(await get("/healthz")).toBe("ok\n");
-    await expect.poll(() => get("/api/topics/list"), patiently).toContain(`"${topic}"`);
+    await expect.poll(() => get("/api/topics/list"), pollOptions).toContain(`"${topic}"`);
     // This needs the HTTP listeners of all brokers.
-    await expect.poll(() => get("/api/cluster/traffic"), patiently).toContain('"origin":"metrics"');
+    await expect.poll(() => get("/api/cluster/traffic"), pollOptions).toContain('"origin":"metrics"');
   } finally {
     child.kill("SIGTERM");
   }

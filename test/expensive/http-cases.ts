@@ -17,7 +17,7 @@ import {
   types,
   wide,
 } from "./expensive-schemas.ts";
-import type { Answer, HttpFixture, Listener } from "./http-fixture.ts";
+import type { HttpFixture, HttpResult, Listener } from "./http-fixture.ts";
 
 export interface HttpCase {
   readonly name: string;
@@ -254,7 +254,7 @@ export async function sendCase(
   listener: Listener,
   route: string,
   one: HttpCase,
-): Promise<Answer[]> {
+): Promise<HttpResult[]> {
   const what = `${route.split(" ")[0]} ${one.path}`;
   const value = one.body?.();
   const body = value === undefined || Buffer.isBuffer(value) ? value : Buffer.from(JSON.stringify(value));

@@ -19,7 +19,7 @@ import { ThreadHolds } from "./thread-hold.ts";
 
 export type Listener = "registry" | "monitoring";
 
-export interface Answer {
+export interface HttpResult {
   readonly status: number;
   /** The beginning of the body. */
   readonly text: string;
@@ -68,11 +68,11 @@ export class HttpFixture implements AsyncDisposable {
   }
 
   /** `what` is a method and a path. It reads the whole response, unless that is a stream of events. */
-  send(listener: Listener, what: string, body?: Buffer): Promise<Answer> {
+  send(listener: Listener, what: string, body?: Buffer): Promise<HttpResult> {
     const [method, path] = what.split(" ");
     const target = { host: "127.0.0.1", port: this.#ports[listener], agent: new Agent({ keepAlive: true }) };
     const headers = { "content-type": "application/json" };
-    return new Promise<Answer>((resolve, reject) => {
+    return new Promise<HttpResult>((resolve, reject) => {
       const sent = httpRequest({ ...target, method, path, headers }, (response) => {
         let text = "";
         const done = (): void => resolve({ status: response.statusCode!, text });

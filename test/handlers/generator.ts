@@ -42,7 +42,7 @@ function groupOf(random: SeededRandom, id: string, other: GroupPlan | null): Gro
   const patterns = protocol === "consumer" ? (["RegExp", "re2"] as const) : (["RegExp"] as const);
   const subscription = random.chance(0.6) ? "list" : random.pick(patterns);
   const movesRecords = policy.last === "deadLetter" || policy.delaysMs.length > 0;
-  const isImpatient = random.chance(0.3);
+  const hasShortTimeouts = random.chance(0.3);
   return {
     id,
     way,
@@ -65,8 +65,8 @@ function groupOf(random: SeededRandom, id: string, other: GroupPlan | null): Gro
     namesFailure: way === "eachBatch" && random.chance(0.5),
     checksStale: way === "eachBatch" && random.chance(0.6),
     policy,
-    graceMs: isImpatient ? 500 : 10_000,
-    closeTimeoutMs: isImpatient ? 1_200 : 30_000,
+    graceMs: hasShortTimeouts ? 500 : 10_000,
+    closeTimeoutMs: hasShortTimeouts ? 1_200 : 30_000,
   };
 }
 

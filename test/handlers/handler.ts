@@ -76,7 +76,7 @@ class Handler {
   readonly #context: RecordContext | BatchContext | null;
   /** How many of its records are finished even if it throws. */
   #settled = 0;
-  #hasAsked = false;
+  #hasRequestedCommit = false;
 
   constructor(host: HandlerHost, call: Call, context: RecordContext | BatchContext | null) {
     this.#host = host;
@@ -153,8 +153,8 @@ class Handler {
       this.#group.history.saw("handler: outlasts its partition");
     }
     this.#member.finish(this.#call, entries, this.#isExempt);
-    if (this.#group.plan.commit === "consumer" && !this.#hasAsked)
-      for (const entry of entries) this.#call.tenure.unasked.add(entry);
+    if (this.#group.plan.commit === "consumer" && !this.#hasRequestedCommit)
+      for (const entry of entries) this.#call.tenure.unrequested.add(entry);
     for (const entry of entries) if (this.#planOf(entry).isFiltered) this.#group.withoutResult.add(entry);
     this.#settled = count;
   }
@@ -241,18 +241,18 @@ class Handler {
     }
     if (plan.commit !== "none" && ids.length > 0) {
       const offsets = [{ ...call.tenure.partition, offset: last.offset + 1 }];
-      const askedTo = plan.commit === "context" ? this.#member.finishedTo(call.tenure) : last.offset + 1;
+      const requestedTo = plan.commit === "context" ? this.#member.finishedTo(call.tenure) : last.offset + 1;
       const wasExempt = this.#isExempt;
       this.#member.note(`commits at ${nameOf(last)} (${plan.commit})`);
       if (plan.commit === "consumer" || plan.commit === "offsets") this.#member.vouch(entries);
-      this.#hasAsked = true;
-      call.tenure.unasked.clear();
+      this.#hasRequestedCommit = true;
+      call.tenure.unrequested.clear();
       if (plan.commit === "consumer") await this.#host.consumer().commit();
       else if (plan.commit === "offsets") await this.#host.consumer().commit(offsets);
       else if (plan.commit === "context") await this.#context!.commit();
       else await this.#transact(entries, offsets);
       history.saw(`commit: ${plan.commit}`);
-      if (!wasExempt && !this.#isExempt) this.#member.committed(call, askedTo);
+      if (!wasExempt && !this.#isExempt) this.#member.committed(call, requestedTo);
       if (!wasExempt && !this.#isExempt && plan.commit !== "context") this.#member.hasCommitted = true;
       if (isTransactional(plan)) this.#settle(count);
     }

@@ -210,7 +210,8 @@ export class Instance {
     member.gaveUp(partitions, "revoked");
     if (!this.#plan.commitsOnRevoked || this.#holdsUnfinished) return;
     const tenures = partitions.flatMap((partition) => member.tenures.get(keyOf(partition)) ?? []);
-    for (const tenure of tenures) tenure.askedTo = Math.max(tenure.askedTo, member.finishedTo(tenure));
+    for (const tenure of tenures)
+      tenure.requestedTo = Math.max(tenure.requestedTo, member.finishedTo(tenure));
     try {
       await this.#consumer!.commit();
       this.#options.application.model.history.saw("commit: in onRevoked");

@@ -18,9 +18,9 @@ export interface Tenure {
   /** Records of this pass that must not start again. */
   readonly done: Map<Entry, "handled" | "disposed">;
   /** The application has asked to commit the records below this offset. */
-  askedTo: number;
+  requestedTo: number;
   /** Records that finished after the `commit()` of a later one, and that no `commit()` has covered since. */
-  readonly unasked: Set<Entry>;
+  readonly unrequested: Set<Entry>;
   /** A handler of the member had committed by the time it gave up the partition. */
   hadCommitted?: boolean;
   hasSought: boolean;
@@ -107,8 +107,8 @@ export class MemberModel {
         from: log === null ? 0 : (logs.committed(plan.id, log) ?? 0),
         pass: 0,
         done: new Map(),
-        askedTo: -1,
-        unasked: new Set(),
+        requestedTo: -1,
+        unrequested: new Set(),
         hasSought: false,
         awaitsSought: false,
         isPaused: false,
@@ -149,12 +149,12 @@ export class MemberModel {
     const failed = [...this.#failed.values()].filter(({ call }) => call.tenure === tenure);
     if (failed.some(({ entry }) => entry.offset < next.offset && !tenure.done.has(entry))) return;
     const how = tenure.done.get(next);
-    const isAsked =
+    const isRequested =
       plan.autoCommit ||
-      (next.offset < tenure.askedTo && !tenure.unasked.has(next)) ||
+      (next.offset < tenure.requestedTo && !tenure.unrequested.has(next)) ||
       (how === "disposed" && tenure.hadCommitted === true);
     const wasCommitted = next.offset < tenure.from && !tenure.hasSought;
-    if ((how !== undefined && isAsked) || wasCommitted)
+    if ((how !== undefined && isRequested) || wasCommitted)
       this.fail("an orderly stop commits finished records", `${nameOf(next)}; the offset is ${committed}`);
   }
 
@@ -202,7 +202,7 @@ export class MemberModel {
   #begin(entries: readonly Entry[], tenure: Tenure): Call {
     const first = entries[0]!;
     if (tenure.log !== first.log && !first.log.isDeleted) {
-      Object.assign(tenure, { log: first.log, from: 0, pass: tenure.pass + 1, askedTo: -1 });
+      Object.assign(tenure, { log: first.log, from: 0, pass: tenure.pass + 1, requestedTo: -1 });
       tenure.done.clear();
     }
     if (tenure.isPaused) this.fail("a pause holds", nameOf(first));
@@ -309,7 +309,7 @@ export class MemberModel {
 
   /** A commit of the records below `offset` has resolved. */
   committed(call: Call, offset: number): void {
-    if (!this.#isOvertaken(call)) call.tenure.askedTo = Math.max(call.tenure.askedTo, offset);
+    if (!this.#isOvertaken(call)) call.tenure.requestedTo = Math.max(call.tenure.requestedTo, offset);
   }
 
   /** The offset up to which all records are finished. */
@@ -373,7 +373,7 @@ export class MemberModel {
       group.withoutResult.add(entry);
     }
     tenure.done.clear();
-    Object.assign(tenure, { from: target.offset, askedTo: -1, hasSought: true, awaitsSought: true });
+    Object.assign(tenure, { from: target.offset, requestedTo: -1, hasSought: true, awaitsSought: true });
     tenure.pass++;
   }
 }

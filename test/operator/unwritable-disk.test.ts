@@ -28,7 +28,7 @@ mkdirSync(mount);
 const run = (...args: string[]): boolean => spawnSync(args[0]!, args.slice(1)).status === 0;
 const isMounted = run("mount", "-t", "tmpfs", "-o", "size=256m,nr_inodes=400", "tmpfs", mount);
 if (!isMounted) rmSync(root, { recursive: true });
-const patience = { timeout: 60_000, interval: 200 };
+const pollOptions = { timeout: 60_000, interval: 200 };
 const hasty = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 };
 const value = Buffer.alloc(600_000);
 
@@ -41,7 +41,7 @@ async function get(path: string): Promise<[number, string]> {
 
 async function expectProblem(cause: RegExp, kind: string): Promise<void> {
   const text = expect.stringMatching(cause);
-  await expect.poll(() => get("/healthz"), patience).toEqual([503, text]);
+  await expect.poll(() => get("/healthz"), pollOptions).toEqual([503, text]);
   expect((await get("/healthz"))[1]).not.toContain("salaries");
   expect(await get("/readyz")).toEqual([200, text]);
   expect(await get("/livez")).toEqual([200, "ok\n"]);
@@ -55,7 +55,7 @@ async function expectProblem(cause: RegExp, kind: string): Promise<void> {
   expect(JSON.parse(watch.out).problems).toContainEqual(text);
 }
 
-const untilHealthy = () => expect.poll(() => get("/healthz"), patience).toEqual([200, "ready\n"]);
+const untilHealthy = () => expect.poll(() => get("/healthz"), pollOptions).toEqual([200, "ready\n"]);
 
 /** A new broker has ballast and a checkpoint to write. After those, only its probe touches the directory. */
 async function untilIdle(): Promise<void> {
@@ -65,7 +65,7 @@ async function untilIdle(): Promise<void> {
     const checkpoint = readFileSync(join(data, "replication-offset-checkpoint"), "utf8");
     return checkpoint.includes(`metadata:end 0 ${highWatermark} `) && existsSync(join(data, ".ballast"));
   };
-  await expect.poll(isIdle, patience).toBe(true);
+  await expect.poll(isIdle, pollOptions).toBe(true);
 }
 
 /** Repeats until the broker notices, because its temporary files give inodes back. */
@@ -76,7 +76,7 @@ async function takeInodes(): Promise<void> {
     }).toThrow("ENOSPC");
     return (await get("/healthz"))[0];
   };
-  await expect.poll(take, patience).toBe(503);
+  await expect.poll(take, pollOptions).toBe(503);
 }
 
 describe(

@@ -7,10 +7,10 @@ import { clusterStatus } from "../../operations/status/inspect-cluster.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 /** No follower leaves the ISR, and no leader hands over, while a test runs. */
-const patient = { "replica.lag.time.max.ms": 600_000, "ottla.log.dir.reserve.bytes": 0 };
+const longTimeouts = { "replica.lag.time.max.ms": 600_000, "ottla.log.dir.reserve.bytes": 0 };
 
 /** Brokers 4 and 5 are no voters, so their disks do not affect the controllers. */
-async function startCluster(settings: Record<string, number> = patient): Promise<VirtualBrokers> {
+async function startCluster(settings: Record<string, number> = longTimeouts): Promise<VirtualBrokers> {
   const cluster = await VirtualBrokers.start(5, settings);
   const configs = { "min.insync.replicas": 2, "flush.messages": 1 };
   await cluster.run(

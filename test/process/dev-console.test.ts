@@ -8,7 +8,7 @@ import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { describeProcess } from "../../cli/launch/process-facts.ts";
 import { connectionOf } from "../../cli/options/connection.ts";
 import { Admin } from "../../client/index.ts";
-import { type DevWithConsole, devWithConsole, patiently } from "../console/dev-console.ts";
+import { type DevWithConsole, devWithConsole, pollOptions } from "../console/dev-console.ts";
 import { ottla, runCommand } from "./command.ts";
 import { temporaryFolder } from "./running-cluster.ts";
 
@@ -36,7 +36,7 @@ describe("the console of ottla dev", { timeout: 240_000 }, () => {
     expect((await dev.api.benchmark.start.$post({ json: { ...json, partitions: [] } })).status).toBe(400);
     expect((await dev.api.benchmark.start.$post({ json })).status).toBe(200);
     expect((await dev.api.benchmark.start.$post({ json })).status).toBe(409);
-    await expect.poll(() => topicsIn(folder.path), patiently).toHaveLength(1);
+    await expect.poll(() => topicsIn(folder.path), pollOptions).toHaveLength(1);
     await dev.stop();
     expect(await dev.ended).toMatchObject({ code: 0, out: `ready bootstrap=127.0.0.1:${dev.port}\n` });
     expect(await answers(dev)).toBe(false);
@@ -56,18 +56,18 @@ describe("the console of ottla dev", { timeout: 240_000 }, () => {
     expect(await answers(dev)).toBe(true);
     await dev.api.failover.processes.change.$post({ json: { id: 1, action: "pause" } });
     const { pid } = readCluster(folder.path).brokers[0]!;
-    await expect.poll(() => describeProcess(pid)?.isPaused, patiently).toBe(true);
+    await expect.poll(() => describeProcess(pid)?.isPaused, pollOptions).toBe(true);
     expect((await dev.api.benchmark.start.$post({ json })).status).toBe(409);
     process.kill(dev.pid, "SIGKILL");
-    await expect.poll(() => answers(dev), patiently).toBe(false);
-    await expect.poll(() => describeProcess(pid), patiently).toBeNull();
+    await expect.poll(() => answers(dev), pollOptions).toBe(false);
+    await expect.poll(() => describeProcess(pid), pollOptions).toBeNull();
   });
 
   it("neither reports nor restarts a broker that Ctrl-C ends before the console", async () => {
     using folder = temporaryFolder("ottla-dev-");
     await using dev = await devWithConsole(["--brokers", "1", "--restart", "--data", folder.path]);
     await dev.api.benchmark.start.$post({ json });
-    await expect.poll(() => topicsIn(folder.path), patiently).toHaveLength(1);
+    await expect.poll(() => topicsIn(folder.path), pollOptions).toHaveLength(1);
     for (const pid of [dev.pid, readCluster(folder.path).brokers[0]!.pid]) process.kill(pid, "SIGINT");
     expect(await dev.ended).toMatchObject({ code: 0, err: expect.not.stringContaining("start it again") });
   });
@@ -78,8 +78,8 @@ describe("the console of ottla dev", { timeout: 240_000 }, () => {
     expect((await dev.api.failover.processes.change.$post({ json: { id: 1, action: "kill" } })).status).toBe(
       200,
     );
-    await expect.poll(() => readCluster(folder.path).brokers[0]!.pid, patiently).toBe(0);
-    await expect.poll(() => dev.output(), patiently).toContain("ottla dev keeps running");
+    await expect.poll(() => readCluster(folder.path).brokers[0]!.pid, pollOptions).toBe(0);
+    await expect.poll(() => dev.output(), pollOptions).toContain("ottla dev keeps running");
     expect((await dev.api.benchmark.start.$post({ json })).status).toBe(409);
     await startBroker(folder.path, 1);
     expect(dev.output()).not.toContain("exits in");
@@ -93,7 +93,7 @@ describe("the console of ottla dev", { timeout: 240_000 }, () => {
   it("can fail without taking the cluster with it", async () => {
     const port = String(await freeFirstPort("127.0.0.1", 1));
     await using dev = runCommand(["dev", "--brokers", "1", "--port", port, "--connect", "not a URL"]);
-    await expect.poll(() => dev.output(), patiently).toMatch(/the console did not start: --connect should/);
+    await expect.poll(() => dev.output(), pollOptions).toMatch(/the console did not start: --connect should/);
     expect((await ottla(["topic", "list", "--bootstrap", `127.0.0.1:${port}`])).code).toBe(0);
     expect((await ottla(["dev", "--no-console", "--connect", "unused"])).code).toBe(2);
   });

@@ -13,7 +13,7 @@ import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts"
 import { allInSync, createTopic, inSync, temporaryFolder } from "./running-cluster.ts";
 
 const topic = "orders";
-const patience = { timeout: 90_000, interval: 100 };
+const pollOptions = { timeout: 90_000, interval: 100 };
 
 /** Nodes with room for two brokers each. */
 async function nodesOf(count: number) {
@@ -46,7 +46,7 @@ async function nodesOf(count: number) {
     portOf,
     start,
     whyNotReady,
-    ready: (id: number) => vi.waitFor(async () => expect(await whyNotReady(id)).toBeNull(), patience),
+    ready: (id: number) => vi.waitFor(async () => expect(await whyNotReady(id)).toBeNull(), pollOptions),
     run: (...args: string[]) => ottlaJson([...args, "--bootstrap", bootstrap]),
     async [Symbol.asyncDispose]() {
       await admin.close();
@@ -87,7 +87,7 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
 
     const [extra] = childrenOf(running[0]!);
     process.kill(running[0]!.pid, "SIGKILL");
-    await vi.waitFor(() => expect(isProcessAlive(extra!)).toBe(false), patience);
+    await vi.waitFor(() => expect(isProcessAlive(extra!)).toBe(false), pollOptions);
     await load.progress(300);
     // With node 1 down, only the other broker of node 2 can take these replicas.
     await nodes.run("broker", "drain", "1002");
@@ -137,7 +137,7 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
     await node.stop();
     nodes.start(1, 2);
     const reason = /broker 1001: .*run `ottla cluster upgrade`/;
-    await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), patience);
+    await vi.waitFor(async () => expect(await nodes.whyNotReady(1)).toMatch(reason), pollOptions);
   });
 
   it("are raised and lowered one node at a time, with everything at work", { timeout: 480_000 }, async () => {
@@ -188,7 +188,7 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
     expect((await drain("2")).out).toContain("broker drain 2 1002");
     expect((await drain("2", "1002")).out).toContain("broker 1002 has no replicas left; stop it");
     const holders = async () => new Set((await replicasOf(admin, topic)).flat());
-    await vi.waitFor(async () => expect(await holders()).toEqual(new Set([1, 1001])), patience);
+    await vi.waitFor(async () => expect(await holders()).toEqual(new Set([1, 1001])), pollOptions);
   });
 
   it("share TLS and the cluster id in a container", async () => {
@@ -209,12 +209,12 @@ describe("nodes with two brokers", { timeout: 300_000 }, () => {
         .join(""),
     );
     await using node = runCommand(["container", "--config", file, "--data", `${folder.path}/data`]);
-    await vi.waitFor(async () => expect(await notReady(`127.0.0.1:${port + 2}`)).toBeNull(), patience);
+    await vi.waitFor(async () => expect(await notReady(`127.0.0.1:${port + 2}`)).toBeNull(), pollOptions);
     await using admin = new Admin({ bootstrap: `127.0.0.1:${port + 10}`, ssl: tls.ssl });
     const both = [{ id: 1 }, { id: 1001, parentId: 1, port: port + 10 }];
     await vi.waitFor(
       async () => expect((await admin.describeCluster()).brokers).toMatchObject(both),
-      patience,
+      pollOptions,
     );
     expect(await node.stop(), node.output()).toBe(0);
   });

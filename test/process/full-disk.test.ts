@@ -63,7 +63,7 @@ async function untilConstant(count: () => number): Promise<void> {
 }
 
 const MiB = 1024 * 1024;
-const patience = { timeout: 30_000, interval: 100 };
+const pollOptions = { timeout: 30_000, interval: 100 };
 const hasty = { deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000, maxBlockMs: 3_000 };
 
 function freeBytes(): number {
@@ -95,7 +95,7 @@ async function brokersOnMount(brokers: number): Promise<RunningCluster> {
     settingsOf: ({ id }) => ({ "log.dirs": join(mount, `data-${id}`) }),
   });
   for (const { id } of running.cluster.brokers)
-    await vi.waitFor(() => expect(existsSync(join(mount, `data-${id}`, ".ballast"))).toBe(true), patience);
+    await vi.waitFor(() => expect(existsSync(join(mount, `data-${id}`, ".ballast"))).toBe(true), pollOptions);
   return running;
 }
 
@@ -196,11 +196,11 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     leaveFree(3 * MiB);
     await vi.waitFor(
       async () => expect((await get(running, "/readyz")).text).toContain("neither join"),
-      patience,
+      pollOptions,
     );
     await using consumer = new Consumer({ bootstrap, groupId: "second", apiTimeoutMs: 3_000 });
     const commit = () => consumer.commit([{ topic: "orders", partition: 0, offset: 1 }]);
-    await vi.waitFor(() => expect(commit()).rejects.toThrow("KAFKA_STORAGE_ERROR"), patience);
+    await vi.waitFor(() => expect(commit()).rejects.toThrow("KAFKA_STORAGE_ERROR"), pollOptions);
     for (const protocol of ["consumer", "classic"] as const) {
       await using member = new Consumer({
         bootstrap,
@@ -216,7 +216,7 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     }
     await createTopic(admin, "metadata-has-room", 1, 1);
     rmSync(join(mount, "filler"));
-    await vi.waitFor(commit, patience);
+    await vi.waitFor(commit, pollOptions);
   });
 
   it.each([
@@ -236,7 +236,7 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
       if (stop === "kill") {
         // Whatever fills the disk also takes the room that the running broker makes.
         fill(join(mount, "first filler"));
-        await vi.waitFor(() => expect(freeBytes()).toBeGreaterThan(MiB), patience);
+        await vi.waitFor(() => expect(freeBytes()).toBeGreaterThan(MiB), pollOptions);
       }
       await cluster[stop](1);
       fill(join(mount, "filler"));
@@ -252,8 +252,8 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
       else await admin.deleteTopics(["large"]);
       await producer.send({ topic: "orders", value: "after" });
       await readAndCommit(cluster.bootstrap, "second", "after");
-      await vi.waitFor(async () => expect((await get(running, "/healthz")).status).toBe(200), patience);
-      await vi.waitFor(() => expect(existsSync(join(mount, "data-1", ".ballast"))).toBe(true), patience);
+      await vi.waitFor(async () => expect((await get(running, "/healthz")).status).toBe(200), pollOptions);
+      await vi.waitFor(() => expect(existsSync(join(mount, "data-1", ".ballast"))).toBe(true), pollOptions);
     },
   );
 
@@ -267,7 +267,7 @@ describe("a full disk", skipWhen(mounted ? null : "only root on Linux can mount 
     fill(join(mount, "filler"));
     cluster.startBroker(1);
     const waiting = { status: 503, text: expect.stringMatching(/data-1 is full/) };
-    await vi.waitFor(async () => expect(await get(running, "/readyz")).toEqual(waiting), patience);
+    await vi.waitFor(async () => expect(await get(running, "/readyz")).toEqual(waiting), pollOptions);
     rmSync(join(mount, "filler"));
     await cluster.ready({ timeoutMs: 30_000 });
     await createTopic(admin, "orders", 1, 1);

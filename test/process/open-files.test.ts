@@ -13,7 +13,7 @@ const hasPrlimit = spawnSync("prlimit", ["--version"]).status === 0;
 const options = { ...skipWhen(hasPrlimit ? null : "prlimit is not installed"), timeout: 240_000 };
 
 const partitions = 300;
-const patience = { timeout: 60_000, interval: 100 };
+const pollOptions = { timeout: 60_000, interval: 100 };
 
 /** A broker that starts with this limit. */
 async function limitedBroker(folder: string, limit: number) {
@@ -74,7 +74,7 @@ describe("the open file limit", options, () => {
     const [host, port] = cluster.bootstrap.split(":");
     const sockets = Array.from({ length: 300 }, () => connect(Number(port), host).on("error", () => {}));
     try {
-      await vi.waitFor(() => expect(broker.log()).toContain("refused client connections"), patience);
+      await vi.waitFor(() => expect(broker.log()).toContain("refused client connections"), pollOptions);
       await writeRound(producer, 1);
     } finally {
       for (const socket of sockets) socket.destroy();

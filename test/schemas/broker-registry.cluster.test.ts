@@ -5,7 +5,7 @@ import { basic, call, schemaNamed } from "./registry-calls.ts";
 import { overHttp, registryCases, type Send, storeCase } from "./rest-cases.ts";
 
 const slow = { timeout: 120_000 };
-const patient = { timeout: 60_000, interval: 50 };
+const pollOptions = { timeout: 60_000, interval: 50 };
 /** Sessions that outlast a busy machine. */
 const steady = { "broker.session.timeout.ms": 6_000, "replica.lag.time.max.ms": 10_000 };
 const subject = { type: "topic", name: "_schemas" } as const;
@@ -16,7 +16,7 @@ function served(url: string, what: string, body?: unknown): ReturnType<typeof ca
   return vi.waitUntil(async () => {
     const answer = await call(url, what, body);
     return answer.status !== 503 && answer;
-  }, patient) as ReturnType<typeof call>;
+  }, pollOptions) as ReturnType<typeof call>;
 }
 
 async function register(url: string, name: string): Promise<number> {
@@ -156,7 +156,7 @@ describe("the registry's topic", slow, () => {
         if (keys.push(String(key)) && String(key).includes("filler0")) break;
       await consumer.close();
       return !keys.some((key) => key.includes('"SCHEMA","subject":"gone"'));
-    }, patient);
+    }, pollOptions);
     await cluster.broker(1).restart();
     expect(await register(url, "next")).toBe(id + 1);
     expect((await served(url, "GET /subjects?deleted=true")).json).toEqual(["kept", "next"]);

@@ -9,10 +9,10 @@ import { DevCluster } from "../../cli/launch/dev-cluster.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
 import { adminPassword, startSecuredNode } from "../security/secured-node.ts";
-import { type Answer, basic, call, schemaNamed } from "./registry-calls.ts";
+import { basic, call, type HttpResult, schemaNamed } from "./registry-calls.ts";
 
 const slow = { timeout: 280_000 };
-const patient = { timeout: 90_000, interval: 100 };
+const pollOptions = { timeout: 90_000, interval: 100 };
 
 it("gives out no id twice and loses none while leaders are killed and paused", slow, async () => {
   const firstPort = await freeFirstPort("127.0.0.1", 3);
@@ -24,7 +24,7 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
     return `http://${/^ottla\.schemas\.listener=(.*)$/m.exec(properties)![1]}`;
   });
   /** Null if the broker is down, paused or cannot serve. */
-  const attempt = async (url: string, what: string, body?: unknown): Promise<Answer | null> => {
+  const attempt = async (url: string, what: string, body?: unknown): Promise<HttpResult | null> => {
     const answer = await call(url, what, body, { signal: AbortSignal.timeout(3_000) }).catch(() => null);
     return answer?.status === 503 ? null : answer;
   };
@@ -52,7 +52,7 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
   };
   const progress = async (): Promise<void> => {
     const wanted = ids.size + 8;
-    await vi.waitUntil(() => ids.size >= wanted, patient);
+    await vi.waitUntil(() => ids.size >= wanted, pollOptions);
   };
   let writers: Promise<void>[] = [];
   try {
@@ -64,7 +64,7 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
         const [topic] = await admin.describeTopics(["_schemas"]).catch(() => []);
         const partition = topic?.partitions[0];
         return partition?.isr.length === 3 && partition.leader;
-      }, patient);
+      }, pollOptions);
       if (fault === "kill") await cluster.kill(leader);
       else cluster.pause(leader);
       await progress();
@@ -80,7 +80,7 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
     expect(problems).toEqual([]);
     expect(new Set(ids.values()).size).toBe(ids.size);
     for (const url of urls) {
-      const { json } = await vi.waitUntil(() => attempt(url, "GET /schemas"), patient);
+      const { json } = await vi.waitUntil(() => attempt(url, "GET /schemas"), pollOptions);
       const stored = new Map(json.map(({ subject, id }: { subject: string; id: number }) => [subject, id]));
       expect([...ids].filter(([name, id]) => stored.get(name) !== id)).toEqual([]);
       expect(new Set(stored.values()).size).toBe(json.length);
@@ -118,7 +118,7 @@ it("takes client certificates like the listener that it names", slow, async () =
     "ottla.schemas.security.listener.name": "SSL",
   });
   const ca = readFileSync(node.files.caFile);
-  const register = async (user: string | null): Promise<Answer> => {
+  const register = async (user: string | null): Promise<HttpResult> => {
     const files = user === null ? null : await node.files.issue(user);
     const identity = files && { cert: readFileSync(files.certFile), key: readFileSync(files.keyFile) };
     return await call(`https://${address}`, "POST /subjects/a/versions", schemaNamed("A"), {

@@ -60,7 +60,7 @@ async function start(topic: string, records: Given[], config: Config): Promise<v
     "errors.tolerance": "all",
     ...config,
   });
-  await worker.ask("PUT", `/connectors/${topic}/resume`);
+  await worker.request("PUT", `/connectors/${topic}/resume`);
 }
 
 async function write(topic: string, records: Given[], config: Config = {}): Promise<void> {

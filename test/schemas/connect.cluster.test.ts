@@ -93,12 +93,12 @@ it("a sink waits for the registry, says so, and can be stopped", async () => {
   const login = { "value.converter.basic.auth.user.info": "ada:opensesame" };
   await worker.put("waits", { topics: "waits", ...through(relay.url), ...login, ...tolerant("waits-dead") });
   await expect.poll(() => worker.state("waits")).toMatch(/^RUNNING: waiting for the schema registry.*503/);
-  expect(JSON.stringify(await worker.ask("GET", "/connectors/waits/config"))).not.toContain("opensesame");
+  expect(JSON.stringify(await worker.request("GET", "/connectors/waits/config"))).not.toContain("opensesame");
   expect([...relay.authorizations]).toEqual([`Basic ${btoa("ada:opensesame")}`]);
   await worker.stop("waits");
   expect(await worker.offsets("waits")).toEqual([]);
   relay.state = "up";
-  await worker.ask("PUT", "/connectors/waits/resume");
+  await worker.request("PUT", "/connectors/waits/resume");
   await expect.poll(() => values).toEqual([{ n: 1 }]);
   expect(await recordsOf(cluster, "waits-dead")).toEqual([]);
 }, 60_000);
@@ -112,7 +112,7 @@ it("an exactly-once source writes each record once, although it is stopped while
   await expect.poll(() => worker.state("once")).toMatch(/^RUNNING: waiting for the schema registry/);
   await worker.stop("once");
   expect(await worker.offsets("once")).toEqual([]);
-  await worker.ask("PUT", "/connectors/once/resume");
+  await worker.request("PUT", "/connectors/once/resume");
   relay.state = "up";
   await expect.poll(() => worker.offsets("once")).toEqual([{ n: 3 }]);
   expect((await recordsOf(cluster, "once")).map(({ value }) => value![5]! / 2)).toEqual([1, 2, 3]);

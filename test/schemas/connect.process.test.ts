@@ -64,7 +64,7 @@ it("a table arrives unchanged, also when a column is added", {
       "value.converter.ignore.default.for.nullables": true,
     },
   });
-  const ask = async (path: string, config?: object): Promise<string> => {
+  const callConnect = async (path: string, config?: object): Promise<string> => {
     const init = {
       method: "PUT",
       headers: { "content-type": "application/json" },
@@ -81,7 +81,7 @@ it("a table arrives unchanged, also when a column is added", {
     "database.dbname": from.name,
     "topic.prefix": "db",
   };
-  expect(await ask("/from/config", changes)).not.toContain("error_code");
+  expect(await callConnect("/from/config", changes)).not.toContain("error_code");
   const rows = {
     "connector.class": "jdbc-sink",
     ...to.configFor("writer"),
@@ -93,11 +93,11 @@ it("a table arrives unchanged, also when a column is added", {
     "unwrap.change.events": true,
     "auto.evolve": true,
   };
-  expect(await ask("/to/config", rows)).not.toContain("error_code");
+  expect(await callConnect("/to/config", rows)).not.toContain("error_code");
   const expectSame = async (): Promise<void> => {
     const select = "SELECT t::text FROM t ORDER BY id";
     const copied = async (): Promise<unknown> => {
-      const status = await ask("?expand=status");
+      const status = await callConnect("?expand=status");
       return status.includes("FAILED") ? status : await to.sql(select);
     };
     await expect.poll(copied, { timeout: 30_000, interval: 250 }).toEqual(await from.sql(select));

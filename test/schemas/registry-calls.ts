@@ -2,7 +2,7 @@
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 
-export interface Answer {
+export interface HttpResult {
   readonly status: number;
   // biome-ignore lint/suspicious/noExplicitAny: tests compare whatever JSON the registry returns.
   readonly json: any;
@@ -15,7 +15,7 @@ export function call(
   what: string,
   body?: unknown,
   options: RequestOptions = {},
-): Promise<Answer> {
+): Promise<HttpResult> {
   const [method, path] = what.split(" ");
   const headers = { "content-type": "application/json", ...options.headers };
   const send = url.startsWith("https:") ? httpsRequest : httpRequest;

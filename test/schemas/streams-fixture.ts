@@ -13,7 +13,7 @@ import { planReport } from "../../streams/inspect/plan-report.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { Fixture, patience } from "../streams/cluster/runtime-fixture.ts";
+import { Fixture, pollOptions } from "../streams/cluster/runtime-fixture.ts";
 
 export class StreamsFixture implements AsyncDisposable {
   readonly registry = new MemoryRegistry((data) => realHashes.hash("md5", data));
@@ -91,7 +91,10 @@ export class StreamsFixture implements AsyncDisposable {
   /** Until the application has made several more requests in vain. */
   async untilRetried(): Promise<void> {
     const before = this.count("registryUnavailable");
-    await vi.waitFor(() => expect(this.count("registryUnavailable")).toBeGreaterThan(before + 2), patience);
+    await vi.waitFor(
+      () => expect(this.count("registryUnavailable")).toBeGreaterThan(before + 2),
+      pollOptions,
+    );
   }
 
   get subjects(): string[] {

@@ -11,7 +11,7 @@ import { queryDeps } from "../../streams/runtime/query-deps.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { Fixture, patience } from "../streams/cluster/runtime-fixture.ts";
+import { Fixture, pollOptions } from "../streams/cluster/runtime-fixture.ts";
 import { protoText } from "./proto-files.ts";
 
 const text = { key: string(), value: string() };
@@ -56,11 +56,11 @@ describe("with the brokers' registry", { timeout: 60_000 }, () => {
       expect([one, other].map((each) => each.tasks().filter((task) => !task.isRestoring).length)).toEqual([
         5, 5,
       ]);
-    }, patience);
+    }, pollOptions);
     const all = names.map((name) => [name, { name }]);
     const read = (table: (typeof tables)[number]) => Array.fromAsync(one.findRange(table));
     for (const table of [...tables.slice(0, 3), mapped]) {
-      await vi.waitFor(async () => expect(await read(table)).toMatchObject(all), patience);
+      await vi.waitFor(async () => expect(await read(table)).toMatchObject(all), pollOptions);
       for (const name of names) expect(await other.find(table, name)).toMatchObject({ name });
     }
     // Such a table may lie entirely in one instance.

@@ -4,7 +4,7 @@ import { expect, it, vi } from "vitest";
 import { deadLetter, retry, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
-import { patience } from "../streams/cluster/runtime-fixture.ts";
+import { pollOptions } from "../streams/cluster/runtime-fixture.ts";
 import { StreamsFixture } from "./streams-fixture.ts";
 
 const amount = { name: "amount", type: "int" } as const;
@@ -29,7 +29,7 @@ it("nothing is skipped while the registry is away for a minute", { timeout: 150_
   const onError = retry({ attempts: 3 }).orElse(deadLetter());
   const running = streams.start(app, { guarantee: "exactlyOnce", onError });
   await streams.send(sales, "first", { amount: 1 });
-  await vi.waitFor(() => expect(running.get(totals, "all")).toEqual({ amount: 1 }), patience);
+  await vi.waitFor(() => expect(running.get(totals, "all")).toEqual({ amount: 1 }), pollOptions);
   streams.isAway = true;
   for (let second = 0; second < 60; second++) {
     const from = second < 10 ? sales : topic("sales", { key: string(), value: second % 2 === 0 ? v1 : v2 });
@@ -43,7 +43,7 @@ it("nothing is skipped while the registry is away for a minute", { timeout: 150_
   // 61 as a zigzag varint.
   await vi.waitFor(
     async () => expect((await streams.fixture.values("totals")).at(-1)?.slice(5)).toBe("z"),
-    patience,
+    pollOptions,
   );
   expect(running.get(totals, "all")).toEqual({ amount: 61 });
   expect([streams.count("recordFailed"), streams.count("restarted")]).toEqual([0, 0]);

@@ -6,7 +6,7 @@ import { type Codec, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { memoryDisks } from "../../streams/state/memory-disk.ts";
-import { guarantees, patience } from "../streams/cluster/runtime-fixture.ts";
+import { guarantees, pollOptions } from "../streams/cluster/runtime-fixture.ts";
 import { StreamsFixture } from "./streams-fixture.ts";
 
 const name = { name: "name", type: "string" } as const;
@@ -48,8 +48,8 @@ describe("evolution", { timeout: 60_000 }, () => {
       await streams.send(topic("teams", text), "red", "Bob");
       const before = defineTeams(v1);
       const first = streams.start(before.app, { copies: 1 }, disks);
-      await vi.waitFor(() => expect(first.get(before.joined, { id: 1 })).toBe("Ada with Bob"), patience);
-      await vi.waitFor(() => expect(first.get(before.last, "red")).toEqual(ada), patience);
+      await vi.waitFor(() => expect(first.get(before.joined, { id: 1 })).toBe("Ada with Bob"), pollOptions);
+      await vi.waitFor(() => expect(first.get(before.last, "red")).toEqual(ada), pollOptions);
       expect(streams.subjects).toEqual(["users-key", "users-value"]);
       const { app, users, last, joined } = defineTeams(v2);
       const standby = how === "a standby replica" ? streams.start(app, { copies: 1 }) : null;
@@ -63,7 +63,7 @@ describe("evolution", { timeout: 60_000 }, () => {
       const second = standby ?? streams.start(app, {}, how === "a restore" ? memoryDisks() : disks);
       await vi.waitFor(() => {
         expect(second.tasks().filter(({ isRestoring }) => !isRestoring).length).toBeGreaterThanOrEqual(6);
-      }, patience);
+      }, pollOptions);
       await second.ready();
       streams.isAway = true;
       expect(second.get(users, { id: 1 })).toEqual({ ...ada, city: "?" });
@@ -71,7 +71,7 @@ describe("evolution", { timeout: 60_000 }, () => {
       expect(await second.find(last, "red")).toEqual({ ...ada, city: "?" });
       // The subscription was made with the old schema.
       await streams.send(topic("teams", text), "red", "Cy");
-      await vi.waitFor(() => expect(second.get(joined, { id: 1 })).toBe("Ada with Cy"), patience);
+      await vi.waitFor(() => expect(second.get(joined, { id: 1 })).toBe("Ada with Cy"), pollOptions);
       expect(streams.count("recordFailed")).toBe(0);
       expect(streams.registry.call("GET", "/subjects/users-value/versions/2").status).toBe(404);
     },
@@ -112,7 +112,7 @@ describe("keys", { timeout: 60_000 }, () => {
     await expect(stopped.ended).rejects.toThrow(/the key has the schema id 2.*repartition/);
     const { app, counts } = counting(id, true);
     const running = streams.start(app);
-    await vi.waitFor(() => expect(running.get(counts, { id: 1 })).toBe(2), patience);
+    await vi.waitFor(() => expect(running.get(counts, { id: 1 })).toBe(2), pollOptions);
   });
 
   it("a join of topics with different key schemas is refused", async () => {

@@ -11,7 +11,7 @@ import { Cluster } from "../../testing/index.ts";
 import { untilEqual } from "../support/until.ts";
 
 const stateFolder = mkdtempSync(join(tmpdir(), "ottla-client-data-"));
-const patience = { timeout: 40_000 };
+const pollOptions = { timeout: 40_000 };
 let cluster: Cluster;
 
 beforeAll(async () => {
@@ -85,8 +85,8 @@ it("a producer whose right comes and goes writes just what it confirms, in order
     return await results.at(-1)!;
   };
   for (let round = 0; round < 10; round++) {
-    await Promise.all([admin.createAcls([denial]), vi.waitUntil(async () => !(await send()), patience)]);
-    await Promise.all([admin.deleteAcls([denial]), vi.waitUntil(send, patience)]);
+    await Promise.all([admin.createAcls([denial]), vi.waitUntil(async () => !(await send()), pollOptions)]);
+    await Promise.all([admin.deleteAcls([denial]), vi.waitUntil(send, pollOptions)]);
   }
   const confirmed = (await Promise.all(results)).filter((value) => value !== null);
   const reader = cluster.consumer({ topics: [flapping] });
@@ -143,10 +143,10 @@ describe.each(["pipeline", "exactlyOnce", "atLeastOnce"] as const)("%s", (kind) 
       })();
       let failure: Error | undefined;
       const first = run().catch((error: Error) => (failure = error));
-      await vi.waitUntil(() => feed().then(() => failure ?? seen.length > 5), patience);
+      await vi.waitUntil(() => feed().then(() => failure ?? seen.length > 5), pollOptions);
       if (right === "user") await admin.alterUsers([{ name, delete: true }]);
       else await admin.createAcls(denials);
-      await vi.waitUntil(() => feed().then(() => failure), patience);
+      await vi.waitUntil(() => feed().then(() => failure), pollOptions);
       await first;
       await admin.deleteAcls(denials);
       await cluster.addUser(name);

@@ -61,13 +61,13 @@ for (const kind of securedKinds) {
       await node.admin.createTopics([{ name: topic, partitions: 1 }]);
       await node.admin.waitForTopic(topic);
       const client = await start(kind, protocol, await securityOf(protocol, login));
-      await client.ask("write", { topic, codec: "none", records: [record] });
-      await client.ask("join", { member: "one", group: topic, topic, protocol: "classic" });
+      await client.request("write", { topic, codec: "none", records: [record] });
+      await client.request("join", { member: "one", group: topic, topic, protocol: "classic" });
       await expect
-        .poll(async () => (await client.ask("members", {})).one, within)
+        .poll(async () => (await client.request("members", {})).one, within)
         .toMatchObject({ values: ["v"] });
-      await client.ask("leave", { member: "one" });
-      const listed = await client.ask("topics", {});
+      await client.request("leave", { member: "one" });
+      const listed = await client.request("topics", {});
       expect(listed).toContain(topic);
       expect(listed).not.toContain("hidden");
     });
@@ -76,14 +76,14 @@ for (const kind of securedKinds) {
       const client = await start(kind, "SASL_SSL", await securityOf("SASL_SSL", "SCRAM-SHA-512"));
       const denied = /TOPIC_AUTHORIZATION_FAILED|Topic authorization failed/;
       await expect(
-        client.ask("write", { topic: "read-only", codec: "none", records: [record] }),
+        client.request("write", { topic: "read-only", codec: "none", records: [record] }),
       ).rejects.toThrow(denied);
-      await expect(client.ask("delete", { topic: "read-only" })).rejects.toThrow(denied);
+      await expect(client.request("delete", { topic: "read-only" })).rejects.toThrow(denied);
     });
 
     it("gets nothing with a wrong password", async () => {
       const security = { ...(await securityOf("SASL_SSL", "SCRAM-SHA-512")), password: "wrong" };
-      const listing = start(kind, "SASL_SSL", security).then((client) => client.ask("topics", {}));
+      const listing = start(kind, "SASL_SSL", security).then((client) => client.request("topics", {}));
       // librdkafka keeps trying, and reports the refusal only in its log and to callbacks.
       await expect(listing).rejects.toThrow(
         kind.name === "confluent-kafka" ? /_TRANSPORT/ : /SASL.*authentication.*failed/i,

@@ -37,7 +37,7 @@ it("the controller refuses topics beyond a mutation quota, and the admin client 
   await admin.alterQuotas([{ entity: everyone, set: { controller_mutation_rate: 4 } }]);
   using wire = await Wire.open(cluster);
   const topics = ["first", "second"].map((name) => ({ name, numPartitions: 6, replicationFactor: 1 }));
-  const response = await wire.ask(1, "CreateTopics", { topics, timeoutMs: 10_000 });
+  const response = await wire.request(1, "CreateTopics", { topics, timeoutMs: 10_000 });
 
   expect(response.topics.map(({ errorCode }) => errorCode)).toEqual([0, ErrorCode.THROTTLING_QUOTA_EXCEEDED]);
   expect(response.throttleTimeMs).toBe(500);

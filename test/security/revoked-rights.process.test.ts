@@ -11,7 +11,7 @@ import { Cluster } from "../../testing/index.ts";
 import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";
 
 const stateFolder = mkdtempSync(join(tmpdir(), "ottla-revoked-rights-"));
-const patience = { timeout: 40_000 };
+const pollOptions = { timeout: 40_000 };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 let cluster: Cluster;
 
@@ -44,7 +44,7 @@ async function feederOf(name: string) {
       vi.waitUntil(async () => {
         await producer.send({ topic: name, key: "a", value: String(feeder.count++) });
         return await isDone();
-      }, patience),
+      }, pollOptions),
   };
   return feeder;
 }
@@ -62,7 +62,7 @@ async function workerOf(
   const hasFailed = async () => (await worker.state(name)).match(/FAILED|not allowed/) !== null;
   const resume = async (): Promise<void> => {
     await restore();
-    await worker.ask("POST", `/connectors/${name}/restart?includeTasks=true`);
+    await worker.request("POST", `/connectors/${name}/restart?includeTasks=true`);
   };
   return { worker, revoke, hasFailed, resume };
 }
@@ -97,7 +97,7 @@ it.each([
     };
     await expect.poll(written).toEqual(upTo(5));
     await fixture.revoke();
-    await vi.waitUntil(() => available++ > 0 && fixture.hasFailed(), patience);
+    await vi.waitUntil(() => available++ > 0 && fixture.hasFailed(), pollOptions);
     await fixture.resume();
     await expect.poll(written).toEqual(upTo(available));
   },

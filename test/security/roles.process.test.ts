@@ -209,7 +209,7 @@ it.each([
     for (const connector of Object.keys(connectors)) {
       await worker.stop(connector);
       expect(await worker.offsets(connector)).not.toEqual([]);
-      await worker.ask("DELETE", `/connectors/${connector}/offsets`);
+      await worker.request("DELETE", `/connectors/${connector}/offsets`);
       expect(await worker.offsets(connector)).toEqual([]);
     }
   }

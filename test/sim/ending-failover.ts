@@ -87,20 +87,20 @@ export class EndingFailover {
       const end = partition.logEndOffset;
       if (before === end) continue;
       this.#ends.set(partition, end);
-      if (before !== undefined && before < end) this.#lookAt(node, partition, before);
+      if (before !== undefined && before < end) this.#inspect(node, partition, before);
     }
   }
 
-  #lookAt(node: SimNode, { id: { topicName, partition } }: Partition, from: number): void {
+  #inspect(node: SimNode, { id: { topicName, partition } }: Partition, from: number): void {
     const log = this.#options.logOf(node, `${topicName}-${partition}`);
     for (const one of log.batches(from)) {
       const bytes = log.bytesOf(one);
-      if (topicName === transactionsTopic) this.#lookAtStates(node, bytes);
+      if (topicName === transactionsTopic) this.#inspectStates(node, bytes);
       else if (batch.isControl(bytes, 0)) this.#reached("marked", [node.name]);
     }
   }
 
-  #lookAtStates(coordinator: SimNode, bytes: Uint8Array): void {
+  #inspectStates(coordinator: SimNode, bytes: Uint8Array): void {
     for (const { key, value } of readRecords(bytes, 0, realCodecs)) {
       const transaction = decodeTransactionRecord(packRecord({ key: key!, value }))?.transaction;
       const state = transaction?.state ?? "";

@@ -28,7 +28,7 @@ const copied = [
  * A bug counts as missed after this many times the seeds that it usually takes. By chance alone, that happens
  * once in 20,000 runs.
  */
-const patience = 10;
+const seedFactor = 10;
 const leastSeeds = 40;
 
 /** The head of a diff: lines of "# name: value" before the patch. */
@@ -85,7 +85,7 @@ export class MutantTree implements Disposable {
     try {
       const reason = this.#loadError();
       if (reason !== null) return { result: "broken", reason };
-      const count = Math.max(leastSeeds, patience * mutant.seeds);
+      const count = Math.max(leastSeeds, seedFactor * mutant.seeds);
       await runSeeds({
         seeds: fixedSeeds(count, mutant.aim),
         jobs: options.jobs,

@@ -23,7 +23,7 @@ import type { SimNode } from "./sim-node.ts";
 export const securityMachines = { admin: "changes access", guests: "guests" } as const;
 
 /** Guests that are admitted or revoked at the same time. */
-const lanes = 3;
+const concurrentGuests = 3;
 const timeouts = { connectTimeoutMs: 1_000, requestTimeoutMs: 3_000 };
 const outstandingMax = 100;
 
@@ -71,8 +71,8 @@ export class SecurityLoad {
   begin(): void {
     this.#start(this.#produce());
     this.#visit(this.#resident, () => false);
-    for (let lane = 0; lane < lanes; lane++)
-      this.#start(this.#admitAndRevoke(this.#random.fork(`lane ${lane}`)));
+    for (let slot = 0; slot < concurrentGuests; slot++)
+      this.#start(this.#admitAndRevoke(this.#random.fork(`lane ${slot}`)));
   }
 
   async end(): Promise<void> {
@@ -165,10 +165,10 @@ export class SecurityLoad {
   // ---- The guests ----
 
   #visit(guest: Guest, hasLeft: () => boolean): void {
-    for (const node of this.#options.nodes) this.#start(this.#keepAsking(guest, node, hasLeft));
+    for (const node of this.#options.nodes) this.#start(this.#keepRequesting(guest, node, hasLeft));
   }
 
-  async #keepAsking(guest: Guest, node: SimNode, hasLeft: () => boolean): Promise<void> {
+  async #keepRequesting(guest: Guest, node: SimNode, hasLeft: () => boolean): Promise<void> {
     const { guestEnv: env, checks } = this.#options;
     const random = this.#random.fork(`${guest.name} at ${node.name}`);
     const sasl = loginOf(guest, random.chance(0.3));
@@ -178,7 +178,7 @@ export class SecurityLoad {
       const wasAdmitted = guest.admittedOn.has(node.id);
       const wasRevoked = guest.revokedOn.has(node.id) && guest.isLasting(guest.revocation!);
       const opened: Connection | "refused" | null = connection ?? (await this.#open(env, node, settings));
-      const outcome: Answer | null = opened instanceof Connection ? await ask(opened, random) : opened;
+      const outcome: Outcome | null = opened instanceof Connection ? await probe(opened, random) : opened;
       connection = opened instanceof Connection ? opened : null;
       if (outcome === null || outcome === "refused" || random.chance(0.05)) {
         connection?.close();
@@ -232,7 +232,7 @@ export class SecurityLoad {
 }
 
 /** "refused" is about the login, and "denied" about the ACLs. */
-type Answer = "allowed" | "denied" | "refused";
+type Outcome = "allowed" | "denied" | "refused";
 
 function loginOf({ name: username, password, mechanism }: Guest, isPlain: boolean) {
   const scram = mechanism === "SCRAM-SHA-256" ? "scram-sha-256" : "scram-sha-512";
@@ -268,7 +268,7 @@ const probes: readonly ((connection: Connection) => Promise<number>)[] = [
 ];
 
 /** Null after a fault, and for errors that a broker also returns before it has checked the ACLs. */
-async function ask(connection: Connection, random: SeededRandom): Promise<Answer | null> {
+async function probe(connection: Connection, random: SeededRandom): Promise<Outcome | null> {
   try {
     const code = await random.pick(probes)(connection);
     if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return "denied";

@@ -12,7 +12,7 @@ const codecs = { key: string(), value: string() };
 const orders = topic("orders", codecs);
 const users = topic("users", codecs);
 const rates = topic("rates", codecs);
-const patience = { timeout: 20_000, interval: 20 };
+const pollOptions = { timeout: 20_000, interval: 20 };
 
 /** Besides the group's consumer, this needs clients for a manifest, changelogs, a seed and a global table. */
 function define() {
@@ -55,7 +55,7 @@ it.each(["atLeastOnce", "exactlyOnce"] as const)(
       const { app, table, counts } = define();
       await using running = await app.start({ ...options, stateFolder: join(stateFolder, folder) });
       await running.ready();
-      await vi.waitFor(() => expect(running.get(counts, "tea")).toBe(1), patience);
+      await vi.waitFor(() => expect(running.get(counts, "tea")).toBe(1), pollOptions);
       expect(running.get(table, "ada")).toBe("London");
     }
     const connectionsOfRuns = probe.reached.length;

@@ -11,7 +11,7 @@ import { Cluster } from "../../testing/index.ts";
 const codecs = { key: string(), value: string() };
 const idle = topic("archive", codecs);
 const busy = topic("clicks", codecs);
-const patience = { timeout: 10_000, interval: 10 };
+const pollOptions = { timeout: 10_000, interval: 10 };
 
 /** Changes its store with each record, and by a timer for each element of `ticks`. */
 function counter(ticks: number[]): Streams {
@@ -60,7 +60,7 @@ describe.concurrent("a stateful task whose idle input is deleted", { timeout: 30
     const offsets = () => admin.listGroupOffsets("counter");
     await vi.waitFor(
       async () => expect(await offsets()).toMatchObject([{ offset: 1 }, { offset: 1 }]),
-      patience,
+      pollOptions,
     );
 
     await admin.deleteTopics([idle.name]);
@@ -69,15 +69,15 @@ describe.concurrent("a stateful task whose idle input is deleted", { timeout: 30
       warn.mockClear();
       await cluster.createTopic(idle, { partitions: 1 });
       const noticed = [expect.anything(), expect.stringContaining("was recreated")];
-      await vi.waitFor(() => expect(warn).toHaveBeenCalledWith(...noticed), patience);
+      await vi.waitFor(() => expect(warn).toHaveBeenCalledWith(...noticed), pollOptions);
     }
     await producer.send({ topic: busy, key: "ann", value: "click" });
     const onlyBusy = [{ topic: busy.name, offset: 2 }];
-    await vi.waitFor(async () => expect(await offsets()).toMatchObject(onlyBusy), patience);
+    await vi.waitFor(async () => expect(await offsets()).toMatchObject(onlyBusy), pollOptions);
 
     const [before] = await offsets();
     ticks.push(1);
-    await vi.waitFor(async () => expect(await offsets()).not.toEqual([before]), patience);
+    await vi.waitFor(async () => expect(await offsets()).not.toEqual([before]), pollOptions);
     expect(await offsets()).toMatchObject(onlyBusy);
     expect(events).not.toContain("restarted");
   });

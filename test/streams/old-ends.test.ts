@@ -14,7 +14,7 @@ import { DeposedLeaders } from "../support/fakes/deposed-leaders.ts";
 const clicks = topic("clicks", { key: string(), value: string() });
 const counts = topic("counts", { key: string(), value: json<number>() });
 const changelog = "counter-totals-changelog";
-const patience = { timeout: 10_000, interval: 10 };
+const pollOptions = { timeout: 10_000, interval: 10 };
 
 /** Counts clicks, and the bonus points that a timer finds in `bonus`. */
 function counter(bonus: number[] = []): Streams {
@@ -110,7 +110,7 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
       leaders.reportsOldEnds = true;
       await using _second = fixture.start(leaders.env, { guarantee });
       await fixture.click();
-      await vi.waitFor(() => expect(leaders.oldEndsReported).toBeGreaterThan(0), patience);
+      await vi.waitFor(() => expect(leaders.oldEndsReported).toBeGreaterThan(0), pollOptions);
       leaders.release();
       expect(await fixture.totals(3)).toEqual([1, 11, 12]);
     },
@@ -155,13 +155,13 @@ describe.concurrent("an application", { timeout: 30_000 }, () => {
     await fixture.results(1);
     leaders.hold("Produce");
     await fixture.click();
-    await vi.waitFor(() => expect(leaders.isHolding("Produce")).toBe(true), patience);
+    await vi.waitFor(() => expect(leaders.isHolding("Produce")).toBe(true), pollOptions);
     const admin = fixture.cluster.admin();
     const describeGroup = async () => (await admin.describeGroups(["counter"]))[0]!;
     const { memberId } = (await describeGroup()).members[0]!;
     await admin.removeGroupMembers("counter", { members: [{ memberId }] });
     const hasRejoined = { state: "Stable", members: [expect.anything()] };
-    await vi.waitFor(async () => expect(await describeGroup()).toMatchObject(hasRejoined), patience);
+    await vi.waitFor(async () => expect(await describeGroup()).toMatchObject(hasRejoined), pollOptions);
     leaders.release();
     // The first result and the aborted one, each with its marker, come before it.
     expect((await fixture.results(2))[1]).toEqual({ value: 2, offset: 4 });

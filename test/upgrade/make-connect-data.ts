@@ -58,10 +58,10 @@ const { runCluster } = await release.load<typeof Clusters>("test/process/running
   // The config topic then also holds a replaced configuration and a deleted connector.
   await group.create(inGroup[0]!.name, { ...configOf(inGroup[0]!), "batch.size": 10 });
   await group.create("deleted", { "connector.class": "generator", topic: "rows", iterations: 0 });
-  await group.ask("DELETE", "/connectors/deleted");
+  await group.request("DELETE", "/connectors/deleted");
   await copy([4, 5, 6]);
   for (const { name, action, state } of heldConnectors) {
-    await group.ask("PUT", `/connectors/${name}/${action}`);
+    await group.request("PUT", `/connectors/${name}/${action}`);
     await until(`${name} is ${state}`, async () => (await connectorsOf(group))[name]?.state === state);
   }
   writeFileSync("connectors.json", JSON.stringify(await connectorsOf(group), null, 1));

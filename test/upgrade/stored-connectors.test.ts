@@ -14,7 +14,7 @@ import {
   storedPipelines,
 } from "./stored-connectors.ts";
 
-const patient = { timeout: 60_000, interval: 200 };
+const pollOptions = { timeout: 60_000, interval: 200 };
 
 describe.each(dataSets("connect"))("the connectors in %s", (dataSet) => {
   it("keep their configurations and states, and lose and repeat nothing", { timeout: 180_000 }, async () => {
@@ -24,7 +24,7 @@ describe.each(dataSets("connect"))("the connectors in %s", (dataSet) => {
     const { bootstrap } = running.cluster;
     const pipelines = [...storedPipelines("group"), ...storedPipelines("standalone")];
     const held = pipelines.filter((one) => heldConnectors.some(({ name }) => name === one.name));
-    const found = () => expect.poll(() => arrived(bootstrap, pipelines), patient);
+    const found = () => expect.poll(() => arrived(bootstrap, pipelines), pollOptions);
     // These rows wait while no worker runs, so a connector that starts at the end misses them.
     await feed(bootstrap, pipelines, [7, 8, 9]);
 
@@ -33,8 +33,8 @@ describe.each(dataSets("connect"))("the connectors in %s", (dataSet) => {
     onTestFailed(() => void process.stderr.write(`${group.lastLines}\n${standalone.lastLines}`));
     await found().toEqual({ ...allUpTo(9, pipelines), ...allUpTo(6, held) });
     const stored = JSON.parse(readFileSync("connectors.json", "utf8"));
-    await expect.poll(() => connectorsOf(group), patient).toEqual(stored);
-    for (const { name } of held) await group.ask("PUT", `/connectors/${name}/resume`);
+    await expect.poll(() => connectorsOf(group), pollOptions).toEqual(stored);
+    for (const { name } of held) await group.request("PUT", `/connectors/${name}/resume`);
     await feed(bootstrap, pipelines, [10, 11, 12]);
     await found().toEqual(allUpTo(12, pipelines));
   });

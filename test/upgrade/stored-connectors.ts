@@ -87,7 +87,7 @@ interface Expanded {
 export async function connectorsOf(
   workers: Workers,
 ): Promise<Record<string, { config: object; state: string }>> {
-  const { body } = await workers.ask("GET", "/connectors?expand=info&expand=status");
+  const { body } = await workers.request("GET", "/connectors?expand=info&expand=status");
   return Object.fromEntries(
     Object.entries(body as Record<string, Expanded>).map(([name, { info, status }]) => [
       name,

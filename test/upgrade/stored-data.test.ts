@@ -10,7 +10,7 @@ import { schemaNamed } from "../schemas/registry-calls.ts";
 import { dataSets, unpack } from "./archives.ts";
 import { type Contents, contentsOf, firstWith, storedCluster, storedPassword } from "./contents.ts";
 import { journaledTopic, needsJournal } from "./stored-journal.ts";
-import { askRegistry, lastSchemaId, type StoredSchemas, schemasOf } from "./stored-schemas.ts";
+import { callRegistry, lastSchemaId, type StoredSchemas, schemasOf } from "./stored-schemas.ts";
 
 /** Only a login shows that a user's keys are intact, and only a request that an ACL still applies. */
 async function expectLogins(bootstrap: string): Promise<void> {
@@ -29,8 +29,8 @@ async function expectSchemas(bootstrap: string, registry: string, written: Store
   // A later release may add fields to a response.
   expect(responses).toMatchObject(written.responses);
   expect(values).toEqual(written.values);
-  expect((await askRegistry(registry, `GET /schemas/ids/${lastSchemaId}`)).status).toBe(404);
-  const added = await askRegistry(registry, "POST /subjects/new/versions", schemaNamed("New"));
+  expect((await callRegistry(registry, `GET /schemas/ids/${lastSchemaId}`)).status).toBe(404);
+  const added = await callRegistry(registry, "POST /subjects/new/versions", schemaNamed("New"));
   expect(added.json.id).toBeGreaterThan(lastSchemaId);
 }
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Consumer, topic } from "../../client/index.ts";
 import { registered } from "../../registry/index.ts";
 import { type RunningCluster, temporaryFolder } from "../process/running-cluster.ts";
-import { type Answer, call } from "../schemas/registry-calls.ts";
+import { call, type HttpResult } from "../schemas/registry-calls.ts";
 import { until } from "../support/until.ts";
 import { run } from "./earlier-release.ts";
 
@@ -59,8 +59,8 @@ const formats = {
 export const lastSchemaId = 11;
 
 /** The registry responds with 503 while it loads its topic, and while that topic's leader changes. */
-export function askRegistry(registry: string, what: string, body?: unknown): Promise<Answer> {
-  const attempt = async (): Promise<Answer | false> => {
+export function callRegistry(registry: string, what: string, body?: unknown): Promise<HttpResult> {
+  const attempt = async (): Promise<HttpResult | false> => {
     const answer = await call(registry, what, body);
     return answer.status !== 503 && answer;
   };
@@ -68,7 +68,7 @@ export function askRegistry(registry: string, what: string, body?: unknown): Pro
 }
 
 async function succeed(registry: string, what: string, body?: unknown) {
-  const { status, json } = await askRegistry(registry, what, body);
+  const { status, json } = await callRegistry(registry, what, body);
   if (status !== 200) throw new Error(`${what} returned ${status}: ${JSON.stringify(json)}`);
   return json;
 }

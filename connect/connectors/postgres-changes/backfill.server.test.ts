@@ -208,12 +208,12 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
     await admin.sql("SELECT pg_advisory_lock(1); BEGIN; LOCK other");
     const requested = run("other", "--no-wait");
     await expect.poll(() => shop.db.sql("SELECT FROM pg_locks WHERE NOT granted")).toHaveLength(1);
-    await worker.ask("PUT", "/connectors/shop/pause");
+    await worker.request("PUT", "/connectors/shop/pause");
     await admin.sql("COMMIT");
     await requested;
-    const status = () => worker.ask("GET", "/connectors/shop/status");
+    const status = () => worker.request("GET", "/connectors/shop/status");
     await expect.poll(status).toMatchObject({ connector: { state: "PAUSED" } });
-    await worker.ask("PUT", "/connectors/shop/resume");
+    await worker.request("PUT", "/connectors/shop/resume");
     await expect.poll(async () => JSON.stringify(await worker.offsets("shop"))).not.toContain("backfill");
     const waiting = run("t");
     await expect.poll(async () => JSON.stringify(await status())).toContain("the backfill waits");

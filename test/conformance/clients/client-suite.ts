@@ -60,30 +60,30 @@ function testTopics(fixture: () => ClientFixture): void {
     const other = await makeTopic("other", 1);
     const topic = `changing-${run}`;
     const wanted = { topic, partitions: 2, replicas: brokers, configs: { "retention.ms": "7200000" } };
-    await client.ask("create", wanted);
+    await client.request("create", wanted);
     // The broker that answers may get the new metadata a moment later.
     await expect
-      .poll(() => client.ask("topics", {}), pollOptions)
+      .poll(() => client.request("topics", {}), pollOptions)
       .toEqual(expect.arrayContaining([topic, other]));
-    const described = () => client.ask("describe", { topic });
+    const described = () => client.request("describe", { topic });
     await expect.poll(described, pollOptions).toEqual([brokers, brokers]);
-    await expect(client.ask("create", wanted)).rejects.toThrow("TOPIC_ALREADY_EXISTS");
+    await expect(client.request("create", wanted)).rejects.toThrow("TOPIC_ALREADY_EXISTS");
 
-    await client.ask("grow", { topic, partitions: 4 });
+    await client.request("grow", { topic, partitions: 4 });
     await expect.poll(described, pollOptions).toEqual([brokers, brokers, brokers, brokers]);
-    await expect(client.ask("grow", { topic, partitions: 3 })).rejects.toThrow("INVALID_PARTITIONS");
+    await expect(client.request("grow", { topic, partitions: 3 })).rejects.toThrow("INVALID_PARTITIONS");
 
-    const configs = () => client.ask("configs", { topic });
+    const configs = () => client.request("configs", { topic });
     await expect.poll(configs, pollOptions).toMatchObject({ "retention.ms": "7200000" });
-    await client.ask("alter", { topic, configs: { "retention.ms": "3600000" } });
+    await client.request("alter", { topic, configs: { "retention.ms": "3600000" } });
     await expect
       .poll(configs, pollOptions)
       .toMatchObject({ "retention.ms": "3600000", "cleanup.policy": "delete" });
 
-    await client.ask("delete", { topic });
-    await expect.poll(() => client.ask("topics", {}), pollOptions).not.toContain(topic);
-    await expect(client.ask("grow", { topic, partitions: 5 })).rejects.toThrow("UNKNOWN_TOPIC_OR_PART");
-    expect(await client.ask("topics", {})).toContain(other);
+    await client.request("delete", { topic });
+    await expect.poll(() => client.request("topics", {}), pollOptions).not.toContain(topic);
+    await expect(client.request("grow", { topic, partitions: 5 })).rejects.toThrow("UNKNOWN_TOPIC_OR_PART");
+    expect(await client.request("topics", {})).toContain(other);
   }, 90_000);
 }
 
@@ -107,11 +107,11 @@ function testRecords(fixture: () => ClientFixture, codec: Codec): void {
     const { client, admin, makeTopic } = fixture();
     const topic = await makeTopic(`written-${codec}`, 2);
     const records = numbered(200, 2);
-    await client.ask("write", { topic, codec, records });
+    await client.request("write", { topic, codec, records });
     const stored = (await storedRecords(admin, topic)).sort(byTimestamp);
     const expected = records.map((record, n) => ({ ...record, offset: Math.floor(n / 2) }));
     expect(stored).toEqual(expected.map((record) => ({ ...record, codec })));
-    const read = await client.ask("read", { topic, count: records.length });
+    const read = await client.request("read", { topic, count: records.length });
     expect([...read].sort(byTimestamp)).toEqual(expected);
   }, 60_000);
 }
@@ -124,13 +124,13 @@ function testSharedTopic(fixture: () => ClientFixture, protocol: GroupProtocol):
     const values: string[] = [];
     const write = async (count: number): Promise<void> => {
       const records = numbered(count, 4, values.length);
-      await client.ask("write", { topic, codec: "none", records });
+      await client.request("write", { topic, codec: "none", records });
       values.push(...records.map(({ value }) => value));
     };
-    const join = (member: string) => client.ask("join", { member, group, topic, protocol });
+    const join = (member: string) => client.request("join", { member, group, topic, protocol });
     /** The number of partitions of each member, and all values that they have read. */
     const state = async () => {
-      const members = Object.values(await client.ask("members", {}));
+      const members = Object.values(await client.request("members", {}));
       expect(members.map(({ failure }) => failure)).toEqual(members.map(() => null));
       const partitions = members.flatMap((member) => member.partitions);
       return {
@@ -149,18 +149,18 @@ function testSharedTopic(fixture: () => ClientFixture, protocol: GroupProtocol):
     const [described] = await admin.describeGroups([group]);
     expect(described).toMatchObject({ type: protocol, state: "Stable", members: [{}, {}] });
 
-    await client.ask("leave", { member: "first" });
+    await client.request("leave", { member: "first" });
     await expect.poll(state, pollOptions).toMatchObject({ shares: [4], partitions: all });
     await write(40);
     await expect
       .poll(async () => (await state()).values, pollOptions)
       .toEqual(expect.toSatisfy((read: Set<string>) => values.slice(40).every((value) => read.has(value))));
-    await client.ask("leave", { member: "second" });
+    await client.request("leave", { member: "second" });
     await waitForCommits({ bootstrap, group, topic }, values.length);
 
     await write(4);
     await join("third");
     await expect.poll(state, pollOptions).toMatchObject({ values: new Set(values.slice(80)) });
-    await client.ask("leave", { member: "third" });
+    await client.request("leave", { member: "third" });
   }, 90_000);
 }

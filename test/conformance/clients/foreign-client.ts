@@ -56,7 +56,7 @@ export interface Calls {
 }
 
 export interface ForeignClient {
-  ask<Call extends keyof Calls>(call: Call, args: Calls[Call][0]): Promise<Calls[Call][1]>;
+  request<Call extends keyof Calls>(call: Call, args: Calls[Call][0]): Promise<Calls[Call][1]>;
   stop(): Promise<void>;
 }
 
@@ -105,7 +105,7 @@ export class ProcessClient implements ForeignClient {
     });
   }
 
-  async ask<Call extends keyof Calls>(call: Call, args: Calls[Call][0]): Promise<Calls[Call][1]> {
+  async request<Call extends keyof Calls>(call: Call, args: Calls[Call][0]): Promise<Calls[Call][1]> {
     return (await this.call(call, args)) as Calls[Call][1];
   }
 

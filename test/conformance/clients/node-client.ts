@@ -34,7 +34,7 @@ export class NodeClient implements ForeignClient {
     this.#close = close;
   }
 
-  async ask<Call extends keyof Calls>(call: Call, args: Calls[Call][0]): Promise<Calls[Call][1]> {
+  async request<Call extends keyof Calls>(call: Call, args: Calls[Call][0]): Promise<Calls[Call][1]> {
     try {
       return (await this.#run(call, args)) as Calls[Call][1];
     } catch (error) {

@@ -9,13 +9,13 @@ import { findType, transforms } from "../../../connect/transforms/known-transfor
 import type { Question } from "./questions.ts";
 
 /** Null stands for an error. */
-export type Answer = readonly (string | null)[] | null;
+export type Result = readonly (string | null)[] | null;
 
 const exact = createConverter("JsonConverter", { "replace.null.with.default": "false" }, "value.converter");
 const headers = createConverter("SimpleHeaderConverter", {}, "header.converter");
 const text = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
 
-function run({ type, config, input }: Question): Answer {
+function run({ type, config, input }: Question): Result {
   if (type === "Pattern") {
     const pattern = javaPattern(config.regex!, "regex");
     const groups = pattern.exec(input)?.map((group) => group ?? null);
@@ -43,7 +43,7 @@ function run({ type, config, input }: Question): Answer {
   ];
 }
 
-export function ourAnswer(question: Question): Answer {
+export function ourResult(question: Question): Result {
   try {
     return run(question);
   } catch (error) {
@@ -53,30 +53,30 @@ export function ourAnswer(question: Question): Answer {
 }
 
 /** Java's maps have no order, so JSON is compared by value. */
-export function comparable({ type }: Question, answer: Answer): unknown {
+export function comparable({ type }: Question, answer: Result): unknown {
   if (type === "Pattern" || type === "SimpleHeaderConverter") return answer;
   const isJson = (index: number): boolean => type === "JsonConverter" || index === 1 || index === 2;
   return answer?.map((item, index) => (item !== null && isJson(index) ? parseJson(item) : item)) ?? null;
 }
 
-export function agrees(question: Question, kafka: Answer): boolean {
-  return isDeepStrictEqual(comparable(question, ourAnswer(question)), comparable(question, kafka));
+export function agrees(question: Question, kafka: Result): boolean {
+  return isDeepStrictEqual(comparable(question, ourResult(question)), comparable(question, kafka));
 }
 
 /** Where Ottla is meant to differ. docs/guide/connect/transforms.md has the reasons. */
-export function isIntendedDifference(question: Question, kafka: Answer): boolean {
+export function isIntendedDifference(question: Question, kafka: Result): boolean {
   const { type, config, input } = question;
   if (type === "Pattern") {
     // Java keeps what a lookaround or atomic group captured on a path that failed later, and drops the empty
     // capture of some loops. Whether the pattern matches, and what its outer group captures, must agree.
     const isAffected = /\(\?[=!><][^n]|[*?]\+|\)[*{]/.test(config.regex!);
-    return isAffected && isDeepStrictEqual(ourAnswer(question)?.slice(0, 2), kafka?.slice(0, 2));
+    return isAffected && isDeepStrictEqual(ourResult(question)?.slice(0, 2), kafka?.slice(0, 2));
   }
   // Kafka's header parser stumbles over null, and changes the digits of some numbers.
-  if (type === "SimpleHeaderConverter") return input.includes("null") || ourAnswer(question)?.[1] === input;
+  if (type === "SimpleHeaderConverter") return input.includes("null") || ourResult(question)?.[1] === input;
   // Kafka wraps numbers that are too large, and takes any text but "true" for false.
   if (type.startsWith("Cast") && kafka !== null)
-    return ourAnswer(question) === null || (/boolean/i.test(config.spec!) && /"a":"/.test(input));
+    return ourResult(question) === null || (/boolean/i.test(config.spec!) && /"a":"/.test(input));
   // Kafka refuses these; we write JSON, mask a struct's fields, and keep the scale of a decimal.
   if (type.startsWith("Cast"))
     return kafka === null && /a ?: ?string/i.test(config.spec!) && /"a":[[{]|"default":\[/.test(input);
@@ -86,7 +86,7 @@ export function isIntendedDifference(question: Question, kafka: Answer): boolean
   if (type.startsWith("ExtractField")) return kafka === null && input.includes('"type":"map"');
   // Kafka writes 153 ms as .000153, and reads dates that do not exist or that do not fit the pattern.
   if ((config.format ?? config["timestamp.format"])?.includes("SSSS")) return true;
-  if (config.format !== undefined && input.includes('"payload":"') && ourAnswer(question) === null)
+  if (config.format !== undefined && input.includes('"payload":"') && ourResult(question) === null)
     return true;
   // The Julian calendar, and days of the week beyond 7.
   if (input.includes('"0000-')) return true;

@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
-import { type Answer, agrees, isIntendedDifference, ourAnswer } from "./answers.ts";
+import { agrees, isIntendedDifference, ourResult, type Result } from "./answers.ts";
 import { Questions } from "./questions.ts";
 
 const [classPath = "", count = "3000", seed = "1"] = process.argv.slice(2);
@@ -30,7 +30,7 @@ const output = execFileSync("java", ["-cp", classPath, join(import.meta.dirname,
 const answers = output
   .trimEnd()
   .split("\n")
-  .map((line) => JSON.parse(line) as Answer);
+  .map((line) => JSON.parse(line) as Result);
 
 const recorded = new Set<string>();
 const totals = { same: 0, intended: 0, different: 0 };
@@ -43,7 +43,7 @@ for (const [index, { question, isRecorded }] of all.entries()) {
       : "different";
   totals[outcome]++;
   if (outcome === "different")
-    console.log(JSON.stringify({ ...question, kafka, ottla: ourAnswer(question) }));
+    console.log(JSON.stringify({ ...question, kafka, ottla: ourResult(question) }));
   if (isRecorded && outcome !== "intended") recorded.add(`${JSON.stringify({ ...question, kafka })}\n`);
 }
 writeFileSync(join(import.meta.dirname, "recorded.jsonl"), [...recorded].join(""));

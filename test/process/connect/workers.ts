@@ -53,7 +53,7 @@ export class Workers implements AsyncDisposable {
   }
 
   /** Asks any worker that answers. */
-  async ask(method: string, path: string, body?: unknown): Promise<{ status: number; body: unknown }> {
+  async request(method: string, path: string, body?: unknown): Promise<{ status: number; body: unknown }> {
     for (;;) {
       for (const port of this.ports) {
         const headers = { "content-type": "application/json" };
@@ -69,7 +69,7 @@ export class Workers implements AsyncDisposable {
   }
 
   async create(name: string, config: Readonly<Record<string, unknown>>): Promise<void> {
-    const { status, body } = await this.ask("PUT", `/connectors/${name}/config`, config);
+    const { status, body } = await this.request("PUT", `/connectors/${name}/config`, config);
     if (status >= 300) throw new Error(`${name}: ${JSON.stringify(body)}`);
   }
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { topic } from "../../../client/index.ts";
 import { Streams } from "../../../streams/index.ts";
-import { codecs, counter, input, output, patience, setUp } from "./topics-setup.ts";
+import { codecs, counter, input, output, pollOptions, setUp } from "./topics-setup.ts";
 
 function copier(): Streams {
   const app = new Streams("shop");
@@ -16,21 +16,21 @@ describe("new source partitions", { timeout: 60_000 }, () => {
   it("are read by a stateless application, even if its leader has not noticed them", async () => {
     await using test = await setUp();
     const leader = await test.start(copier(), { metadataMaxAgeMs: 300_000 });
-    await expect.poll(() => leader.tasks().length, patience).toBe(1);
+    await expect.poll(() => leader.tasks().length, pollOptions).toBe(1);
     await test.start(copier());
     await test.admin.createPartitions(grow);
     for (const partition of [0, 1, 2]) await test.send(input.name, [`k${partition}`], partition);
-    await expect.poll(() => test.keysIn(output.name), patience).toEqual(["k0", "k1", "k2"]);
+    await expect.poll(() => test.keysIn(output.name), pollOptions).toEqual(["k0", "k1", "k2"]);
   });
 
   it("are read after the restart of an instance that keeps its tasks", async () => {
     await using test = await setUp();
     const first = await test.start(copier(), { keepsTasks: true });
-    await expect.poll(() => first.tasks().length, patience).toBe(1);
+    await expect.poll(() => first.tasks().length, pollOptions).toBe(1);
     await first.close();
     await test.admin.createPartitions(grow);
     const second = await test.start(copier(), { keepsTasks: true });
-    await expect.poll(() => second.tasks().length, patience).toBe(3);
+    await expect.poll(() => second.tasks().length, pollOptions).toBe(3);
   });
 
   it("leave state behind a repartition where it is", async () => {
@@ -42,7 +42,7 @@ describe("new source partitions", { timeout: 60_000 }, () => {
     await test.untilCommitted(app);
     await test.admin.createPartitions(grow);
     for (const partition of [1, 2]) await test.send(input.name, ["a"], partition);
-    await expect.poll(() => running.find(counts, "a"), patience).toBe(3);
+    await expect.poll(() => running.find(counts, "a"), pollOptions).toBe(3);
     expect(await app.plan(test)).toMatchObject({ tasks: 4, problems: [] });
   });
 
@@ -93,11 +93,11 @@ describe("sources", { timeout: 60_000 }, () => {
     for (const name of ["shop-eu", "shop-us"]) {
       await test.admin.createTopics([{ name, partitions: expected.push(name) }]);
       await test.send(name, [name]);
-      await expect.poll(() => test.keysIn("shop-all"), patience).toEqual(expected);
+      await expect.poll(() => test.keysIn("shop-all"), pollOptions).toEqual(expected);
     }
     await test.admin.deleteTopics(["shop-eu"]);
     const read = (): string[] => [...new Set(running.tasks().flatMap(({ topics }) => topics))].sort();
-    await expect.poll(read, patience).toEqual(["shop-keys-repartition", "shop-us"]);
+    await expect.poll(read, pollOptions).toEqual(["shop-keys-repartition", "shop-us"]);
   });
 
   it('topics and partitions that appear later are read from their beginning with "latest"', async () => {
@@ -107,10 +107,10 @@ describe("sources", { timeout: 60_000 }, () => {
     await test.start(app, { offsetReset: "latest", metadataMaxAgeMs: 1_000 });
     await test.admin.createTopics([{ name: "orders", partitions: 1 }]);
     await test.send("orders", ["a"]);
-    await expect.poll(() => test.keysIn(output.name), patience).toEqual(["a"]);
+    await expect.poll(() => test.keysIn(output.name), pollOptions).toEqual(["a"]);
     await test.admin.createPartitions([{ topic: "orders", partitions: 2 }]);
     await test.send("orders", ["b"], 1);
-    await expect.poll(() => test.keysIn(output.name), patience).toEqual(["a", "b"]);
+    await expect.poll(() => test.keysIn(output.name), pollOptions).toEqual(["a", "b"]);
   });
 
   it("a record for a topic that the own pattern matches fails instead of looping", async () => {
@@ -142,6 +142,6 @@ describe("sources", { timeout: 60_000 }, () => {
     await test.start(app, { offsetReset: "latest" });
     await test.untilCommitted(app);
     await test.send(input.name, ["new"]);
-    await expect.poll(() => test.keysIn(output.name), patience).toEqual(["history", "new"]);
+    await expect.poll(() => test.keysIn(output.name), pollOptions).toEqual(["history", "new"]);
   });
 });

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { retry, stop } from "../../../client/index.ts";
 import { Streams, tumbling } from "../../../streams/index.ts";
-import { Fixture, guarantees, patience, type TextTopic } from "./runtime-fixture.ts";
+import { Fixture, guarantees, pollOptions, type TextTopic } from "./runtime-fixture.ts";
 
 const timeout = 40_000;
 
@@ -35,7 +35,7 @@ describe.for(guarantees)("a commit, %s", { timeout }, (guarantee) => {
     const called = vi.fn(async (count: number | null) => call.promise.then(() => String(count)));
     app.stream(input).groupByKey().count("counts").toStream().mapValuesAsync(called).to(output);
     const { running } = await fixture.start(app, { guarantee });
-    await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
+    await vi.waitFor(() => expect(called).toHaveBeenCalled(), pollOptions);
     const closed = running.close();
     expect(await fixture.committed(app, input)).toBe(0);
     call.resolve();
@@ -54,7 +54,7 @@ describe.for(guarantees)("a commit, %s", { timeout }, (guarantee) => {
     await fixture.untilCommitted(app, input, 1);
     await vi.waitFor(
       async () => expect(await fixture.read("app-counts-dlq")).toMatchObject([{ key: "k" }]),
-      patience,
+      pollOptions,
     );
   });
 
@@ -109,7 +109,7 @@ describe.for(guarantees)("a commit, %s", { timeout }, (guarantee) => {
     await fixture.send(input, "record");
     await fixture.untilCommitted(app, input, 1);
     ticks.push("tick");
-    await vi.waitFor(async () => expect(await fixture.values("out")).toContain("tick"), patience);
+    await vi.waitFor(async () => expect(await fixture.values("out")).toContain("tick"), pollOptions);
   });
 
   it("keeps a window closed that closeIdleAfterMs has closed, when its task moves", async () => {
@@ -164,7 +164,7 @@ describe("closing", { timeout }, () => {
     const called = vi.fn(call);
     app.stream(input).mapValuesAsync(called).to(output);
     const { running, events } = await fixture.start(app, options);
-    await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
+    await vi.waitFor(() => expect(called).toHaveBeenCalled(), pollOptions);
     await running.close();
     await running.ended;
     expect(await fixture.committed(app, input)).toBe(0);
@@ -193,7 +193,7 @@ describe("closing", { timeout }, () => {
     const called = vi.fn(() => call.promise);
     app.stream(input).mapValuesAsync(called).to(output);
     const { running, events } = await fixture.start(app, { guarantee, closeTimeoutMs: 100 });
-    await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
+    await vi.waitFor(() => expect(called).toHaveBeenCalled(), pollOptions);
     await fixture.cluster.brokers[0]!.pause();
     call.resolve("result");
     await running.close();
@@ -211,7 +211,7 @@ describe("closing", { timeout }, () => {
     const called = vi.fn(() => call.promise);
     app.stream(input).mapValuesAsync(called).to(output);
     const { running } = await fixture.start(app);
-    await vi.waitFor(() => expect(called).toHaveBeenCalled(), patience);
+    await vi.waitFor(() => expect(called).toHaveBeenCalled(), pollOptions);
     await fixture.shrink(output, 1_000);
     const closed = running.close();
     call.resolve("x".repeat(2_000));
@@ -262,7 +262,7 @@ describe("slow work under exactlyOnce", { timeout }, () => {
     );
     const app = define(slow);
     await fixture.start(app, options);
-    await vi.waitFor(() => expect(slow).toHaveBeenCalled(), patience);
+    await vi.waitFor(() => expect(slow).toHaveBeenCalled(), pollOptions);
 
     await fixture.start(
       define(async (value) => value),
@@ -271,6 +271,9 @@ describe("slow work under exactlyOnce", { timeout }, () => {
     await fixture.untilCommitted(app, input, 1);
     release.resolve();
     await fixture.untilCommitted(app, input, 2);
-    await vi.waitFor(async () => expect((await fixture.values("out")).sort()).toEqual(["0", "1"]), patience);
+    await vi.waitFor(
+      async () => expect((await fixture.values("out")).sort()).toEqual(["0", "1"]),
+      pollOptions,
+    );
   });
 });

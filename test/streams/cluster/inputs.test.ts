@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { Streams, tumbling } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
-import { Fixture, patience } from "./runtime-fixture.ts";
+import { Fixture, pollOptions } from "./runtime-fixture.ts";
 
 describe("transactions of other producers", { timeout: 40_000 }, () => {
   it.for([
@@ -91,7 +91,7 @@ describe("dropped records", { timeout: 40_000 }, () => {
     expect(logged()).toMatchObject([{ operator: expect.stringContaining("counts"), count: 1, message }]);
 
     await fixture.start(define(), { sessionTimeoutMs: 3_000 });
-    await vi.waitFor(() => expect(running.tasks()).toHaveLength(1), patience);
+    await vi.waitFor(() => expect(running.tasks()).toHaveLength(1), pollOptions);
     expect(running.dropped()).toMatchObject([{ reason: "late", count: 6 }]);
     await running.close();
     expect(logged()).toMatchObject([{ count: 1 }, { count: 5 }]);

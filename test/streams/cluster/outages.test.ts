@@ -9,7 +9,7 @@ import { Streams } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
 import { memoryDisks } from "../../../streams/state/memory-disk.ts";
-import { Fixture, patience } from "./runtime-fixture.ts";
+import { Fixture, pollOptions } from "./runtime-fixture.ts";
 
 const timeout = 20_000;
 
@@ -82,7 +82,7 @@ describe("transient errors", { timeout }, () => {
     await fixture.admin.deleteTopics([names.name]);
     await fixture.topic(names.name);
     await fixture.cluster.producer().send({ topic: names, key: "k", value: "new" });
-    await vi.waitFor(() => expect(running.get(table, "k")).toBe("new"), { ...patience, timeout: 10_000 });
+    await vi.waitFor(() => expect(running.get(table, "k")).toBe("new"), { ...pollOptions, timeout: 10_000 });
     expect(assign.mock.settledResults[0]?.type).toBe("rejected");
   });
 
@@ -98,7 +98,7 @@ describe("transient errors", { timeout }, () => {
       return Promise.reject(timedOut);
     });
     await fixture.start(app, { commitIntervalMs: 60_000 });
-    await vi.waitFor(() => expect(times.length).toBeGreaterThan(7), patience);
+    await vi.waitFor(() => expect(times.length).toBeGreaterThan(7), pollOptions);
     expect(times[7]! - times[6]!).toBeGreaterThan(900);
   });
 });

@@ -67,21 +67,21 @@ describe("queries of a running application", { timeout: 120_000 }, () => {
     const { counts, windowed, byValue, global, start, committed } = await prepare("moving");
     await using first = await start();
     await expect.poll(committed, within).toBe(keys.length);
-    const patient = { timeoutMs: 60_000 };
+    const longTimeout = { timeoutMs: 60_000 };
     const expectEverything = async (running: typeof first): Promise<void> => {
       const [found, stored, range, windows, partitions] = await Promise.all([
-        Promise.all(keys.map((key) => running.find(counts, key, patient))),
-        Promise.all(keys.map((key) => running.find(byValue, 100 + key, patient))),
-        Array.fromAsync(running.findRange(counts, patient)),
-        Array.fromAsync(running.findWindows(windowed, { from: -1, to: 1, ...patient })),
-        Array.fromAsync(running.findRange(byValue, { to: 0, ...patient })),
+        Promise.all(keys.map((key) => running.find(counts, key, longTimeout))),
+        Promise.all(keys.map((key) => running.find(byValue, 100 + key, longTimeout))),
+        Array.fromAsync(running.findRange(counts, longTimeout)),
+        Array.fromAsync(running.findWindows(windowed, { from: -1, to: 1, ...longTimeout })),
+        Array.fromAsync(running.findRange(byValue, { to: 0, ...longTimeout })),
       ]);
       expect(found).toEqual(keys.map(() => 1));
       expect(stored).toEqual(keys);
       expect(range).toEqual(keys.map((key) => [key, 1]));
       expect(windows).toEqual([-1, 0, 1].map((key) => [{ key, start: 1_000, end: 2_000 }, 1]));
       expect(partitions).toEqual([0, 1, 2, 3].map((partition) => [0, partition]));
-      expect(await running.find(counts, 999, patient)).toBeNull();
+      expect(await running.find(counts, 999, longTimeout)).toBeNull();
       expect(await running.find(global, -3)).toBe(-3);
     };
     const restoredOf = (running: typeof first): number =>

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { deadLetter, string, topic } from "../../../client/index.ts";
 import { Streams } from "../../../streams/index.ts";
-import { Fixture, guarantees, patience, type TextTopic } from "./runtime-fixture.ts";
+import { Fixture, guarantees, pollOptions, type TextTopic } from "./runtime-fixture.ts";
 
 const limit = (bytes: number): Record<string, string> => ({ "max.message.bytes": String(bytes) });
 
@@ -14,7 +14,7 @@ function copy(input: TextTopic, output: TextTopic): Streams {
 
 async function untilSizes(fixture: Fixture, name: string, sizes: number[]): Promise<void> {
   const read = async (): Promise<unknown> => (await fixture.values(name)).map((value) => value?.length);
-  await vi.waitFor(async () => expect(await read()).toEqual(sizes), patience);
+  await vi.waitFor(async () => expect(await read()).toEqual(sizes), pollOptions);
 }
 
 describe.for(guarantees)("record sizes, %s", { timeout: 40_000 }, (guarantee) => {
@@ -95,7 +95,7 @@ describe.for(guarantees)("record sizes, %s", { timeout: 40_000 }, (guarantee) =>
       .to(output);
     await fixture.start(app, { guarantee });
     await untilSizes(fixture, "in-dlq", [700_001]);
-    await vi.waitFor(async () => expect((await fixture.values("out")).at(-1)).toBe("700001"), patience);
+    await vi.waitFor(async () => expect((await fixture.values("out")).at(-1)).toBe("700001"), pollOptions);
   });
 
   it("fails only the records that a topic chosen by to(fn) cannot take", async () => {
@@ -125,7 +125,7 @@ describe.for(guarantees)("record sizes, %s", { timeout: 40_000 }, (guarantee) =>
         await fixture.producer.send({ topic: input, key: "missing", value: "d" });
         expect(await fixture.values("missing")).toContain("d");
       },
-      { ...patience, interval: 200 },
+      { ...pollOptions, interval: 200 },
     );
   });
 });

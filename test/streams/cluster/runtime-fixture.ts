@@ -10,7 +10,7 @@ import { memoryDisks } from "../../../streams/state/memory-disk.ts";
 import { Cluster } from "../../../testing/index.ts";
 
 export const guarantees = ["atLeastOnce", "exactlyOnce"] as const;
-export const patience = { timeout: 20_000, interval: 20 };
+export const pollOptions = { timeout: 20_000, interval: 20 };
 
 export type TextTopic = Topic<string, string>;
 
@@ -55,7 +55,7 @@ export class Fixture implements AsyncDisposable {
     await this.admin.alterConfigs([
       { subject: { type: "topic", name: to.name }, set: { "max.message.bytes": `${bytes}` } },
     ]);
-    await vi.waitFor(() => expect(this.send(to, "x".repeat(bytes))).rejects.toThrow(), patience);
+    await vi.waitFor(() => expect(this.send(to, "x".repeat(bytes))).rejects.toThrow(), pollOptions);
   }
 
   /** Sends the values one after the other, with the key "k". */
@@ -90,7 +90,7 @@ export class Fixture implements AsyncDisposable {
   }
 
   async untilCommitted(app: Streams, from: TextTopic, offset: number): Promise<void> {
-    await vi.waitFor(async () => expect(await this.committed(app, from)).toBe(offset), patience);
+    await vi.waitFor(async () => expect(await this.committed(app, from)).toBe(offset), pollOptions);
   }
 
   /** The committed records of a topic; none if it does not exist. */
@@ -112,7 +112,7 @@ export class Fixture implements AsyncDisposable {
 
   /** A transaction's records can be read a moment after its offsets. */
   async untilValues(name: string, values: readonly string[]): Promise<void> {
-    await vi.waitFor(async () => expect(await this.values(name)).toEqual(values), patience);
+    await vi.waitFor(async () => expect(await this.values(name)).toEqual(values), pollOptions);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

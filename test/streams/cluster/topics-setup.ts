@@ -13,7 +13,7 @@ import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
 import { levelDisks } from "../../../streams/state/level-disk.ts";
 import { Cluster } from "../../../testing/index.ts";
 
-export const patience = { timeout: 20_000, interval: 20 };
+export const pollOptions = { timeout: 20_000, interval: 20 };
 export const codecs = { key: string(), value: json<number>() };
 export const input = topic("in", codecs);
 export const output = topic("out", codecs);
@@ -62,7 +62,7 @@ export async function setUp(partitions = 1) {
       .poll(
         async () =>
           (await admin.listGroupOffsets(app.id)).some((each) => each.topic === name && each.offset > 0),
-        patience,
+        pollOptions,
       )
       .toBe(true);
 

@@ -24,7 +24,7 @@ export type Order = (typeof orders)[number];
 interface Shape {
   readonly order: Order;
   /** For each cause of records (a topic or the clock): the last queue that they passed. */
-  readonly lanes: ReadonlyMap<string, string>;
+  readonly queues: ReadonlyMap<string, string>;
   /** If a function fails here, it is defined which work is undone. */
   readonly mayFail: boolean;
   /** It may carry values that codecs refuse. */
@@ -54,24 +54,24 @@ function need(condition: boolean): void {
 const atLeast = ({ order }: Shape, level: Order): boolean => orders.indexOf(order) <= orders.indexOf(level);
 const weaken = (shape: Shape, order: Order): Shape => (atLeast(shape, order) ? { ...shape, order } : shape);
 const overlap = (one: Shape, other: Shape): string[] =>
-  [...one.lanes.keys()].filter((at) => other.lanes.has(at));
-const queued = (shape: Shape, lane: string): Shape => ({
+  [...one.queues.keys()].filter((at) => other.queues.has(at));
+const queued = (shape: Shape, queue: string): Shape => ({
   ...shape,
-  lanes: new Map([...shape.lanes.keys()].map((cause) => [cause, lane])),
+  queues: new Map([...shape.queues.keys()].map((cause) => [cause, queue])),
 });
 
 function combine(shapes: readonly Shape[], id: string): Shape {
   return shapes.reduce((one, other) => {
     const both: Shape = {
       ...weaken(one, other.order),
-      lanes: new Map([...one.lanes, ...other.lanes]),
+      queues: new Map([...one.queues, ...other.queues]),
       mayFail: one.mayFail && other.mayFail,
       isSpoiled: one.isSpoiled || other.isSpoiled,
       isEarly: one.isEarly || other.isEarly,
       isInOrder: false,
       entries: one.entries === other.entries ? one.entries : "end",
     };
-    const races = overlap(one, other).some((cause) => one.lanes.get(cause) !== other.lanes.get(cause));
+    const races = overlap(one, other).some((cause) => one.queues.get(cause) !== other.queues.get(cause));
     return races ? queued(weaken(both, "bag"), id) : both;
   });
 }
@@ -165,7 +165,7 @@ class Analyzer implements Analysis {
       );
       return {
         order: allows(program, "partitions") ? "key" : "total",
-        lanes: new Map([[allows(program, "timing") ? "any" : topic, topic]]),
+        queues: new Map([[allows(program, "timing") ? "any" : topic, topic]]),
         mayFail: true,
         isSpoiled: false,
         isInOrder: times.every((time, at) => at === 0 || times[at - 1]! <= time),
@@ -280,13 +280,13 @@ class Analyzer implements Analysis {
     if (input.order !== "total" || this.#structure.hasDelayedInput(node)) return false;
     if (this.#followsCommits(node, input) && allows(this.#program, "commits")) return false;
     if (this.#program.closeIdleAfterMs === null) return true;
-    return !input.lanes.has("clock") && this.#hasDefinedTaskTime(node);
+    return !input.queues.has("clock") && this.#hasDefinedTaskTime(node);
   }
 
   /** Behind a repartition topic with several inputs or async calls, stream time follows commits. */
   #followsCommits(node: Node, input: Shape): boolean {
     const hasCalls = this.#program.nodes.some(({ op }) => /Async/.test(op));
-    return (input.lanes.size > 1 || hasCalls) && this.#structure.isBehindRepartition(node);
+    return (input.queues.size > 1 || hasCalls) && this.#structure.isBehindRepartition(node);
   }
 
   /** Updates of a key that arrive before stream time can follow replace each other. */
@@ -299,7 +299,7 @@ class Analyzer implements Analysis {
   #timed(node: Node, shape: Shape): Shape {
     const derived = { ...this.#derived(shape, node), isInOrder: false };
     if (this.#program.closeIdleAfterMs === null) return derived;
-    return { ...derived, lanes: new Map([...derived.lanes, ["clock", node.id]]) };
+    return { ...derived, queues: new Map([...derived.queues, ["clock", node.id]]) };
   }
 
   #process(node: NodeOf<"process">, input: Shape): Shape {
@@ -314,12 +314,12 @@ class Analyzer implements Analysis {
       need(node.fn.fault === undefined || !hasLastingFaults(this.#program));
       return { ...weaken(shape, timer.drains ? "sum" : "last"), mayFail: false };
     }
-    need(input.order === "total" && !input.lanes.has("clock"));
-    if (timer.clock === "wall") return { ...shape, lanes: new Map([...shape.lanes, ["clock", id]]) };
+    need(input.order === "total" && !input.queues.has("clock"));
+    if (timer.clock === "wall") return { ...shape, queues: new Map([...shape.queues, ["clock", id]]) };
     need(!this.#followsCommits(node, input) || !allows(this.#program, "commits"));
     need(this.#hasDefinedTaskTime(node) && this.#derived(input, node) === input);
     const topics = this.#program.topics.map(({ name }) => name);
-    return { ...shape, lanes: new Map([...topics, "clock"].map((cause) => [cause, id])) };
+    return { ...shape, queues: new Map([...topics, "clock"].map((cause) => [cause, id])) };
   }
 
   #aggregate(node: NodeOf<"aggregate">, inputs: readonly Shape[]): Shape {

@@ -56,13 +56,13 @@ export interface FakeOptions {
   /** How many fetch sessions a broker keeps. Default: many. */
   sessionSlots?: number;
   /** Handlers for more requests, by API name. */
-  more?: FakeAnswers;
+  more?: FakeHandlers;
   /** Levels of the cluster's features. */
   features?: Record<string, number>;
 }
 
 /** Null means that no response is sent. */
-export type FakeAnswers = Partial<
+export type FakeHandlers = Partial<
   Record<ApiName, (request: FakeRequest) => object | null | Promise<object | null>>
 >;
 
@@ -97,7 +97,7 @@ export class FakeCluster {
   nextProducerId = 1_000;
   #made = 10;
   readonly #versions: Partial<Record<ApiName, number>>;
-  readonly #more: FakeAnswers;
+  readonly #more: FakeHandlers;
   readonly #features: Record<string, number>;
   readonly #sockets = new Map<number, Set<Socket>>();
   readonly #sessionSlots: number;
@@ -210,8 +210,8 @@ export class FakeCluster {
     const { broker, version, body, api } = request;
     const more = this.#more[api];
     if (more !== undefined) return await more(request);
-    if (groupApis.includes(api)) return await this.groups.answer(request, code);
-    if (api !== "Fetch") return this.#answer(request, code);
+    if (groupApis.includes(api)) return await this.groups.handle(request, code);
+    if (api !== "Fetch") return this.#respond(request, code);
     const sessions = this.sessions.get(broker)!;
     const scope = sessions.open(body, version >= 13, env.clock.monotonicMs(), "User:ANONYMOUS");
     if (typeof scope === "string") return sessionErrorResponse(scope);
@@ -239,7 +239,7 @@ export class FakeCluster {
     return [...this.topics.values()].find((item) => item.topicId === topic.topicId);
   }
 
-  #answer(request: FakeRequest, code: number | null): object | null {
+  #respond(request: FakeRequest, code: number | null): object | null {
     const { broker, body } = request;
     switch (request.api) {
       case "ApiVersions":

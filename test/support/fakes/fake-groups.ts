@@ -89,7 +89,7 @@ export class FakeGroups {
   }
 
   /** With `code`, all groups in the request fail with that error. */
-  async answer(request: GroupRequest, code: number | null = null): Promise<object | null> {
+  async handle(request: GroupRequest, code: number | null = null): Promise<object | null> {
     const { api, body, version: apiVersion, clientId } = request;
     if (api === "FindCoordinator") return this.#find(request, code);
     const context = { apiVersion, clientId, clientHost: "/10.0.0.1" } as RequestContext;

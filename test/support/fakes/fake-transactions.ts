@@ -13,7 +13,7 @@ import { isEnding, type Transaction } from "../../../cluster/coordinator/transac
 import { batch } from "../../../proto/batch/header.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type * as messages from "../../../proto/kafka/generated/messages.ts";
-import type { FakeAnswers, FakeCluster, FakeRequest } from "./fake-cluster.ts";
+import type { FakeCluster, FakeHandlers, FakeRequest } from "./fake-cluster.ts";
 
 type Decide<Done> = (
   current: Transaction | null,
@@ -43,7 +43,7 @@ export class FakeTransactions {
   }
 
   /** The handlers for FakeOptions.more. */
-  answers(): FakeAnswers {
+  handlers(): FakeHandlers {
     return {
       FindCoordinator: (request) => this.#find(request),
       InitProducerId: (request) => this.#init(request),
@@ -67,7 +67,7 @@ export class FakeTransactions {
 
   #find(request: FakeRequest): object | Promise<object | null> {
     const body = request.body as messages.FindCoordinatorRequest;
-    if (body.keyType !== 1) return this.#cluster!.groups.answer(request);
+    if (body.keyType !== 1) return this.#cluster!.groups.handle(request);
     const found = { nodeId: this.coordinator, host: `b${this.coordinator}`, port: 9092, errorCode: 0 };
     if (request.version < 4) return found;
     return { coordinators: body.coordinatorKeys.map((key) => ({ key, ...found })) };
@@ -130,7 +130,7 @@ export class FakeTransactions {
       return { errorCode: 0, producerId: this.#cluster!.nextProducerId++, producerEpoch: 0 };
     const isNew = producerId < 0 || (this.revivesExpired && !this.ids.has(transactionalId));
     const present = isNew ? null : { producerId, producerEpoch };
-    return identityAnswer(
+    return identityResponse(
       this.#decideAt(request, transactionalId, (current, options) =>
         decideInit(current, { transactionalId, timeoutMs, present }, options),
       ),
@@ -140,7 +140,7 @@ export class FakeTransactions {
   #end(request: FakeRequest): object {
     const { committed: isCommit, ...body } = request.body as messages.EndTxnRequest;
     const version = request.version >= 5 ? 2 : 0;
-    return identityAnswer(
+    return identityResponse(
       this.#decideAt(request, body.transactionalId, (current, options) =>
         decideEnd(current, { ...body, isCommit, version }, options),
       ),
@@ -214,7 +214,7 @@ export class FakeTransactions {
   }
 }
 
-function identityAnswer(done: { producerId: number; producerEpoch: number } | number): object {
+function identityResponse(done: { producerId: number; producerEpoch: number } | number): object {
   if (typeof done === "number") return { errorCode: done, producerId: -1, producerEpoch: -1 };
   return { errorCode: 0, producerId: done.producerId, producerEpoch: done.producerEpoch };
 }

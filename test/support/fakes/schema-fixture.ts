@@ -40,7 +40,7 @@ export class SchemaFixture extends TransactionFixture {
   readonly calls: HttpCall[] = [];
   /** Null lets the registry answer. */
   fault: (call: HttpCall) => HttpAnswer | "away" | "silent" | null = () => null;
-  readonly env: ClientEnv = { ...this.cluster.client, http: { request: (call) => this.#answer(call) } };
+  readonly env: ClientEnv = { ...this.cluster.client, http: { request: (call) => this.#respond(call) } };
   readonly connection = { bootstrap: this.cluster.bootstrap, schemaRegistry: "http://registry.test" };
 
   constructor() {
@@ -57,7 +57,7 @@ export class SchemaFixture extends TransactionFixture {
     return this.world.run(sleep(this.env.clock, ms));
   }
 
-  async #answer(call: HttpCall): Promise<HttpAnswer> {
+  async #respond(call: HttpCall): Promise<HttpAnswer> {
     this.calls.push(call);
     await sleep(this.env.clock, 2);
     const fault = this.fault(call);

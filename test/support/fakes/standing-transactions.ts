@@ -1,7 +1,7 @@
 // test: transactions as the brokers of a fake cluster know them: the coordinators by transactional id, and
 // the leaders of partitions by producer. A test can make the two disagree.
 import { ErrorCode } from "../../../proto/errors.ts";
-import type { FakeAnswers, FakeRequest } from "./fake-cluster.ts";
+import type { FakeHandlers, FakeRequest } from "./fake-cluster.ts";
 
 export interface StandingTransaction {
   coordinator: number;
@@ -48,7 +48,7 @@ export class StandingTransactions {
   }
 
   /** For the option `more` of a fake cluster. */
-  readonly answers: FakeAnswers = {
+  readonly handlers: FakeHandlers = {
     FindCoordinator: ({ body }) => {
       const find = (key: string) => {
         const nodeId = this.coordinated.get(key)?.coordinator ?? 1;

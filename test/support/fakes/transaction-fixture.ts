@@ -16,7 +16,7 @@ export type TransactionProtocol = "newer" | "older";
 /** The highest versions of a broker without the newer protocol. */
 const olderVersions: Partial<Record<ApiName, number>> = { Produce: 11, EndTxn: 4, TxnOffsetCommit: 4 };
 
-interface StageOptions extends Omit<FakeOptions, "more" | "features" | "versions"> {
+interface FixtureOptions extends Omit<FakeOptions, "more" | "features" | "versions"> {
   readonly partitions?: number;
   readonly groupProtocol?: Protocol;
 }
@@ -26,7 +26,7 @@ export class TransactionFixture {
   readonly transactions = new FakeTransactions();
 
   /** Has the topics "in" and "out". */
-  constructor(protocol: TransactionProtocol, options: StageOptions = {}) {
+  constructor(protocol: TransactionProtocol, options: FixtureOptions = {}) {
     const { partitions = 2, groupProtocol = "classic", ...own } = options;
     const isNewer = protocol === "newer";
     this.cluster = new FakeCluster({
@@ -34,7 +34,7 @@ export class TransactionFixture {
       ...own,
       features: isNewer ? { "transaction.version": 2 } : {},
       versions: { ...versionsFor(groupProtocol), ...(isNewer ? {} : olderVersions) },
-      more: this.transactions.answers(),
+      more: this.transactions.handlers(),
     });
     this.transactions.attach(this.cluster);
     for (const name of ["in", "out"]) this.cluster.addTopic(name, partitions);

@@ -170,7 +170,7 @@ class LogModelRun {
       if (log.durableEnd > this.#committed)
         this.#committed += random.below(log.durableEnd - this.#committed + 1);
       this.#commit(this.#committed);
-    } else if (kind === 18) this.#look(log, codecs);
+    } else if (kind === 18) this.#checkLookups(log, codecs);
     else await this.#world.runFor(random.chance(0.1) ? 1_500 : random.below(30));
   }
 
@@ -371,10 +371,10 @@ class LogModelRun {
     this.#durable = Math.min(this.#durable, log.end);
     this.#committed = Math.min(this.#committed, log.end);
     checkProducers(log, this.#now, codecs);
-    this.#look(log, codecs);
+    this.#checkLookups(log, codecs);
   }
 
-  #look(log: PartitionLog, codecs: Codecs): void {
+  #checkLookups(log: PartitionLog, codecs: Codecs): void {
     for (let left = 5; left > 0; left--) {
       checkTimes(log, this.#now, this.#world.random);
       this.#checkTransactions(log, codecs);

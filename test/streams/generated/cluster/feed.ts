@@ -22,28 +22,30 @@ export interface Chunk {
 }
 
 /** The input of one partition. */
-export type Lane = readonly Chunk[];
+export type PartitionFeed = readonly Chunk[];
 
 export class Feed {
-  /** Resolves when the first chunk of every lane is in its log. */
+  /** Resolves when the first chunk of every feed is in its log. */
   readonly begun: Promise<unknown>;
   readonly ended: Promise<unknown>;
   readonly #env: ClientEnv;
   readonly #bootstrap: string;
   readonly #producer: ProducerClient;
 
-  constructor(env: ClientEnv, bootstrap: string, producer: ProducerClient, lanes: readonly Lane[]) {
+  constructor(env: ClientEnv, bootstrap: string, producer: ProducerClient, feeds: readonly PartitionFeed[]) {
     this.#env = env;
     this.#bootstrap = bootstrap;
     this.#producer = producer;
-    const firsts = lanes.map(() => Promise.withResolvers<void>());
-    this.ended = Promise.all(lanes.map((lane, at) => this.#write(`lane-${at}`, lane, firsts[at]!.resolve)));
+    const firsts = feeds.map(() => Promise.withResolvers<void>());
+    this.ended = Promise.all(
+      feeds.map((partitionFeed, at) => this.#write(`lane-${at}`, partitionFeed, firsts[at]!.resolve)),
+    );
     this.begun = Promise.race([this.ended, Promise.all(firsts.map(({ promise }) => promise))]);
   }
 
-  async #write(transactionalId: string, lane: Lane, onWritten: () => void): Promise<void> {
+  async #write(transactionalId: string, partitionFeed: PartitionFeed, onWritten: () => void): Promise<void> {
     const { clock } = this.#env;
-    for (const { records, delayMs, openMs, aborted = [] } of lane) {
+    for (const { records, delayMs, openMs, aborted = [] } of partitionFeed) {
       await sleep(clock, delayMs);
       if (openMs === undefined) {
         await Promise.all(records.map((record) => this.#producer.send(record)));

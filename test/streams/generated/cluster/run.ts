@@ -13,7 +13,7 @@ import { printProgram } from "../print.ts";
 import { type Node, type Program, Structure } from "../program.ts";
 import { differencesWithRepeats } from "./at-least-once.ts";
 import { positionsRefused } from "./faults.ts";
-import type { Chunk, Lane } from "./feed.ts";
+import type { Chunk, PartitionFeed } from "./feed.ts";
 import { type Hardship, scenarioOf } from "./scenario.ts";
 import { type Scenario, type Simulated, simulate } from "./simulation.ts";
 
@@ -128,20 +128,20 @@ export async function runOnCluster(seed: number, omitted: readonly Hardship[] = 
   const mayRepeat = isInterrupted || isRewound;
   happened.set(`checked: ${guarantee} ${oracle}${mayRepeat ? ", but for repeats" : ""}`, 1);
   if (scenario.workMs !== undefined) happened.set("slow function", 1);
-  for (const lane of scenario.lanes ?? []) {
-    if (lane.length > 1) happened.set("lagging partition", 1);
-    if (lane.some(({ openMs }) => openMs)) happened.set("open transaction in the input", 1);
+  for (const partitionFeed of scenario.feeds ?? []) {
+    if (partitionFeed.length > 1) happened.set("lagging partition", 1);
+    if (partitionFeed.some(({ openMs }) => openMs)) happened.set("open transaction in the input", 1);
   }
   return { ...outcome, problems: [...differences(simulated, mayRepeat), ...simulated.problems] };
 }
 
-function describe({ steps, lanes = [], topics, ...settings }: Scenario): string {
+function describe({ steps, feeds = [], topics, ...settings }: Scenario): string {
   const chunkText = ({ records, delayMs, openMs }: Chunk): string =>
     `+${delayMs} ms: ${records.length}${openMs === undefined ? "" : ` open for ${Math.round(openMs)} ms`}`;
-  const laneText = (lane: Lane): string =>
-    `${lane[0]!.records[0]!.topic}-${lane[0]!.records[0]!.partition}: ${lane.map(chunkText).join(", ")}`;
+  const feedText = (partitionFeed: PartitionFeed): string =>
+    `${partitionFeed[0]!.records[0]!.topic}-${partitionFeed[0]!.records[0]!.partition}: ${partitionFeed.map(chunkText).join(", ")}`;
   const sizes = { partitions: topics[0]!.partitions, steps: steps.map(({ length }) => length) };
-  return [JSON.stringify({ ...settings, ...sizes }), ...lanes.map(laneText)].join("\n");
+  return [JSON.stringify({ ...settings, ...sizes }), ...feeds.map(feedText)].join("\n");
 }
 
 function resultsOf({ records }: Simulated): Results {

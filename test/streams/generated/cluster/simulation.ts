@@ -14,7 +14,7 @@ import type { StreamsEvent } from "../../../../streams/runtime/events.ts";
 import type { StreamsOptions } from "../../../../streams/runtime/run-options.ts";
 import { Brokers, eagerCompaction } from "./brokers.ts";
 import { type FaultKind, Faults, isRefusal, positionsRefused } from "./faults.ts";
-import { Feed, type Lane, type TopicRecord } from "./feed.ts";
+import { Feed, type PartitionFeed, type TopicRecord } from "./feed.ts";
 import { Machine, type MachineOptions } from "./machine.ts";
 import { checkStoreSizes, type Expiry } from "./store-sizes.ts";
 
@@ -43,7 +43,7 @@ export interface Scenario
   /** If given, each step takes this long instead. */
   readonly stepMs?: number;
   /** Further input, which is written meanwhile. */
-  readonly lanes?: readonly Lane[];
+  readonly feeds?: readonly PartitionFeed[];
   readonly offsetChange?: OffsetChange;
   readonly expiry?: Expiry;
   /** The run continues until this is true, or nothing has been written for a long time. */
@@ -86,7 +86,7 @@ const pollMs = 10;
 const calmMs = 350;
 const taskStartsMax = 5_000;
 /** How long results and the removal of expired entries may be outstanding while nothing is written. */
-const patienceMs = 30_000;
+const settleTimeoutMs = 30_000;
 
 const justifiedStop = new Error("nothing shows which input the state reflects");
 
@@ -160,11 +160,11 @@ class Simulation {
   }
 
   async run(): Promise<TopicRecord[]> {
-    const { steps, stepMs, backlog, faults, lanes = [], offsetChange, isComplete, expiry } = this.#scenario;
+    const { steps, stepMs, backlog, faults, feeds = [], offsetChange, isComplete, expiry } = this.#scenario;
     await this.#until("the brokers are not ready", () => this.#brokers.areReady);
     await this.#createTopics();
     for (const step of steps.slice(0, backlog)) await this.#write(step);
-    const feed = new Feed(this.#env, this.#brokers.bootstrap, this.#producer, lanes);
+    const feed = new Feed(this.#env, this.#brokers.bootstrap, this.#producer, feeds);
     await this.#settle("the input cannot be written", feed.begun);
     this.#startAll();
     // The backlog counts as a step, and an empty step at the end shows what a restart alone emits.
@@ -292,14 +292,14 @@ class Simulation {
     for (let untilMs = Number.POSITIVE_INFINITY; scheduler.nowMs < untilMs; await this.#wait(calmMs)) {
       if (length === this.#brokers.lengthOf(sinks)) continue;
       length = this.#brokers.lengthOf(sinks);
-      untilMs = scheduler.nowMs + patienceMs;
+      untilMs = scheduler.nowMs + settleTimeoutMs;
       if (isComplete(await this.#settle("the results cannot be read", this.#readResults()))) return;
     }
   }
 
   async #untilExpired(expiry: Expiry): Promise<void> {
     let sizes = await checkStoreSizes(this.#machines, expiry);
-    for (let round = 1; sizes.problems.length > 0 && round <= patienceMs / 1_000; round++) {
+    for (let round = 1; sizes.problems.length > 0 && round <= settleTimeoutMs / 1_000; round++) {
       await this.#write(expiry.moreInput(round));
       await this.#wait(1_000);
       sizes = await checkStoreSizes(this.#machines, expiry);
@@ -423,11 +423,11 @@ class Simulation {
 
   async #until(problem: string | (() => string), condition: () => boolean): Promise<void> {
     const { scheduler } = this.#world;
-    const { callMs, workMs = 0, steps, lanes = [] } = this.#scenario;
+    const { callMs, workMs = 0, steps, feeds = [] } = this.#scenario;
     const sizes = [
       1,
       ...steps.map(({ length }) => length),
-      lanes.flat().flatMap(({ records }) => records).length / 10,
+      feeds.flat().flatMap(({ records }) => records).length / 10,
     ];
     const timeoutMs = stepTimeoutMs + 30 * (callMs + workMs) * Math.max(...sizes);
     const untilMs = scheduler.nowMs + timeoutMs;

@@ -2,7 +2,7 @@
 // compares it with the batch.
 import { SeededRandom } from "../../../../base/virtual/seeded-random.ts";
 import { partitionOfKey } from "../../../../client/producer/accumulator.ts";
-import type { Chunk, Lane, TopicRecord } from "../cluster/feed.ts";
+import type { Chunk, PartitionFeed, TopicRecord } from "../cluster/feed.ts";
 import { applicationId, type Hardship, surroundingsOf } from "../cluster/scenario.ts";
 import type { Scenario } from "../cluster/simulation.ts";
 import type { Expiry } from "../cluster/store-sizes.ts";
@@ -25,7 +25,7 @@ export function pipelineScenarioOf(pipeline: Pipeline, seed: number, omitted: re
   const hasClosers = pipeline.closeIdleAfterMs === null;
   const pace = { lags: hasClosers && random.chance(0.7), hasTransactions: random.chance(0.35) };
   const waitsForInput = pace.lags && (sources.length > 1 || random.chance(0.3));
-  const lanes = Map.groupBy(records, ({ topic, partition }) => `${topic} ${partition}`).values();
+  const feeds = Map.groupBy(records, ({ topic, partition }) => `${topic} ${partition}`).values();
   const surroundings = surroundingsOf(random, seed, omitted);
   const offsets =
     random.chance(0.2) && !omitted.includes("offsets") ? random.pick(["lost", "back"] as const) : null;
@@ -41,8 +41,8 @@ export function pipelineScenarioOf(pipeline: Pipeline, seed: number, omitted: re
       ...sources.map((name) => ({ name, partitions, isCompacted: false, role: "source" as const })),
       ...sinks.map((name) => ({ name, partitions, isCompacted: false, role: "sink" as const })),
     ],
-    lanes: [...lanes].map((lane) => laneOf(lane, pace, random)),
-    // The steps only spread the faults over the time in which the lanes are written.
+    feeds: [...feeds].map((partitionFeed) => feedOf(partitionFeed, pace, random)),
+    // The steps only spread the faults over the time in which the feeds are written.
     steps: [[], [], [], []],
     stepMs: random.pick([100, 400, 1_000]),
     backlog: 0,
@@ -70,17 +70,17 @@ function expiryOf(pipeline: Pipeline, records: readonly TopicRecord[]): Expiry {
   };
 }
 
-/** A lane is never silent for long enough to count as idle, unless it has an open transaction. */
-function laneOf(
+/** A feed is never silent for long enough to count as idle, unless it has an open transaction. */
+function feedOf(
   records: readonly TopicRecord[],
   { lags, hasTransactions }: { readonly lags: boolean; readonly hasTransactions: boolean },
   random: SeededRandom,
-): Lane {
+): PartitionFeed {
   const count = lags ? Math.min(records.length, random.pick([1, 3, 6])) : 1;
   const delayMs = random.pick([0.05, 0.4, 0.4]) * idleWaitMs;
   const openAt = hasTransactions && random.chance(0.5) ? random.below(count) : -1;
   return Array.from({ length: count }, (_, index): Chunk => {
-    // Most of a lane are closers, so the early chunks are smaller.
+    // Most of a feed are closers, so the early chunks are smaller.
     const boundary = (at: number): number => Math.max(at, Math.floor(records.length * (at / count) ** 2));
     const chunk = { records: records.slice(boundary(index), boundary(index + 1)), delayMs: index && delayMs };
     if (index !== openAt) return chunk;
