@@ -160,6 +160,7 @@ it("status shows the warnings of a task and of its configuration, without secret
   await worker.put({
     name: "weak",
     config: { "connector.class": "vault", topic: "t", pin: "pin-1234", hue: "red" },
+    initialState: "RUNNING",
   });
   await expect
     .poll(() => ask("status", "weak"))

@@ -133,7 +133,7 @@ test("a link keeps its search, also one without the newer options", () => {
   ];
   const draft = { ...draftOf(new URLSearchParams())!, conditions, keyDecoder: "int64" as const };
   const given = Object.entries(parametersOf(draft)).filter(([, value]) => value !== null);
-  expect(queryOf("t", 1, draftOf(new URLSearchParams(given as string[][]))!)).toMatchObject({
+  expect(queryOf("t", 1, draftOf(new URLSearchParams(given as [string, string][]))!)).toMatchObject({
     selection: { keyDecoder: "int64", conditions: [{ text: "a" }, { text: "b", isOr: true, isNot: true }] },
   });
 });

@@ -51,7 +51,7 @@ it.each([
   const { references, ...verdict } = await check(given);
   expect(verdict).toMatchObject({ isCompatible: true, latest: null, existing: null });
   expect(references).toEqual([{ ...reference, version: 1 }]);
-  expect(await register({ ...given, references })).toMatchObject({ version: 1 });
+  expect(await register({ ...given, references: [...references] })).toMatchObject({ version: 1 });
   expect(await check(given)).toMatchObject({ existing: 1 });
   expect(await check({ ...given, text: other })).toMatchObject({
     isCompatible: false,

@@ -37,8 +37,8 @@ describe("limits", { timeout: 60_000 }, () => {
   it("is not stalled by references that multiply", () => {
     const fields = chain(40, (next) => ({ type: "object", properties: { a: next, b: next } }));
     expect(problems(fields, fields)).toEqual([]);
-    const format = { decimals: "BASE64", replacesNull: true } as const;
-    expect(() => fromJsonSchema(parse(fields).root, format, false)).toThrow(/more than 100000 fields/);
+    const options = { "use.optional.for.nonrequired": false, "undeclared.properties": "fail" } as const;
+    expect(() => fromJsonSchema(parse(fields).root, options)).toThrow(/more than 100000 fields/);
     const parts = chain(40, (next) => ({ allOf: [next, next] }));
     expect(problems(parts, parts)).toEqual([]);
     expect(() => new ValueChecker(parse(parts).root).check("a")).toThrow(/steps/);

@@ -116,7 +116,7 @@ describe("hdfs-sink", { ...skipWhen(missingHdfs), timeout: 120_000 }, () => {
       "writer",
       new AbortController().signal,
     );
-    await store.write({ name: `topics/t/partition=0/${name}` } as never, Buffer.from("half"));
+    await store.write({ name: `topics/t/partition=0/${name}` } as never, Buffer.from("half"), false);
     await write(folder, [1]);
     expect(await namesIn(`${folder}/topics/t/partition=0`)).toEqual([first]);
   });

@@ -111,7 +111,11 @@ describe("a store whose input has changed", { timeout: 60_000 }, () => {
       const other = app.table(output, { name: "other" });
       const kept = isChanged ? table.filter((value) => value > 1) : table.filter((value) => value > 0);
       kept.groupBy("groups", String, string()).count("n");
-      table.groupBy("same", String, string()).reduce("unchanged", Math.max, Math.min);
+      table.groupBy("same", String, string()).reduce(
+        "unchanged",
+        (a, b) => Math.max(a, b),
+        (a, b) => Math.min(a, b),
+      );
       if (isChanged) table.join(other, () => 1);
       return app;
     };

@@ -26,7 +26,7 @@ describe("a timer whose async calls take longer than its interval", () => {
   it("does not keep the task from its input", async () => {
     const values = ["one", "two", "three"];
     const record = { topic: input.name, partition: 0, key: Buffer.from("record"), timestamp: 1 };
-    const { failure, records } = await simulate({
+    const result = await simulate({
       seed: "slow timer",
       applicationId: "slow-timer",
       define,
@@ -47,8 +47,8 @@ describe("a timer whose async calls take longer than its interval", () => {
       compactsChangelogs: false,
       mayEndWith: () => false,
     });
-    expect(failure).toBeNull();
-    const written = records.map(({ value }) => Buffer.from(value!).toString());
+    expect(result?.failure).toBeNull();
+    const written = result!.records.map(({ value }) => Buffer.from(value!).toString());
     expect(written.filter((value) => value !== "tick")).toEqual(values);
     expect(written).toContain("tick");
   });

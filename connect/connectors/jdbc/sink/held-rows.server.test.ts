@@ -32,7 +32,8 @@ function cascades(sink: SinkFixture): void {
   const filled = (how: string): string =>
     `${family(how)}; INSERT INTO p VALUES (1, 1), (2, 2); INSERT INTO t VALUES (1, 1, 5), (2, 2, 6)`;
   const brief = { ...upsert, "constraint.wait.ms": 1 };
-  const stopOf = async ({ writer }: OpenSink): Promise<string> => await writer.tick!().then(String, String);
+  const stopOf = async ({ writer }: OpenSink): Promise<string> =>
+    Promise.resolve(writer.tick!()).then(String, String);
 
   it("does not cascade a delete to a child that is about to move to another parent", async () => {
     await sink.db.sql(filled("ON DELETE CASCADE"));
