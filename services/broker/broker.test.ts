@@ -5,12 +5,12 @@ import type { BrokerImage, MetadataImage } from "../../cluster/metadata/image.ts
 import type { BrokerApi, RequestContext } from "../../proto/broker-api.ts";
 import { errorName } from "../../proto/errors.ts";
 import {
-  ask,
   type Fixture,
   fetchRequest,
   fixture,
   produced,
   produceRequest,
+  requestOf,
 } from "../../test/broker/broker-fixture.ts";
 import { MetadataHolder } from "../membership/cluster-metadata.ts";
 
@@ -29,27 +29,28 @@ function caughtUp(made: Fixture): void {
 type Answer = (broker: BrokerApi, context: RequestContext) => Promise<unknown>;
 
 const fromMetadata: Record<string, Answer> = {
-  "Metadata of all topics": (broker, context) => broker.metadata(ask("Metadata", { topics: null }), context),
+  "Metadata of all topics": (broker, context) =>
+    broker.metadata(requestOf("Metadata", { topics: null }), context),
   "Metadata of one topic": (broker, context) =>
-    broker.metadata(ask("Metadata", { topics: [{ name: "flights", topicId: "" }] }), context),
+    broker.metadata(requestOf("Metadata", { topics: [{ name: "flights", topicId: "" }] }), context),
   DescribeTopicPartitions: (broker, context) =>
     broker.describeTopicPartitions(
-      ask("DescribeTopicPartitions", { topics: [], responsePartitionLimit: 10 }),
+      requestOf("DescribeTopicPartitions", { topics: [], responsePartitionLimit: 10 }),
       context,
     ),
   DescribeCluster: (broker, context) =>
-    broker.describeCluster(ask("DescribeCluster", { endpointType: 1 }), context),
+    broker.describeCluster(requestOf("DescribeCluster", { endpointType: 1 }), context),
   DescribeConfigs: (broker, context) => {
     const resource = { resourceType: 2, resourceName: "flights", configurationKeys: null };
-    return broker.describeConfigs(ask("DescribeConfigs", { resources: [resource] }), context);
+    return broker.describeConfigs(requestOf("DescribeConfigs", { resources: [resource] }), context);
   },
   ListPartitionReassignments: (broker, context) =>
-    broker.listPartitionReassignments(ask("ListPartitionReassignments", { topics: null }), context),
+    broker.listPartitionReassignments(requestOf("ListPartitionReassignments", { topics: null }), context),
   FindCoordinator: (broker, context) =>
-    broker.findCoordinator(ask("FindCoordinator", { coordinatorKeys: [""] }), context),
-  ListGroups: (broker, context) => broker.listGroups(ask("ListGroups", {}), context),
+    broker.findCoordinator(requestOf("FindCoordinator", { coordinatorKeys: [""] }), context),
+  ListGroups: (broker, context) => broker.listGroups(requestOf("ListGroups", {}), context),
   DescribeLogDirs: (broker, context) =>
-    broker.describeLogDirs(ask("DescribeLogDirs", { topics: null }), context),
+    broker.describeLogDirs(requestOf("DescribeLogDirs", { topics: null }), context),
 };
 
 describe("a broker that has just started", () => {
@@ -93,16 +94,18 @@ describe("a broker that has just started", () => {
     const fetched = await broker.fetch(fetchRequest({ maxWaitMs: 60_000 }), context);
     const asked = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1, maxNumOffsets: 1 };
     const listed = await broker.listOffsets(
-      ask("ListOffsets", { topics: [{ name: "flights", partitions: [asked] }] }),
+      requestOf("ListOffsets", { topics: [{ name: "flights", partitions: [asked] }] }),
       context,
     );
     const epoch = { partition: 0, currentLeaderEpoch: -1, leaderEpoch: 0 };
     const ended = await broker.offsetForLeaderEpoch(
-      ask("OffsetForLeaderEpoch", { topics: [{ topic: "flights", partitions: [epoch] }] }),
+      requestOf("OffsetForLeaderEpoch", { topics: [{ topic: "flights", partitions: [epoch] }] }),
       context,
     );
     const deleted = await broker.deleteRecords(
-      ask("DeleteRecords", { topics: [{ name: "flights", partitions: [{ partitionIndex: 0, offset: 0 }] }] }),
+      requestOf("DeleteRecords", {
+        topics: [{ name: "flights", partitions: [{ partitionIndex: 0, offset: 0 }] }],
+      }),
       context,
     );
     const codes = [

@@ -4,7 +4,7 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
-import { ask, fixture, zero } from "../../test/broker/broker-fixture.ts";
+import { fixture, requestOf, zero } from "../../test/broker/broker-fixture.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 
 describe("metadata", () => {
@@ -13,7 +13,7 @@ describe("metadata", () => {
   it("has the addresses of the request's listener, without fenced brokers", async () => {
     const made = await fixture();
     made.cluster.controller.fence(3);
-    const response = await made.leader.metadata(ask("Metadata", { topics: null }), made.context());
+    const response = await made.leader.metadata(requestOf("Metadata", { topics: null }), made.context());
     expect(response.brokers.map(({ nodeId, host, port }) => [nodeId, host, port])).toEqual([
       [1, "broker-1", 9092],
       [2, "broker-2", 9092],
@@ -24,7 +24,7 @@ describe("metadata", () => {
     expect(topic).toMatchObject({ name: "flights", topicId, errorCode: 0, isInternal: false });
     expect(topic!.partitions[0]).toMatchObject({ replicaNodes: [1, 2, 3], offlineReplicas: [3] });
     const elsewhere = await made.leader.metadata(
-      ask("Metadata", { topics: [] }),
+      requestOf("Metadata", { topics: [] }),
       made.context({ listenerName: "OTHER" }),
     );
     expect([elsewhere.brokers, elsewhere.topics]).toEqual([[], []]);
@@ -40,7 +40,7 @@ describe("metadata", () => {
       named("", topicId),
       named(null, "BBBBBBBBBBBBBBBBBBBBBA"),
     ];
-    const asked = ask("Metadata", { topics, allowAutoTopicCreation: false });
+    const asked = requestOf("Metadata", { topics, allowAutoTopicCreation: false });
     const response = await made.leader.metadata(asked, made.context());
     expect(response.topics.map(({ errorCode, name }) => [errorName(errorCode), name])).toEqual([
       ["NONE", "flights"],
@@ -60,7 +60,7 @@ describe("metadata", () => {
       return encodeMessage(apis.CreateTopics.response, 7, { topics: rows });
     };
     const topics = [named("flights"), named("new"), named("not a name"), named("__consumer_offsets")];
-    const request = ask("Metadata", { topics, allowAutoTopicCreation: true });
+    const request = requestOf("Metadata", { topics, allowAutoTopicCreation: true });
     await made.run(made.leader.metadata(request, made.context()));
     const sent = made.forwarded.map(({ body }) => decodeMessage(apis.CreateTopics.request, 7, body));
     expect(sent.map((one) => one.topics.map(({ name, numPartitions }) => [name, numPartitions]))).toEqual([
@@ -75,7 +75,7 @@ describe("metadata", () => {
   it("is encodable in every version that is offered", async () => {
     const made = await fixture();
     const topics = [named("flights"), named(null, "BBBBBBBBBBBBBBBBBBBBBA")];
-    const response = await made.leader.metadata(ask("Metadata", { topics }), made.context());
+    const response = await made.leader.metadata(requestOf("Metadata", { topics }), made.context());
     for (let version = 0; version <= 12; version++) {
       const bytes = encodeMessage(apis.Metadata.response, version, response);
       expect(decodeMessage(apis.Metadata.response, version, bytes).brokers).toHaveLength(3);
@@ -84,12 +84,15 @@ describe("metadata", () => {
 
   it("of the cluster has its brokers, not its controllers", async () => {
     const made = await fixture();
-    const request = ask("DescribeCluster", { endpointType: 1, includeClusterAuthorizedOperations: true });
+    const request = requestOf("DescribeCluster", {
+      endpointType: 1,
+      includeClusterAuthorizedOperations: true,
+    });
     const response = await made.leader.describeCluster(request, made.context());
     expect(response.brokers).toHaveLength(3);
     expect(response.clusterAuthorizedOperations).toBe(8096);
     const controllers = made.leader.describeCluster(
-      ask("DescribeCluster", { endpointType: 2 }),
+      requestOf("DescribeCluster", { endpointType: 2 }),
       made.context(),
     );
     await expect(controllers).rejects.toMatchObject({ errorName: "MISMATCHED_ENDPOINT_TYPE" });
@@ -99,7 +102,7 @@ describe("metadata", () => {
     const made = await fixture();
     made.cluster.controller.fence(3);
     const rows = async (includeFencedBrokers: boolean) => {
-      const request = ask("DescribeCluster", { endpointType: 1, includeFencedBrokers });
+      const request = requestOf("DescribeCluster", { endpointType: 1, includeFencedBrokers });
       const { brokers } = await made.leader.describeCluster(request, made.context());
       return brokers.map(({ brokerId, host, isFenced }) => [brokerId, host, isFenced]);
     };
@@ -121,7 +124,7 @@ describe("partitions of topics", () => {
     const found: string[] = [];
     let cursor: { topicName: string; partitionIndex: number } | null = null;
     for (let rounds = 1; ; rounds++) {
-      const request = ask("DescribeTopicPartitions", { topics: [], responsePartitionLimit: 2, cursor });
+      const request = requestOf("DescribeTopicPartitions", { topics: [], responsePartitionLimit: 2, cursor });
       const answer = await made.leader.describeTopicPartitions(request, made.context());
       for (const { name, partitions } of answer.topics)
         found.push(...partitions.map(({ partitionIndex }) => `${name}-${partitionIndex}`));
@@ -132,7 +135,9 @@ describe("partitions of topics", () => {
     }
     const names = [0, 1, 2].map((index) => `arrivals-${index}`);
     expect(found).toEqual([...names, ...names.map((name) => name.replace("arrivals", "flights"))]);
-    const missing = ask("DescribeTopicPartitions", { topics: [{ name: "nowhere" }, { name: "no name" }] });
+    const missing = requestOf("DescribeTopicPartitions", {
+      topics: [{ name: "nowhere" }, { name: "no name" }],
+    });
     const { topics } = await made.leader.describeTopicPartitions(missing, made.context());
     expect(topics.map(({ errorCode }) => errorName(errorCode))).toEqual([
       "INVALID_TOPIC_EXCEPTION",
@@ -142,7 +147,7 @@ describe("partitions of topics", () => {
 });
 
 describe("changes of topics", () => {
-  const createRequest = ask("CreateTopics", {
+  const createRequest = requestOf("CreateTopics", {
     timeoutMs: 1000,
     topics: [{ name: "new", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
   });
@@ -195,7 +200,7 @@ describe("changes of topics", () => {
   it("can be forbidden", async () => {
     const made = await fixture({ overrides: ["delete.topic.enable=false"] });
     const deleting = made.leader.deleteTopics(
-      ask("DeleteTopics", { topicNames: ["flights"] }),
+      requestOf("DeleteTopics", { topicNames: ["flights"] }),
       made.context(),
     );
     await expect(deleting).rejects.toMatchObject({ errorName: "TOPIC_DELETION_DISABLED" });
@@ -206,7 +211,7 @@ describe("changes of topics", () => {
 describe("producer ids", () => {
   it("come from blocks, and none is used twice", async () => {
     const made = await fixture();
-    const request = ask("InitProducerId", { transactionalId: null });
+    const request = requestOf("InitProducerId", { transactionalId: null });
     const ids = await Promise.all(
       Array.from({ length: 7 }, () => made.leader.initProducerId(request, made.context())),
     );
@@ -216,7 +221,7 @@ describe("producer ids", () => {
 
   it("of transactional producers come from their coordinator", async () => {
     const made = await fixture();
-    const transactional = ask("InitProducerId", { transactionalId: "t" });
+    const transactional = requestOf("InitProducerId", { transactionalId: "t" });
     const refused = made.leader.initProducerId(transactional, made.context());
     await expect(refused).rejects.toMatchObject({ errorName: "NOT_COORDINATOR" });
     expect(made.allocations).toBe(0);
@@ -230,7 +235,7 @@ describe("producer ids", () => {
       { transactionalId: "" },
       { transactionalId: "t".repeat(1_025) },
     ]) {
-      const refused = made.leader.initProducerId(ask("InitProducerId", fields), made.context());
+      const refused = made.leader.initProducerId(requestOf("InitProducerId", fields), made.context());
       await expect(refused).rejects.toMatchObject({ errorName: "INVALID_REQUEST" });
     }
   });
@@ -251,7 +256,7 @@ describe("settings", () => {
     const made = await fixture({ overrides: ["log.retention.hours=1"] });
     made.changes = { configs: new Map([["topic:flights", new Map([["segment.bytes", "1000"]])]]) };
     const keys = ["segment.bytes", "retention.ms", "cleanup.policy"];
-    const request = ask("DescribeConfigs", {
+    const request = requestOf("DescribeConfigs", {
       resources: [resource(2, "flights", keys), resource(2, "nowhere")],
       includeSynonyms: true,
       includeDocumentation: true,
@@ -279,7 +284,7 @@ describe("settings", () => {
       ...[resource(2, "flights", []), resource(2, "flights", null)],
       ...[resource(4, String(leaderId), []), resource(4, String(leaderId), null)],
     ];
-    const request = ask("DescribeConfigs", { resources });
+    const request = requestOf("DescribeConfigs", { resources });
     const { results } = await made.leader.describeConfigs(request, made.context());
     const [topic, allOfTopic, broker, allOfBroker] = results.map(({ configs }) => configs);
     expect(topic!.length).toBeGreaterThan(10);
@@ -290,7 +295,7 @@ describe("settings", () => {
   it("of this broker are returned, those of another are not", async () => {
     const made = await fixture();
     const { leaderId } = made;
-    const request = ask("DescribeConfigs", {
+    const request = requestOf("DescribeConfigs", {
       resources: [
         resource(4, String(leaderId), ["node.id", "num.partitions"]),
         resource(4, "77"),
@@ -312,18 +317,18 @@ describe("settings", () => {
 describe("versions", () => {
   it("are returned to clients with a valid name, and to old clients without one", async () => {
     const made = await fixture();
-    const nameless = ask("ApiVersions", {});
+    const nameless = requestOf("ApiVersions", {});
     const old = await made.leader.apiVersions(nameless, made.context({ apiVersion: 2 }));
     expect(old.apiKeys.map(({ apiKey }) => apiKey)).toContain(apis.Produce.key);
     const refused = await made.leader.apiVersions(nameless, made.context({ apiVersion: 3 }));
     expect(errorName(refused.errorCode)).toBe("INVALID_REQUEST");
-    const named = ask("ApiVersions", { clientSoftwareName: "kcat", clientSoftwareVersion: "1.7.1" });
+    const named = requestOf("ApiVersions", { clientSoftwareName: "kcat", clientSoftwareVersion: "1.7.1" });
     expect((await made.leader.apiVersions(named, made.context({ apiVersion: 3 }))).errorCode).toBe(0);
   });
 
   it("have the level of transactions, once metadata.version allows them", async () => {
     const made = await fixture();
-    const named = ask("ApiVersions", { clientSoftwareName: "kcat", clientSoftwareVersion: "1.7.1" });
+    const named = requestOf("ApiVersions", { clientSoftwareName: "kcat", clientSoftwareVersion: "1.7.1" });
     const levelOf = async (metadataVersion: number, apiVersion: number) => {
       made.changes = { features: new Map([["metadata.version", metadataVersion]]) };
       const answer = await made.leader.apiVersions(named, made.context({ apiVersion }));

@@ -4,10 +4,10 @@ import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import {
-  ask,
   fetchRequest,
   fixture,
   produceRequest,
+  requestOf,
   values,
   zero,
 } from "../../test/broker/broker-fixture.ts";
@@ -35,7 +35,7 @@ function request(
   const forgottenTopicsData = forget.length === 0 ? [] : [{ topic: "t", topicId: zero, partitions: forget }];
   const [topic] = fetchRequest({ partitions }).topics;
   const topics = partitions.length === 0 ? [] : [{ ...topic!, topic: "t" }];
-  return ask("Fetch", { sessionId, sessionEpoch, topics, forgottenTopicsData });
+  return requestOf("Fetch", { sessionId, sessionEpoch, topics, forgottenTopicsData });
 }
 
 interface Fact {

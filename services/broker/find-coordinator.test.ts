@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeMessage } from "../../proto/kafka/codec.ts";
-import { ask, fixture } from "../../test/broker/broker-fixture.ts";
+import { fixture, requestOf } from "../../test/broker/broker-fixture.ts";
 
 describe("FindCoordinator", () => {
   it("tries to create the topic once for a request, and returns the reason for every key", async () => {
@@ -14,7 +14,7 @@ describe("FindCoordinator", () => {
       errorMessage: "not now",
     };
     made.answer = async () => encodeMessage(apis.CreateTopics.response, 7, { topics: [refused] });
-    const request = ask("FindCoordinator", { coordinatorKeys: ["a", "", "b", "c"] });
+    const request = requestOf("FindCoordinator", { coordinatorKeys: ["a", "", "b", "c"] });
     const asked = made.leader.findCoordinator(request, made.context({ apiVersion: 4 }));
     const { coordinators } = await made.run(asked);
     expect(coordinators.map(({ key, errorCode }) => [key, errorName(errorCode)])).toEqual([

@@ -125,10 +125,13 @@ describe("a follower", () => {
   it("refuses consumers with another leader epoch, and of versions before 11", async () => {
     const made = await racks();
     const epoch = made.image.topics.get(topicId)!.partitions[0]!.leaderEpoch;
-    const ask = async (change: { currentLeaderEpoch?: number }, apiVersion = 11): Promise<ErrorName> =>
+    const errorOfFetch = async (
+      change: { currentLeaderEpoch?: number },
+      apiVersion = 11,
+    ): Promise<ErrorName> =>
       partOf(await made.other.fetch(fetchRequest(change), made.context({ apiVersion }))).error;
-    expect(await ask({ currentLeaderEpoch: epoch + 1 })).toBe("UNKNOWN_LEADER_EPOCH");
-    expect(await ask({ currentLeaderEpoch: epoch })).toBe("NONE");
-    expect(await ask({}, 10)).toBe("NOT_LEADER_OR_FOLLOWER");
+    expect(await errorOfFetch({ currentLeaderEpoch: epoch + 1 })).toBe("UNKNOWN_LEADER_EPOCH");
+    expect(await errorOfFetch({ currentLeaderEpoch: epoch })).toBe("NONE");
+    expect(await errorOfFetch({}, 10)).toBe("NOT_LEADER_OR_FOLLOWER");
   });
 });

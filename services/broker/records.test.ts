@@ -7,13 +7,13 @@ import type { BrokerApi } from "../../proto/broker-api.ts";
 import { type ErrorName, errorName } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import {
-  ask,
   clientBatch,
   type Fixture,
   fetchRequest,
   fixture,
   produced,
   produceRequest,
+  requestOf,
   values,
 } from "../../test/broker/broker-fixture.ts";
 import { namedBatch } from "../../test/support/replication/named-batch.ts";
@@ -58,7 +58,7 @@ describe("produce", () => {
     const good = { index: 0, records: clientBatch("good") };
     const damaged = clientBatch("damaged");
     damaged[damaged.length - 1]! ^= 1;
-    const request = ask("Produce", {
+    const request = requestOf("Produce", {
       acks: 1,
       topicData: [
         { name: "nowhere", partitionData: [{ index: 0, records: clientBatch("x") }] },
@@ -98,7 +98,7 @@ describe("produce", () => {
     const damaged = Uint8Array.from(bytes);
     damaged[damaged.length - 1]! ^= 1;
     const partitionData = [bytes, damaged].map((each) => ({ index: 0, records: each }));
-    const request = ask("Produce", { acks: 1, topicData: [{ name: "flights", partitionData }] });
+    const request = requestOf("Produce", { acks: 1, topicData: [{ name: "flights", partitionData }] });
     const { responses } = await made.leader.produce(request, made.context());
     const [refused, corrupt] = responses[0]!.partitionResponses;
     expect(errorName(refused!.errorCode)).toBe("INVALID_TIMESTAMP");
@@ -297,7 +297,7 @@ describe("fetch", () => {
 describe("offsets", () => {
   async function offsetsOf(made: Fixture, timestamp: number, apiVersion = 9) {
     const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp, maxNumOffsets: 1 }];
-    const request = ask("ListOffsets", { topics: [{ name: "flights", partitions }] });
+    const request = requestOf("ListOffsets", { topics: [{ name: "flights", partitions }] });
     const { topics } = await made.leader.listOffsets(request, made.context({ apiVersion }));
     const { errorCode, offset } = topics[0]!.partitions[0]!;
     return [errorName(errorCode), offset];
@@ -307,7 +307,7 @@ describe("offsets", () => {
     const made = await fixture();
     const asked = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1, maxNumOffsets: 1 };
     const partitions = [asked, { ...asked, timestamp: -2 }];
-    const request = ask("ListOffsets", { topics: [{ name: "flights", partitions }] });
+    const request = requestOf("ListOffsets", { topics: [{ name: "flights", partitions }] });
     const { topics } = await made.leader.listOffsets(request, made.context({ apiVersion: 9 }));
     const names = topics[0]!.partitions.map(({ errorCode }) => errorName(errorCode));
     expect(names).toEqual(["INVALID_REQUEST"]);
@@ -357,7 +357,9 @@ describe("offsets", () => {
     expect(await offsetsOf(made, -5)).toEqual(["NONE", -1]);
     const epoch = made.image.topics.get(topicId)!.partitions[0]!.leaderEpoch;
     const asked = { partition: 0, currentLeaderEpoch: -1, leaderEpoch: epoch };
-    const request = ask("OffsetForLeaderEpoch", { topics: [{ topic: "flights", partitions: [asked] }] });
+    const request = requestOf("OffsetForLeaderEpoch", {
+      topics: [{ topic: "flights", partitions: [asked] }],
+    });
     const response = await made.leader.offsetForLeaderEpoch(request, made.context());
     expect(response.topics[0]!.partitions[0]).toMatchObject({
       errorCode: 0,

@@ -181,7 +181,10 @@ export async function fixture(options: ConstructorParameters<typeof Fixture>[0] 
   return made;
 }
 
-export function ask<Name extends ApiName>(name: Name, fields: Partial<RequestOf<Name>>): RequestOf<Name> {
+export function requestOf<Name extends ApiName>(
+  name: Name,
+  fields: Partial<RequestOf<Name>>,
+): RequestOf<Name> {
   return { ...(defaultMessage(apis[name].request as never) as object), ...fields } as RequestOf<Name>;
 }
 
@@ -213,7 +216,7 @@ export function produceRequest(
   index = 0,
 ): RequestOf<"Produce"> {
   const partitionData = [{ index, records: clientBatch(value) }];
-  return ask("Produce", { acks, timeoutMs: 1500, topicData: [{ name: topic, partitionData }] });
+  return requestOf("Produce", { acks, timeoutMs: 1500, topicData: [{ name: topic, partitionData }] });
 }
 
 export function produced(response: ResponseOf<"Produce">): { error: ErrorName; baseOffset: number } {
@@ -242,7 +245,7 @@ export function fetchRequest(options: FetchOptions = {}): RequestOf<"Fetch"> {
     partitionMaxBytes: maxBytes,
     replicaDirectoryId: zero,
   }));
-  return ask("Fetch", {
+  return requestOf("Fetch", {
     maxWaitMs,
     minBytes,
     maxBytes,

@@ -10,7 +10,14 @@ import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { turnMs } from "../../services/kafka/turns.ts";
 import { topicId } from "../support/replication/virtual-cluster.ts";
-import { ask, type BatchOptions, clientBatch, fetchRequest, fixture, values } from "./broker-fixture.ts";
+import {
+  type BatchOptions,
+  clientBatch,
+  fetchRequest,
+  fixture,
+  requestOf,
+  values,
+} from "./broker-fixture.ts";
 import { FrameClient } from "./fake-broker.ts";
 
 async function slowFixture(change: (work: () => void, broker: BrokerApi) => Partial<BrokerApi> = () => ({})) {
@@ -111,9 +118,9 @@ it("refuses more bytes of group metadata or assignments than a coordinator store
   const made = await fixture();
   const bytes = new Uint8Array(limits.groupRequestBytesMax + 1);
   const protocols = [{ name: "range", metadata: bytes }];
-  const join = ask("JoinGroup", { groupId: "g", sessionTimeoutMs: 10_000, protocols });
+  const join = requestOf("JoinGroup", { groupId: "g", sessionTimeoutMs: 10_000, protocols });
   await expect(made.leader.joinGroup(join, made.context())).rejects.toThrow("bytes of metadata");
-  const sync = ask("SyncGroup", { groupId: "g", assignments: [{ memberId: "m", assignment: bytes }] });
+  const sync = requestOf("SyncGroup", { groupId: "g", assignments: [{ memberId: "m", assignment: bytes }] });
   await expect(made.leader.syncGroup(sync, made.context())).rejects.toThrow("bytes of assignments");
 });
 

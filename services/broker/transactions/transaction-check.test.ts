@@ -5,13 +5,13 @@ import { ErrorCode, type ErrorName } from "../../../proto/errors.ts";
 import type { ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { TxnPartitionsRequest } from "../../../proto/peer/peer-api.ts";
 import {
-  ask,
   type BatchOptions,
   clientBatch,
   type Fixture,
   fetchRequest,
   fixture,
   produced,
+  requestOf,
   values,
 } from "../../../test/broker/broker-fixture.ts";
 import { topicId } from "../../../test/support/replication/virtual-cluster.ts";
@@ -46,7 +46,7 @@ function write(made: Fixture, baseSequence: number, options: BatchOptions & { ap
     ...options,
   });
   const topicData = [{ name: "flights", partitionData: [{ index: 0, records }] }];
-  const request = ask("Produce", { transactionalId: "t", acks: 1, topicData });
+  const request = requestOf("Produce", { transactionalId: "t", acks: 1, topicData });
   const context = made.context({ apiVersion: options.apiVersion ?? 12 });
   const response = Promise.resolve(made.leader.produce(request, context));
   return { records, response, error: response.then((answer) => produced(answer).error) };
@@ -88,7 +88,7 @@ describe("the first writes of a transaction", () => {
     const records = clientBatch("v", { ...producer, baseSequence: 0, isTransactional: true });
     const topicData = [{ name: "flights", partitionData: [{ index: 0, records }] }];
     const turns = { isOver: true, mapLater: () => Promise.reject(new Error("it waited for a turn")) };
-    const request = ask("Produce", { transactionalId: "t", acks: 1, topicData });
+    const request = requestOf("Produce", { transactionalId: "t", acks: 1, topicData });
     const [, follower] = [...made.brokers].find(([id]) => id !== made.leaderId)!;
     const response = await follower.produce(request, { ...made.context({ apiVersion: 12 }), turns });
     expect(produced(response).error).toBe("NOT_LEADER_OR_FOLLOWER");
@@ -181,7 +181,7 @@ describe("a transactional batch is refused", () => {
     clientId = "c",
   ): Promise<ResponseOf<"Produce">> {
     const context = made.context({ apiVersion: 12, clientId });
-    return await made.leader.produce(ask("Produce", { acks: 1, ...request }), context);
+    return await made.leader.produce(requestOf("Produce", { acks: 1, ...request }), context);
   }
   const records = (producerId: number): Uint8Array =>
     clientBatch("v", { producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true });
