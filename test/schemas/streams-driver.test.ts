@@ -171,7 +171,7 @@ describe("the test driver", () => {
 
 describe("union branches", () => {
   const holding = (type: unknown): Codec<object> =>
-    avro(JSON.stringify({ type: "record", name: "Id", fields: [{ name: "id", type }] }));
+    avro<object>(JSON.stringify({ type: "record", name: "Id", fields: [{ name: "id", type }] }));
   const payloads = (driver: StreamsDriver, name: string, part: "key" | "value"): string[] =>
     driver
       .read(topic(name, { key: bytes(), value: bytes() }))
