@@ -1,4 +1,5 @@
 // core: exact decimal numbers, like Java's BigDecimal.
+import { asBuffer } from "./as-buffer.ts";
 import { DataError } from "./data-error.ts";
 import { quoted } from "./quoted.ts";
 
@@ -42,7 +43,7 @@ export class Decimal {
   static fromBytes(bytes: Uint8Array, scale: number): Decimal {
     if (bytes.length === 0) return new Decimal(0n, scale);
     if (bytes.length > digitsMax / 2) throw new DataError(`a number has more than ${digitsMax} digits`);
-    const hex = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
+    const hex = asBuffer(bytes).toString("hex");
     return new Decimal(BigInt.asIntN(bytes.length * 8, BigInt(`0x${hex}`)), scale);
   }
 

@@ -1,5 +1,7 @@
 // core: the decoders that a user can choose for keys and values, and those of them that need no registry.
 
+import { asBuffer } from "../as-buffer.ts";
+
 /** Numbers are big-endian, as Kafka's serializers write them. */
 export const decoderNames = [
   "auto",
@@ -102,7 +104,7 @@ const fixed: Readonly<Record<Exclude<PlainDecoder, "text" | "hex">, Fixed>> = {
 
 /** "text" replaces bytes that are not UTF-8. */
 export function decodePlain(decoder: PlainDecoder, given: Uint8Array): Decoded {
-  const bytes = Buffer.from(given.buffer, given.byteOffset, given.length);
+  const bytes = asBuffer(given);
   if (decoder === "text") return { decoder, text: bytes.toString() };
   if (decoder === "hex") return { decoder, text: bytes.toString("hex").replace(/..(?!$)/g, "$& ") };
   // Kafka's UUIDSerializer writes text.

@@ -1,5 +1,6 @@
 // core: recognizes how a file is compressed and encoded, and converts its text to UTF-8. The encoding is that
 // of the byte order mark, else the given one, else UTF-8. Invalid bytes are an error and are never replaced.
+import { asBuffer } from "../as-buffer.ts";
 import { FormatError, InputError } from "./format-error.ts";
 
 export interface Encoding {
@@ -113,7 +114,7 @@ export class Recoder {
 
   #follow(chunk: Uint8Array): void {
     const lineEnd = lineEndIn(this.#name);
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    const bytes = asBuffer(chunk);
     let at = bytes.lastIndexOf(lineEnd);
     // In UTF-16, the same two bytes can be halves of two characters.
     while (at >= 0 && (this.#bytes + at) % lineEnd.length !== 0)

@@ -1,6 +1,8 @@
 // core: a whole record as one line of JSON. `ottla consume --json` and the console's download write this
 // form, and `ottla produce --records` reads it back with the same bytes.
 
+import { asBuffer } from "../as-buffer.ts";
+
 export interface RecordContent {
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
@@ -34,7 +36,7 @@ export function contentLine(record: RecordContent): object {
 /** Bytes that are not UTF-8 are written as base64, with a field that says so. */
 function written(name: "key" | "value", bytes: Uint8Array | null): Record<string, string | null> {
   if (bytes === null) return { [name]: null };
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const buffer = asBuffer(bytes);
   const text = buffer.toString("utf8");
   if (!text.includes("\uFFFD") || buffer.equals(Buffer.from(text))) return { [name]: text };
   return { [name]: buffer.toString("base64"), [`${name}Encoding`]: "base64" };

@@ -5,6 +5,7 @@ import { createRequire } from "node:module";
 import type * as Zlib from "node:zlib";
 import type * as Lz4 from "lz4-napi";
 import type * as Snappy from "snappy";
+import { asBuffer } from "../as-buffer.ts";
 import type { Codecs, CompressionName } from "../ports/codecs.ts";
 import {
   lz4FrameContentBytes,
@@ -51,10 +52,6 @@ export function loadCrc32c(loadModule: (name: string) => unknown = load): Checks
   } catch {
     return crc32cByTable;
   }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 function snappyCompress(bytes: Uint8Array): Uint8Array {

@@ -1,6 +1,7 @@
 // adapter: writes the records of a file to a topic. At the first error it stops and says what was written and
 // how to continue.
 
+import { asBuffer } from "../../base/as-buffer.ts";
 import { excerpt, type InputRecord } from "../../base/formats/lines.ts";
 import type { OpenInput } from "../../base/formats/read-input.ts";
 import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
@@ -221,8 +222,6 @@ function encoded(parts: Parts, line: number, { encoders = {}, input }: Writing):
 }
 
 const sizeOf = (part: Uint8Array | string): number => Buffer.byteLength(part);
-
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const shown = (value: Uint8Array | string): string =>
   excerpt(typeof value === "string" ? value : asBuffer(value.subarray(0, 100)).toString("utf8"));

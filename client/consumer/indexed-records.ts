@@ -1,6 +1,7 @@
 // core: the records of a fetched batch as positions in its bytes. All of them are checked at once, but a
 // record only becomes an object when it is read. Objects and views for records that wait in a queue would
 // cost more time in the garbage collector than it takes to process them.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { limits } from "../../base/limits.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
 import { batch as header } from "../../proto/batch/header.ts";
@@ -83,7 +84,7 @@ export class IndexedRecords implements RecordList<IndexedRecord> {
   static read(stored: Uint8Array, at: number, codecs: Codecs): IndexedRecords {
     const { baseOffset, recordCount: count, isLogAppendTime, maxTimestamp } = batchFacts(stored, at);
     const plain = plainRecords(stored, at, codecs);
-    const bytes = Buffer.isBuffer(plain) ? plain : Buffer.from(plain.buffer, plain.byteOffset, plain.length);
+    const bytes = asBuffer(plain);
     if (count < 0 || count > limits.recordsPerBatchMax) {
       const text = `the batch at ${at} declares ${count} records, of ${limits.recordsPerBatchMax} allowed`;
       throw new ProtocolError(text);

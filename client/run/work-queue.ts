@@ -5,6 +5,7 @@
 //
 //     waiting --first of its queue--> ready or delayed --take--> running --finish--> over
 //                                          ^-------- delay --------'  '--abandon--> over, but not done
+import { asBuffer } from "../../base/as-buffer.ts";
 import { MinHeap } from "../../base/min-heap.ts";
 
 /** Which records of a partition are handled in order: those with the same key, all, or none. */
@@ -225,7 +226,7 @@ export function queueOf(order: RunOrder, key: Uint8Array | null): string | null 
   if (order === "none") return null;
   if (order === "partition") return "";
   if (key === null) return "no key";
-  return `key ${Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1")}`;
+  return `key ${asBuffer(key).toString("latin1")}`;
 }
 
 /** A record, or several that are processed together. */

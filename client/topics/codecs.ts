@@ -1,6 +1,7 @@
 // core: codecs, which convert keys and values to bytes and back. They throw FormatProblem for values that
 // they cannot convert.
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { ValidationIssue } from "../errors.ts";
 import type { BoundCodec, CodecBinding } from "../schemas/bound-codec.ts";
 import { findJsonLoss } from "./json-loss.ts";
@@ -202,7 +203,7 @@ function numeric(
     decode: (given) => {
       const from = requireBytes(name, given);
       if (from.length !== size) throw formatProblem(`it has ${from.length} bytes, ${name} has ${size}`);
-      const value = read(Buffer.from(from.buffer, from.byteOffset, from.byteLength));
+      const value = read(asBuffer(from));
       if (!fits(value)) throw formatProblem("it exceeds 2^53 - 1, the largest exact integer");
       return value;
     },
@@ -344,9 +345,7 @@ export function parseJson(given: Uint8Array | null): unknown {
 
 function parseRange(bytes: Uint8Array, start: number, end: number): unknown {
   try {
-    const buffer = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    const buffer = asBuffer(bytes);
     return JSON.parse(buffer.toString(undefined, start, end));
   } catch (error) {
     throw formatProblem(`it is not JSON: ${(error as Error).message}`, error);

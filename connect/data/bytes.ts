@@ -1,11 +1,7 @@
 // core: strict conversions between bytes and text. Node's own replace or skip whatever is invalid.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { DataError } from "../errors.ts";
 import { quoted } from "./quoted.ts";
-
-/** A view, not a copy. */
-export function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-}
 
 /** Throws DataError. Padding is optional. */
 export function fromBase64(text: string): Buffer {
@@ -16,7 +12,7 @@ export function fromBase64(text: string): Buffer {
 
 /** Null if the bytes are not valid UTF-8. */
 export function fromUtf8(bytes: Uint8Array): string | null {
-  const text = bufferOf(bytes).toString("utf8");
+  const text = asBuffer(bytes).toString("utf8");
   return !text.includes("\ufffd") || Buffer.from(text).equals(bytes) ? text : null;
 }
 
@@ -46,7 +42,7 @@ function singleByte(name: string, outside: RegExp): Charset {
   return {
     name,
     decode(bytes) {
-      const text = bufferOf(bytes).toString("latin1");
+      const text = asBuffer(bytes).toString("latin1");
       return outside.test(text) ? null : text;
     },
     encode: (text) => (outside.test(text) ? null : Buffer.from(text, "latin1")),

@@ -1,4 +1,5 @@
 // core: Kafka Connect's converters, which turn the bytes of a topic into values and back.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import {
   type Config,
@@ -11,7 +12,7 @@ import {
   requireOptions,
   text,
 } from "../options.ts";
-import { bufferOf, type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
+import { type Charset, charsets, findCharset, fromUtf8, utf8 } from "./bytes.ts";
 import type { Converter, ConverterPart, ConverterType } from "./converter.ts";
 import { guessValue } from "./header-values.ts";
 import { JsonConverter, readJson } from "./json-converter.ts";
@@ -155,17 +156,17 @@ function fixedWidth(name: string, type: SchemaType, size: number): [string, Conv
   return converterType(`${convertersPackage}${name}Converter`, noEnvelope, () => ({
     read(bytes) {
       if (bytes === null) return { schema, value: null };
-      if (bytes.length === size) return { schema, value: readFixed(bufferOf(bytes), type) };
+      if (bytes.length === size) return { schema, value: readFixed(asBuffer(bytes), type) };
       throw new DataError(`${name}Converter expects ${size} bytes, but the record has ${bytes.length}`);
     },
     write(data) {
       if (isNull(data.value)) return null;
       const value = fitNumber(data, type);
       const bytes = new Uint8Array(size);
-      if (type === "int64") bufferOf(bytes).writeBigInt64BE(BigInt(value));
-      else if (type === "float64") bufferOf(bytes).writeDoubleBE(Number(value));
-      else if (type === "float32") bufferOf(bytes).writeFloatBE(Number(value));
-      else bufferOf(bytes).writeIntBE(Number(value), 0, size);
+      if (type === "int64") asBuffer(bytes).writeBigInt64BE(BigInt(value));
+      else if (type === "float64") asBuffer(bytes).writeDoubleBE(Number(value));
+      else if (type === "float32") asBuffer(bytes).writeFloatBE(Number(value));
+      else asBuffer(bytes).writeIntBE(Number(value), 0, size);
       return bytes;
     },
   }));

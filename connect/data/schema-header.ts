@@ -4,8 +4,8 @@
 // program that changes the value and copies the headers thereby invalidates the header. The schema is `null`
 // for plain JSON. Otherwise it is a head such as "int64?@1:Timestamp" (type, optional, version and name), or
 // a pair of the head and an object with the remaining properties. This is a stored format.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { DataError } from "../errors.ts";
-import { bufferOf } from "./bytes.ts";
 import type { PayloadFormat } from "./json-payload.ts";
 import { schemaFromJson, schemaToJson } from "./json-schema.ts";
 import { parseJson } from "./json-text.ts";
@@ -31,7 +31,7 @@ const hexDigits = Buffer.from("0123456789abcdef");
 /** True for a header that restores no types, but only says that the payload is plain JSON. */
 export function isPlainMarker(header: Uint8Array | null): boolean {
   return (
-    header?.length === checksumLength + 4 && bufferOf(header).toString("latin1", checksumLength) === "null"
+    header?.length === checksumLength + 4 && asBuffer(header).toString("latin1", checksumLength) === "null"
   );
 }
 
@@ -113,7 +113,7 @@ export class SchemaHeaders {
       if (header[index] !== hexDigit(hash, index)) return undefined;
     }
     if (this.#lastText?.compare(header, checksumLength) === 0) return this.#lastSchema;
-    const text = bufferOf(header).toString("utf8", checksumLength);
+    const text = asBuffer(header).toString("utf8", checksumLength);
     if (!this.#read.has(text)) {
       if (this.#read.size >= cachedMax) this.#read.clear();
       this.#read.set(text, parseSchema(text));

@@ -1,6 +1,7 @@
 // core: record schemas, with Kafka Connect's types. Values are plain JavaScript: objects, arrays, strings,
 // numbers, bigint beyond 2^53, Date, Decimal, Uint8Array, and Map for keys that are not strings.
 
+import { asBuffer } from "../../base/as-buffer.ts";
 import { Decimal } from "../../base/decimal.ts";
 import { limits } from "../../base/limits.ts";
 import { DataError } from "../errors.ts";
@@ -129,7 +130,7 @@ export function checkSchemaDepth(depth: number): void {
 }
 
 export function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
+  return asBuffer(bytes).toString("base64");
 }
 
 /** What messages call the type of a value. */

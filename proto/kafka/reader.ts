@@ -2,6 +2,7 @@
 // before it is used, and the number of values in a message is limited. So no input makes the reader throw
 // anything but ProtocolError, run long, or allocate more than a small multiple of the input's size. Byte
 // strings are views of the input.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { limits } from "../../base/limits.ts";
 import { uuidFromBytes, zeroUuid } from "../../base/uuid.ts";
 import { ProtocolError } from "../errors.ts";
@@ -29,9 +30,7 @@ export class Reader {
   constructor(bytes: Uint8Array, at: number, fromClient = false) {
     this.#itemsLeft = fromClient ? limits.requestItemsMax : unlimited;
     this.#textBytesLeft = fromClient ? limits.requestTextBytesMax : unlimited;
-    this.#bytes = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = asBuffer(bytes);
     this.#at = at;
     this.#end = bytes.length;
   }

@@ -2,6 +2,7 @@
 // integers (up to 2^53 - 1). Byte strings are read as views into the input.
 //
 // Source: https://protobuf.dev/programming-guides/encoding/
+import { asBuffer } from "../../base/as-buffer.ts";
 import { limits } from "../../base/limits.ts";
 import { ProtocolError } from "../errors.ts";
 import { stringCache } from "../string-cache.ts";
@@ -57,9 +58,7 @@ export class WireReader {
   #valuesLeft = limits.messageValuesMax as number;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = asBuffer(bytes);
     this.#at = 0;
     this.#end = bytes.length;
   }

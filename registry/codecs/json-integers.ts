@@ -1,4 +1,5 @@
 // core: JSON whose integers may lie beyond 2^53, where `JSON.parse` rounds them.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
 import { formatProblem, parseJson, stringifyJson } from "../../client/core.ts";
 import { type ValuePath, withoutUndeclared } from "../formats/json/closed-objects.ts";
@@ -31,7 +32,7 @@ export function stringifyExactly(value: unknown): Uint8Array {
 
 /** An integer beyond 2^53 is a bigint. */
 export function parseExactly(bytes: Uint8Array, onBigint?: () => void): unknown {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+  const text = asBuffer(bytes).toString();
   const revive = (_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown => {
     if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
     // With an exponent or a fraction, it is a floating-point number.

@@ -2,6 +2,7 @@
 // Conditions apply to what is displayed: the decoded text if there is one, and otherwise the stored bytes.
 // They are data, and no part of them is ever evaluated as code.
 
+import { asBuffer } from "../../base/as-buffer.ts";
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
 import { alternativesOf, type Condition } from "../../base/formats/conditions.ts";
 import {
@@ -42,9 +43,6 @@ export interface PartDecoding<R = RecordContent> {
   /** Rejects or waits while the registry is away, so that no match is missed unnoticed. */
   decode(record: R, part: PartName): Promise<Decoded | null>;
 }
-
-export const asBuffer = (bytes: Uint8Array): Buffer =>
-  bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /** The part whose decoded text a condition reads. Null if it reads only stored bytes. */
 export function decodedPartOf({ field, operator, isHex }: Condition, decoders: Decoders): PartName | null {

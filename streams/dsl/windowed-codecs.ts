@@ -1,11 +1,12 @@
 // core: codecs for the keys of windowed tables.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { type BoundCodec, type Codec, withRecipe } from "../../client/core.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
-function asBuffer(bytes: Uint8Array | null, minLength: number, name: string): Buffer {
+function requireBuffer(bytes: Uint8Array | null, minLength: number, name: string): Buffer {
   if (bytes === null || bytes.length < minLength) throw new Error(`it is not ${name}`);
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return asBuffer(bytes);
 }
 
 function withTimes(key: Uint8Array | null, times: readonly number[]): Uint8Array {
@@ -62,7 +63,7 @@ export function timeWindowed<Key>(key: Codec<Key>, sizeMs: number): Codec<Window
     name,
     encode: (windowed) => withTimes(key.encode(windowed.key), [windowed.start]),
     decode: (given) => {
-      const bytes = asBuffer(given, 8, name);
+      const bytes = requireBuffer(given, 8, name);
       const start = Number(bytes.readBigInt64BE(bytes.length - 8));
       return { key: key.decode(bytes.subarray(0, -8)), start, end: start + sizeMs };
     },
@@ -89,7 +90,7 @@ export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
     name,
     encode: (windowed) => withTimes(key.encode(windowed.key), [windowed.end, windowed.start]),
     decode: (given) => {
-      const bytes = asBuffer(given, 16, name);
+      const bytes = requireBuffer(given, 16, name);
       const at = bytes.length - 16;
       const end = Number(bytes.readBigInt64BE(at));
       return { key: key.decode(bytes.subarray(0, at)), start: Number(bytes.readBigInt64BE(at + 8)), end };

@@ -1,4 +1,5 @@
 // core: the bytes that a foreign-key join stores, and sends between the partitions of its two tables.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { asWrapper } from "../schemas/schema-codecs.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
@@ -31,9 +32,9 @@ export function versionOf(value: Uint8Array): bigint {
   return (BigInt(high) << 32n) | BigInt(low);
 }
 
-function asBuffer(bytes: Uint8Array | null, least: number): Buffer {
+function requireBuffer(bytes: Uint8Array | null, least: number): Buffer {
   if (bytes === null || bytes.length < least) throw new Error("it does not belong to a join");
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return asBuffer(bytes);
 }
 
 /** int32 partition | byte 1 if there is a version | int64 version | key of the left entry */
@@ -49,7 +50,7 @@ export const subscriptionCodec: AnyCodec = {
     return bytes;
   },
   decode: (given) => {
-    const bytes = asBuffer(given, 13);
+    const bytes = requireBuffer(given, 13);
     const version = bytes[4] === 0 ? null : bytes.readBigUInt64BE(5);
     return { leftPartition: bytes.readInt32BE(0), version, leftKey: bytes.subarray(13) };
   },
@@ -70,7 +71,7 @@ export function answerCodec(values: AnyCodec): AnyCodec {
       return bytes;
     },
     decode: (given) => {
-      const bytes = asBuffer(given, 9);
+      const bytes = requireBuffer(given, 9);
       const right = bytes[8] === 0 ? null : values.decode(bytes.subarray(9));
       return { version: bytes.readBigUInt64BE(0), right };
     },
@@ -94,7 +95,7 @@ export const subscriberKeyCodec: AnyCodec = {
     return Buffer.concat([length, foreignKey, leftKey]);
   },
   decode: (given) => {
-    const bytes = asBuffer(given, 4);
+    const bytes = requireBuffer(given, 4);
     const end = 4 + bytes.readInt32BE(0);
     return { foreignKey: Buffer.from(bytes.subarray(4, end)), leftKey: Buffer.from(bytes.subarray(end)) };
   },

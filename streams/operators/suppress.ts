@@ -1,5 +1,6 @@
 // core: buffers the updates of a table for a while, and emits only the last one of each key.
 
+import { asBuffer } from "../../base/as-buffer.ts";
 import { MinHeap } from "../../base/min-heap.ts";
 import { asWrapper } from "../schemas/schema-codecs.ts";
 import { decodeStored, type Entry, type Stored, textOf } from "../state/entry.ts";
@@ -64,7 +65,7 @@ export function suppressCodec(values: AnyCodec): AnyCodec & { readonly values: A
     },
     decode: (given) => {
       if (given === null) throw new Error("a buffered update is missing");
-      const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
+      const bytes = asBuffer(given);
       const sinceMs = Number(bytes.readBigInt64BE(0));
       const change = bytes[8] === 0 ? { value: null, old: null } : changes.decode(bytes.subarray(9));
       const isDoubted = bytes[8] === 0 ? bytes.length > 9 : bytes[8] === 2;

@@ -1,4 +1,5 @@
 // core: the entry of a versioned table: the values of a key, newest first, each valid from its timestamp.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { asWrapper } from "../schemas/schema-codecs.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 
@@ -38,7 +39,7 @@ export function versionsCodec(values: AnyCodec): AnyCodec {
     },
     decode: (given) => {
       if (given === null) throw new Error("an entry of a versioned table cannot be null");
-      const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
+      const bytes = asBuffer(given);
       const versions: Version[] = [];
       for (let at = 0; at < bytes.length; ) {
         const timestamp = Number(bytes.readBigInt64BE(at));

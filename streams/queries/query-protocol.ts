@@ -6,6 +6,7 @@
 //
 //   400 malformed   401 wrong token   409 another topology   413 too large
 //   422 the query failed   503 try again
+import { asBuffer } from "../../base/as-buffer.ts";
 import { StreamsError } from "../errors.ts";
 import type { QueryTarget, TargetId } from "./query-target.ts";
 
@@ -118,7 +119,7 @@ export function writeMessage(
 }
 
 export function toBase64(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("base64");
+  return asBuffer(bytes).toString("base64");
 }
 
 export function fromBase64(text: string): Uint8Array {

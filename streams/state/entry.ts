@@ -9,6 +9,7 @@
 // A table's changelog holds plain values and carries their timestamps as record timestamps, so other programs
 // can read it. All other values are prefixed with an int64 timestamp. On disk every value has that prefix,
 // and the time precedes the key, so that expired entries are adjacent.
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { StoreSpec } from "./store-spec.ts";
 
 /**
@@ -199,8 +200,4 @@ export function readValue(spec: StoreSpec, entry: Entry, given: Uint8Array): voi
   entry.stored = bytes.toString("latin1", 8);
   // A value that the codec cannot read means that the program has changed. That should fail now.
   decodeStored(spec, entry.stored);
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

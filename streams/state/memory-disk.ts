@@ -1,4 +1,5 @@
 // core: in-memory state disks for tests and simulations. Their contents survive closing and reopening.
+import { asBuffer } from "../../base/as-buffer.ts";
 import { StreamsError } from "../errors.ts";
 import type { DiskChange, StateDisk, StateDisks } from "./state-disk.ts";
 
@@ -6,7 +7,7 @@ type Entry = readonly [Uint8Array, Uint8Array];
 
 /** Latin-1 strings sort in the same order as their bytes. */
 function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
+  return asBuffer(bytes).toString("latin1");
 }
 
 class Folder {

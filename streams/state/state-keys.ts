@@ -5,6 +5,7 @@
 //   02 | name | 00 | int32 partition | entry     an entry of a store
 //   03 | name | 00 | int32 partition | key       scratch space while a table is seeded or a store repaired
 //   04 | name | 00 | int32 partition             JSON: the registered schemas that the entries use
+import { asBuffer } from "../../base/as-buffer.ts";
 import type { StoreSpec } from "./store-spec.ts";
 
 const kinds = { instance: 0, progress: 1, entries: 2, seed: 3, schemas: 4 } as const;
@@ -60,7 +61,7 @@ export function progressKey(store: NamedStore, partition: number): Uint8Array {
 export const progressRange = [Buffer.of(kinds.progress), Buffer.of(kinds.progress + 1)] as const;
 
 export function readProgressKey(key: Uint8Array): { readonly store: string; readonly partition: number } {
-  const bytes = Buffer.from(key.buffer, key.byteOffset, key.byteLength);
+  const bytes = asBuffer(key);
   return {
     store: bytes.toString("utf8", 1, bytes.length - 5),
     partition: bytes.readInt32BE(bytes.length - 4),
@@ -108,5 +109,5 @@ export function encodeJson(value: object): Uint8Array {
 
 export function decodeJson<T>(bytes: Uint8Array | null): T | null {
   if (bytes === null) return null;
-  return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8"));
+  return JSON.parse(asBuffer(bytes).toString("utf8"));
 }

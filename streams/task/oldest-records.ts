@@ -1,5 +1,7 @@
 // core: the lowest timestamp in a queue whose records are out of order, overall and for each key.
 
+import { asBuffer } from "../../base/as-buffer.ts";
+
 const none = Number.POSITIVE_INFINITY;
 
 /** The records that are older than all behind them. */
@@ -27,7 +29,7 @@ class Lows {
 }
 
 function textOf(key: Uint8Array | null): string {
-  return key === null ? "" : Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+  return key === null ? "" : asBuffer(key).toString("latin1");
 }
 
 export class OldestRecords {

@@ -1,5 +1,6 @@
 // core: "sticky" (KIP-54) and "cooperative-sticky" (KIP-429): loads are as even as the subscriptions allow,
 // and as many partitions as possible stay with their owners.
+import { asBuffer } from "../../../base/as-buffer.ts";
 import {
   compareText,
   flattenTopics,
@@ -44,7 +45,7 @@ export const cooperativeStickyAssignor: Assignor = {
   assign: (input) => {
     const claims = input.members.map(({ memberId, userData, ownedPartitions, generationId }): Claim => {
       const isInUserData = generationId < 0 && userData !== null && userData.length >= 4;
-      const generation = isInUserData ? bufferOf(userData).readInt32BE(0) : generationId;
+      const generation = isInUserData ? asBuffer(userData).readInt32BE(0) : generationId;
       return { memberId, generationId: generation, partitions: ownedPartitions };
     });
     const target = new StickyAssignment(input, validOwners(input, claims)).compute();
@@ -102,7 +103,7 @@ export function decodeStickyData(
   userData: Uint8Array | null,
 ): { partitions: TopicPartition[]; generationId: number } | null {
   if (userData === null || userData.length === 0) return null;
-  const bytes = bufferOf(userData);
+  const bytes = asBuffer(userData);
   try {
     const topics: { topic: string; partitions: number[] }[] = [];
     let at = 4;
@@ -122,10 +123,6 @@ export function decodeStickyData(
     if (error instanceof RangeError) return null;
     throw error;
   }
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** What a member says that it owned in a generation. */

@@ -11,6 +11,7 @@
 // A file ends at the first block that is broken, or whose generation or salt differs from the first block's.
 // The salt is random, so that records left over from an earlier generation cannot pose as a block.
 // An entry without batches cancels the earlier entries of its log.
+import { asBuffer } from "../../../base/as-buffer.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 
 export const journalFileNames: readonly string[] = ["sync-journal.0", "sync-journal.1"];
@@ -96,7 +97,7 @@ export function* readBlocks(
   file: Uint8Array,
   codecs: Codecs,
 ): Generator<{ version: number; entries: JournalEntry[] | null }> {
-  const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
+  const bytes = asBuffer(file);
   for (let at = 0; at + blockHeaderBytes <= bytes.length; ) {
     const length = bytes.readUInt32BE(at + 4);
     if (length < blockHeaderBytes || at + length > bytes.length) return;

@@ -1,9 +1,9 @@
 // adapter: the API for fields as columns. A list has only the start of each key and value and no headers, so
 // the page asks here for the fields that it cannot find itself.
 import { Hono } from "hono";
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { isJson, JsonText, stepsOf, textAt } from "../../../base/json-text.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
-import { asBuffer } from "../../../registry/tools/filter.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, list, object, oneOf, refuse, text, type ValueOf } from "../input.ts";
 import { ProblemError } from "../problem.ts";

@@ -1,8 +1,8 @@
 // adapter: records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { problemIn } from "../../../base/formats/decoders.ts";
 import type { LogRecord } from "../../../operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
-import { asBuffer } from "../../../registry/tools/filter.ts";
 import type { Decoded } from "../../../registry/tools/record-decoder.ts";
 import { ProblemError } from "../problem.ts";
 import type { Decoding } from "./decoding.ts";

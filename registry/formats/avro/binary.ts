@@ -1,5 +1,6 @@
 // core: the primitives of Avro's binary encoding, and the limits on one value.
 
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import { AvroValueError } from "./messages.ts";
@@ -71,7 +72,7 @@ export class AvroInput {
 
   constructor(bytes: Uint8Array, start = 0) {
     this.at = start;
-    this.bytes = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.bytes = asBuffer(bytes);
     this.stepsLeft = stepsMax + 4 * (bytes.length + idSlack);
   }
 

@@ -1,5 +1,6 @@
 // core: what the members of an application's group exchange during a rebalance. It is JSON, so that later
 // releases can add fields. Existing fields must keep their names and meanings.
+import { asBuffer } from "../../../base/as-buffer.ts";
 import { hashOf } from "../../plan/picture.ts";
 import type { PublishedSteps } from "../../plan/published-steps.ts";
 
@@ -88,7 +89,7 @@ export function decodeOrders(bytes: Uint8Array | null): MemberOrders {
 function parse(bytes: Uint8Array | null): unknown {
   if (bytes === null || bytes.length === 0) return null;
   try {
-    return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8"));
+    return JSON.parse(asBuffer(bytes).toString("utf8"));
   } catch {
     return null;
   }
