@@ -1,6 +1,7 @@
 // core: JSON inputs as records: a value per line, the elements of an array, or objects one after the other.
 // The records keep their text, so numbers keep all digits.
 import { limits } from "../limits.ts";
+import { isObject } from "../objects.ts";
 import { utf8Text } from "./encoding.ts";
 import { InputError, type OptionHint } from "./format-error.ts";
 import { excerpt, type InputParser, type InputRecord, joined, LineSplitter, type TextLine } from "./lines.ts";
@@ -196,10 +197,6 @@ class JsonRecord implements InputRecord {
     const isLong = typeof value === "number" && Number.isInteger(value) && !Number.isSafeInteger(value);
     return isLong ? sourceOf(this.#text(), name) : String(value);
   }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** The digits of a number as they are in the text. A parsed number would lose some. */

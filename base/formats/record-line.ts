@@ -2,6 +2,7 @@
 // form, and `ottla produce --records` reads it back with the same bytes.
 
 import { asBuffer } from "../as-buffer.ts";
+import { isObject } from "../objects.ts";
 
 export interface RecordContent {
   readonly key: Uint8Array | null;
@@ -77,8 +78,7 @@ export function contentOfLine(line: unknown): RecordContent {
 }
 
 function fieldsOf(value: unknown, what: string, known: readonly string[]): Record<string, unknown> {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw new Error(`${what} should be a JSON object`);
+  if (!isObject(value)) throw new Error(`${what} should be a JSON object`);
   const unknown = Object.keys(value).find((name) => !known.includes(name));
   if (unknown !== undefined) throw new Error(`${what} has no field ${JSON.stringify(unknown.slice(0, 50))}`);
   return value as Record<string, unknown>;

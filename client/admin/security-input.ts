@@ -1,11 +1,12 @@
 // core: checks and splits the input of admin calls about ACLs, users and quotas.
 import { limits } from "../../base/limits.ts";
+import { isObject } from "../../base/objects.ts";
 import { ClientError } from "../errors.ts";
 
 /** Throws ClientError INVALID_OPTION. It never quotes a value, which may be a password. */
 export function checkFields(subject: string, given: unknown, known: readonly string[]): void {
   const fields = known.join(", ");
-  if (typeof given !== "object" || given === null || Array.isArray(given))
+  if (!isObject(given))
     throw new ClientError("INVALID_OPTION", `${subject} should be an object; its fields are ${fields}`);
   const unknown = Object.keys(given).find((name) => !known.includes(name));
   if (unknown === undefined) return;

@@ -1,6 +1,7 @@
 // core: the options `ssl` and `sasl`, which have the shape that kafkajs uses. They hold secrets, so their
 // checks never quote a value.
 import { nearestName } from "../../base/nearest-name.ts";
+import { isObject } from "../../base/objects.ts";
 import type { OptionRule } from "./read-options.ts";
 
 /** A Java key store or trust store. The format (JKS, PKCS12 or PEM) is detected from the content. */
@@ -99,8 +100,6 @@ export interface Field {
   readonly isRequired?: boolean;
 }
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 const isText = (value: unknown): value is string => typeof value === "string" && value !== "";
 const isPem = (value: unknown): boolean => isText(value) || (value instanceof Uint8Array && value.length > 0);
 const isListOf = (value: unknown, fits: Field["fits"]): boolean =>

@@ -1,5 +1,6 @@
 // core: what a schema registry returns, and the checks of its answers. Each `read` function returns
 // undefined for an answer that does not have the expected form.
+import { isObject } from "../../base/objects.ts";
 import type { SchemaReference, SchemaType } from "../../proto/schemas/types.ts";
 
 /** A schema as it is sent to a registry. */
@@ -124,7 +125,7 @@ export function hasRules({ ruleSet }: { readonly ruleSet: object | null }): bool
 }
 
 export function readHighestIds(answer: unknown): Record<string, number> | undefined {
-  if (typeof answer !== "object" || answer === null || Array.isArray(answer)) return undefined;
+  if (!isObject(answer)) return undefined;
   const isId = (id: number): boolean => Number.isInteger(id) && id > 0 && id < 2 ** 31;
   return Object.values(answer).every(isId) ? (answer as Record<string, number>) : undefined;
 }

@@ -1,4 +1,5 @@
 // core: the JSON form in which all sinks and commands write values.
+import { setField } from "../../base/objects.ts";
 import { DataError } from "../errors.ts";
 import { isRawJSON, jsonNumber, parseJson } from "./json-text.ts";
 import {
@@ -9,7 +10,7 @@ import {
   temporalText,
   temporalType,
 } from "./logical-types.ts";
-import { base64, checkDepth, Decimal, isOpaque, kindOf, type Schema, setField } from "./schema.ts";
+import { base64, checkDepth, Decimal, isOpaque, kindOf, type Schema } from "./schema.ts";
 
 /**
  * How to write dates and times.

@@ -1,5 +1,6 @@
 // core: converts values with a schema to and from the JSON of Kafka's JsonConverter. Where Kafka would
 // truncate or wrap a value that does not fit its type, these functions throw DataError.
+import { setField } from "../../base/objects.ts";
 import { DataError } from "../errors.ts";
 import { fromBase64 } from "./bytes.ts";
 import { dayMs } from "./calendar.ts";
@@ -17,7 +18,6 @@ import {
   getField,
   isObject,
   type Schema,
-  setField,
   timeName,
 } from "./schema.ts";
 

@@ -109,12 +109,6 @@ export function getField(value: Readonly<Record<string, unknown>>, name: string)
   return mayBeInherited && !Object.hasOwn(value, name) ? undefined : found;
 }
 
-/** Sets a field, even one named `__proto__`. */
-export function setField(target: Record<string, unknown>, name: string, value: unknown): void {
-  if (name !== "__proto__") target[name] = value;
-  else Object.defineProperty(target, name, { value, enumerable: true, writable: true, configurable: true });
-}
-
 /** The nesting limit of Kafka's JSON parser. Recursive code stays well within the stack at this depth. */
 export const depthMax = 1_000;
 

@@ -1,6 +1,6 @@
 // core: tracks which source offsets may be stored: those for which all earlier records of the same source
 // partition have been acknowledged. Source partitions do not wait for each other.
-import { setField } from "../data/schema.ts";
+import { setField } from "../../base/objects.ts";
 
 /**
  * Copies plain objects and arrays at every depth. A source may keep changing an offset that it has received

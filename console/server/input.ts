@@ -1,6 +1,7 @@
 // adapter: checks the query and the body of a request, and gives their types to the routes and the pages.
 // Unknown fields are refused, so that a misspelled one is never silently ignored.
 import type { MiddlewareHandler } from "hono";
+import { isObject } from "../../base/objects.ts";
 import { ProblemError } from "./problem.ts";
 
 /** Returns the checked value, or throws a ProblemError that names `place`. */
@@ -64,8 +65,7 @@ type ObjectOf<F> = { [K in Exclude<keyof F, OptionalKeys<F>>]: ValueOf<F[K]> } &
 
 export function object<F extends Fields>(fields: F): Shape<ObjectOf<F>> {
   return (value, place) => {
-    if (typeof value !== "object" || value === null || Array.isArray(value))
-      refuse(place || "The body", "a JSON object");
+    if (!isObject(value)) refuse(place || "The body", "a JSON object");
     const inside = (name: string): string => (place === "" ? name : `${place}.${name}`);
     const unknown = Object.keys(value).find((name) => !Object.hasOwn(fields, name));
     if (unknown !== undefined)

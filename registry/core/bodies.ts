@@ -1,9 +1,10 @@
 // core: reads what a route needs from the body of a request. Two megabytes of JSON can take half a second and
 // a hundred megabytes, so a large body is a job for the parser. What is left of it is small, or text.
 import { limits } from "../../base/limits.ts";
+import { isObject } from "../../base/objects.ts";
 import type { RegistryRequest } from "./exchange.ts";
 import { ask } from "./job-steps.ts";
-import { canonicalFields, isObject, jsonOfFields } from "./kept-json.ts";
+import { canonicalFields, jsonOfFields } from "./kept-json.ts";
 import { checkSize } from "./records.ts";
 import { bareMediaType, mediaTypes, quoted, Refusal, requestBytesMax } from "./responses.ts";
 import type { Call } from "./routes.ts";

@@ -1,6 +1,7 @@
 // core: JSON that the registry stores but does not interpret: metadata, rule sets and parts of configs. It is
 // kept as text, because as objects it can take a thousand times the memory.
 import { limits } from "../../base/limits.ts";
+import { isObject } from "../../base/objects.ts";
 import { Refusal } from "./responses.ts";
 import type { JsonObject } from "./state.ts";
 
@@ -10,10 +11,6 @@ export class KeptJson {
   constructor(text: string) {
     this.text = text;
   }
-}
-
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Like `JSON.stringify`, for a value whose own fields may be KeptJson. */

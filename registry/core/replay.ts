@@ -1,6 +1,7 @@
 // core: applies the records of `_schemas`, whichever registry wrote them. It parses no schemas.
+import { isObject } from "../../base/objects.ts";
 import type { RegistryDeps, RegistryRecord } from "./exchange.ts";
-import { canonicalFields, isObject } from "./kept-json.ts";
+import { canonicalFields } from "./kept-json.ts";
 import { Refusal } from "./responses.ts";
 import { guidOf, isSameContent, readContent } from "./schema-content.ts";
 import type { DraftMap } from "./shared-map.ts";

@@ -1,7 +1,8 @@
 // core: reads a schema's fields from a request or a record, and says when two schemas are the same.
+import { isObject } from "../../base/objects.ts";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import type { RegistryDeps } from "./exchange.ts";
-import { canonicalFields, isObject, jsonOfFields, KeptJson } from "./kept-json.ts";
+import { canonicalFields, jsonOfFields, KeptJson } from "./kept-json.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { isIdOrVersion, type JsonObject, type SchemaContent } from "./state.ts";
 

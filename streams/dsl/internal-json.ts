@@ -80,9 +80,9 @@ function outputOf(schema: StandardSchemaV1, bytes: Uint8Array | null): unknown {
 
 /** Replaces parts of `parsed` with the class instances in `output` that serialize to exactly those parts. */
 function revive(parsed: unknown, output: unknown): unknown {
-  if (!isObject(output)) return parsed;
+  if (!isObjectOrArray(output)) return parsed;
   if (!isPlain(output)) return serializesTo(output, parsed) ? output : parsed;
-  if (!isObject(parsed) || !isPlain(parsed)) return parsed;
+  if (!isObjectOrArray(parsed) || !isPlain(parsed)) return parsed;
   for (const name of Object.keys(parsed))
     if (Object.hasOwn(output, name)) parsed[name] = revive(parsed[name], output[name]);
   return parsed;
@@ -109,7 +109,7 @@ function findLoss(value: unknown, needsMethods: boolean): Loss | null {
   if (typeof value === "string" || typeof value === "boolean" || value === null || value === undefined)
     return null;
   if (typeof value === "number") return Number.isFinite(value) ? null : { path: "", value };
-  if (!isObject(value) || !(isPlain(value) || isDataInstance(value, needsMethods)))
+  if (!isObjectOrArray(value) || !(isPlain(value) || isDataInstance(value, needsMethods)))
     return { path: "", value };
   if (Array.isArray(value)) {
     for (let index = 0; index < value.length; index++) {
@@ -127,8 +127,8 @@ function findLoss(value: unknown, needsMethods: boolean): Loss | null {
 
 /** Compares a value with what decoding its JSON returns. */
 function findChange(value: unknown, restored: unknown): Loss | null {
-  if (!isObject(value)) return value === restored || value === undefined ? null : { path: "", value };
-  if (!isObject(restored)) return { path: "", value };
+  if (!isObjectOrArray(value)) return value === restored || value === undefined ? null : { path: "", value };
+  if (!isObjectOrArray(restored)) return { path: "", value };
   const isRestored = isPlain(restored)
     ? isPlain(value) || isDataInstance(value, true)
     : Object.getPrototypeOf(restored) === Object.getPrototypeOf(value);
@@ -146,7 +146,7 @@ function within(parent: object, name: string, { path, value }: Loss): Loss {
   return { path: `${Array.isArray(parent) ? `[${name}]` : `.${name}`}${path}`, value };
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+function isObjectOrArray(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null;
 }
 
@@ -172,6 +172,6 @@ function refusal({ path, value }: Loss): Error {
 }
 
 function describe(value: unknown): string {
-  if (isObject(value)) return `an instance of ${value.constructor?.name ?? "Object"}`;
+  if (isObjectOrArray(value)) return `an instance of ${value.constructor?.name ?? "Object"}`;
   return typeof value === "number" ? String(value) : `a ${typeof value}`;
 }

@@ -1,5 +1,6 @@
 // core: the topic, key and value schemas of one table, and the conversion of its rows.
-import { asOptional, type Field, type Schema, setField } from "../../data/schema.ts";
+import { setField } from "../../../base/objects.ts";
+import { asOptional, type Field, type Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { type ColumnRules, type Digests, placeholderFor } from "./column-rules.ts";
 import { type ColumnType, columnType, type TypeContext, textType } from "./column-types.ts";

@@ -1,6 +1,7 @@
 // core: turns an Avro schema into a Connect schema as Confluent's converter does, together with the closures
 // that read its values.
 import { limits } from "../../../base/limits.ts";
+import { setField } from "../../../base/objects.ts";
 import { AvroInput, AvroOutput } from "../../../registry/formats/avro/binary.ts";
 import { JsonEncoder } from "../../../registry/formats/avro/json-values.ts";
 import { int32Of } from "../../../registry/formats/avro/logical.ts";
@@ -27,7 +28,6 @@ import {
   decimalName,
   decimalSchema,
   type Schema,
-  setField,
   timeSchema,
   timestampSchema,
 } from "../schema.ts";

@@ -2,6 +2,7 @@
 // for, such as a value of any type or a recursive one, becomes JSON text, so that nothing of it is lost.
 import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
+import { setField } from "../../../base/objects.ts";
 import {
   annotation,
   anything,
@@ -18,15 +19,7 @@ import { jsonText, parseJson } from "../json-text.ts";
 import { debezium } from "../logical-types.ts";
 import { isPrintOfDouble, typeMismatch } from "../numbers.ts";
 import { quoted } from "../quoted.ts";
-import {
-  Decimal,
-  decimalName,
-  getField,
-  isObject,
-  type Schema,
-  type SchemaType,
-  setField,
-} from "../schema.ts";
+import { Decimal, decimalName, getField, isObject, type Schema, type SchemaType } from "../schema.ts";
 import { oneOfName } from "./to-json-schema.ts";
 
 /** `read` takes what `parseJson` returned, but never null, and throws DataError. */

@@ -1,5 +1,6 @@
 // core: the Connect schema and values for a Protobuf message, as Confluent's converter gives them to a sink.
 import type { DescEnum, DescField, DescMessage, DescOneof } from "@bufbuild/protobuf";
+import { setField } from "../../../base/objects.ts";
 import { isWrapper } from "../../../registry/formats/protobuf/check-value.ts";
 import { library } from "../../../registry/formats/protobuf/library.ts";
 import { confluentOptions } from "../../../registry/formats/protobuf/protobuf-schema.ts";
@@ -17,7 +18,6 @@ import {
   exactNumber,
   type Schema,
   type SchemaType,
-  setField,
 } from "../schema.ts";
 import { logicalMessages } from "./protobuf-logical-types.ts";
 import {

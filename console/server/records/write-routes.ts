@@ -1,6 +1,7 @@
 // adapter: the API that downloads, writes and copies whole records. Each write has a preview that only reads.
 import { Hono } from "hono";
 import { contentLine } from "../../../base/formats/record-line.ts";
+import { isObject } from "../../../base/objects.ts";
 import { RegistryError } from "../../../client/core.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import { jsonTemplate } from "../../../registry/tools/json-template.ts";
@@ -25,9 +26,7 @@ import {
 } from "./whole-records.ts";
 
 const lineShape: Shape<Record<string, unknown>> = (value, place) =>
-  typeof value === "object" && value !== null && !Array.isArray(value)
-    ? (value as Record<string, unknown>)
-    : refuse(place, "a JSON object");
+  isObject(value) ? (value as Record<string, unknown>) : refuse(place, "a JSON object");
 
 const to = object({ topic, partition: optional(partition) });
 const writeFields = { to, record: lineShape, ...draftFields };

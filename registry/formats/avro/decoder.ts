@@ -3,6 +3,7 @@
 // Reading is more tolerant than the compatibility check: names of types need not match outside a union, and a
 // mismatch fails only the values that reach it.
 import { countDecoded } from "../../../base/decoding-budget.ts";
+import { setField } from "../../../base/objects.ts";
 import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
 import { ambiguityTest, type Fields, markItem, markObject, markOfBranch } from "./branches.ts";
 import { defaultBytes } from "./json-values.ts";
@@ -87,11 +88,6 @@ function takesBytes(type: AvroType, depth = 0): boolean {
   if (type.kind === "fixed") return type.size > 0;
   if (type.kind !== "record") return type.kind !== "null";
   return depth === 0 && type.fields.length > 0 && takesBytes(type.fields[0]!.type, 1);
-}
-
-function setOwn(object: Fields, key: string, value: unknown): void {
-  if (key !== "__proto__") object[key] = value;
-  else Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true });
 }
 
 function keepMark(input: AvroInput, container: object, key: string | number, value: unknown): void {
@@ -330,7 +326,7 @@ class Compiler {
           try {
             const value = read(input, depth + 1);
             if (isRaw) (entries as Map<string, unknown>).set(key, value);
-            else setOwn(entries, key, value);
+            else setField(entries, key, value);
             if (input.mark !== null) keepMark(input, entries, key, value);
           } catch (error) {
             throw inItem(error, key);
