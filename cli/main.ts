@@ -2,6 +2,7 @@
 // This file loads and runs the requested command, prints any error to stderr, and sets the exit code: 0 for
 // success, 1 if the cluster refused or failed, 2 for wrong usage or input.
 import { Command, CommanderError, Help } from "commander";
+import { messageOf } from "../base/message-of.ts";
 import { version } from "../base/version.ts";
 import { examples } from "./help/examples.ts";
 import { endWithParent } from "./launch/end-signals.ts";
@@ -100,7 +101,7 @@ export async function main(args: readonly string[]): Promise<void> {
   } catch (error) {
     process.exitCode = exitCodeOf(error);
     if (error instanceof CommanderError) return;
-    process.stderr.write(`ottla: ${visibleText(error instanceof Error ? error.message : String(error))}\n`);
+    process.stderr.write(`ottla: ${visibleText(messageOf(error))}\n`);
     if (process.env.OTTLA_STACK && error instanceof Error)
       process.stderr.write(`${visibleText(error.stack ?? "")}\n`);
   }

@@ -1,6 +1,8 @@
 // core: errors about the content of a file. If a reader option can fix the problem, the error names that
 // option as data, so that each caller can spell it in its own way: as a flag, or as a connector setting.
 
+import { messageOf } from "../message-of.ts";
+
 export type ReaderOption = "encoding" | "delimiter" | "format" | "short-rows";
 
 /** An option that may fix the problem. */
@@ -54,7 +56,7 @@ export class InputError extends FormatError {
 /** The message of any error, with the hint of a FormatError in the caller's spelling. */
 export function messageWith(spell: OptionSpelling, error: unknown): string {
   if (error instanceof FormatError) return withHint(error.problem, error.hint, spell);
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }
 
 /** Puts the file's name before the message of any error, and keeps its hint. */

@@ -1,6 +1,7 @@
 // core: JSON inputs as records: a value per line, the elements of an array, or objects one after the other.
 // The records keep their text, so numbers keep all digits.
 import { limits } from "../limits.ts";
+import { messageOf } from "../message-of.ts";
 import { isObject } from "../objects.ts";
 import { utf8Text } from "./encoding.ts";
 import { InputError, type OptionHint } from "./format-error.ts";
@@ -168,7 +169,7 @@ class JsonRecord implements InputRecord {
     try {
       this.#content = JSON.parse(text);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       // The rest of the message repeats the text.
       const why = reason.replace(/^(.*?)(?:, | in JSON| is not valid).*$/s, "$1");
       throw new InputError(this.line, `this is not JSON: ${excerpt(text)} (${why})`, asText);

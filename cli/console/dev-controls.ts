@@ -1,4 +1,5 @@
 // adapter: lets the console signal and start the brokers of an `ottla dev` cluster, through its folder.
+import { messageOf } from "../../base/message-of.ts";
 import type { DevBroker, DevControls } from "../../console/server/dev-controls.ts";
 import { ProblemError } from "../../console/server/problem.ts";
 import { brokerState, launchBroker, readCluster, signalBroker } from "../launch/cluster-folder.ts";
@@ -32,5 +33,5 @@ function reported<T>(call: () => T): T {
 function report(error: unknown): never {
   // The broker or the whole folder does not exist.
   if (error instanceof UsageError) throw new ProblemError("missing", error.message);
-  throw new ProblemError("conflict", error instanceof Error ? error.message : String(error));
+  throw new ProblemError("conflict", messageOf(error));
 }

@@ -2,6 +2,7 @@
 // files.
 import { closeSync, lstatSync, openSync, rmSync, writeFileSync } from "node:fs";
 import Table from "cli-table3";
+import { messageOf } from "../../base/message-of.ts";
 import { UsageError } from "../usage-error.ts";
 import { jsonText, visible, visibleText } from "./visible.ts";
 
@@ -96,7 +97,7 @@ export function checkFiles(files: ReportFiles): void {
     try {
       closeSync(openSync(file, "a"));
     } catch (error) {
-      throw new UsageError(`--${option} ${file} cannot be written (${reasonOf(error)}); name another file`);
+      throw new UsageError(`--${option} ${file} cannot be written (${messageOf(error)}); name another file`);
     }
     if (isNew) rmSync(file, { force: true });
   }
@@ -111,12 +112,8 @@ export function writeFiles(files: ReportFiles, texts: Readonly<Record<string, ()
     try {
       writeFileSync(file, text());
     } catch (error) {
-      failed.push(`--${option} ${file} was not written: ${reasonOf(error)}`);
+      failed.push(`--${option} ${file} was not written: ${messageOf(error)}`);
     }
   }
   if (failed.length > 0) throw new Error(failed.join("; "));
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -3,6 +3,7 @@
 // topic if it does not exist, and again if it is deleted.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../base/message-of.ts";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { makeBatch, makeProduceFrame, produceVersions } from "../../bench/load/frames.ts";
 import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
@@ -94,7 +95,7 @@ export class Canary {
     } catch (error) {
       if (error instanceof BrokerError && error.errorName.endsWith("AUTHORIZATION_FAILED"))
         this.#listener?.denied(`This login may not create the topic ${canaryTopic}.`);
-      return error instanceof Error ? error.message : String(error);
+      return messageOf(error);
     }
   }
 

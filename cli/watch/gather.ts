@@ -2,6 +2,7 @@
 // health by the Kafka protocol. Each source is polled independently, so that a hanging one does not delay the
 // others. Its last data is kept until it answers again.
 
+import { messageOf } from "../../base/message-of.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { Admin } from "../../client/index.ts";
@@ -212,7 +213,7 @@ export class Gatherer {
       if (this.#options.http === null) for (const broker of cluster.brokers) this.#watch(httpBeside(broker));
       this.#startCanary(cluster.brokers.map(addressText).join(","));
     } catch (error) {
-      this.#problem = error instanceof Error ? error.message : String(error);
+      this.#problem = messageOf(error);
     }
   }
 
@@ -230,7 +231,7 @@ export class Gatherer {
         );
       this.#problem = null;
     } catch (error) {
-      this.#problem = error instanceof Error ? error.message : String(error);
+      this.#problem = messageOf(error);
     }
   }
 

@@ -1,4 +1,5 @@
 // core: typed topics: a name with the codecs of its keys and values. Producers and consumers share them.
+import { messageOf } from "../../base/message-of.ts";
 import { RecordFormatError, registryOutageIn, type ValidationIssue } from "../errors.ts";
 import type { BoundCodec, RecordHeaders } from "../schemas/bound-codec.ts";
 import { bytes, type Codec, FormatProblem, type RawPart } from "./codecs.ts";
@@ -91,5 +92,5 @@ export function decodePart(
 
 function issuesOf(error: unknown): readonly ValidationIssue[] {
   if (error instanceof FormatProblem) return error.issues;
-  return [{ path: "", message: error instanceof Error ? error.message : String(error) }];
+  return [{ path: "", message: messageOf(error) }];
 }

@@ -2,6 +2,7 @@
 // transforms, but opens no sink, stores no offset, registers no schema, and never calls a source's `onStored`
 // listeners.
 
+import { messageOf } from "../../base/message-of.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { AdminClient, ConsumerClient, type SchemaCache } from "../../client/shells.ts";
@@ -128,7 +129,7 @@ async function observe(
   try {
     written = (await write({ ...steps, transforms })).map(redact);
   } catch (thrown) {
-    error = redact(thrown instanceof Error ? thrown.message : String(thrown));
+    error = redact(messageOf(thrown));
   }
   return { place: redact(place), before: seen[0]?.record ?? null, steps: seen.slice(1), written, error };
 }

@@ -1,6 +1,7 @@
 // adapter: turns any failure into the one form in which the API reports it, so that every page can tell a
 // denied request from a missing topic or a cluster that is down.
 
+import { messageOf } from "../../base/message-of.ts";
 import { HttpAccessError } from "../../base/real/http-client.ts";
 import { HttpRefusal } from "../../base/real/http-server.ts";
 import { BrokerError, ClientError } from "../../client/index.ts";
@@ -46,7 +47,7 @@ export class ProblemError extends Error {
 export function problemOf(error: unknown): Problem {
   return {
     kind: kindOf(error),
-    message: plainMessage(error instanceof Error ? error.message : String(error)),
+    message: plainMessage(messageOf(error)),
   };
 }
 

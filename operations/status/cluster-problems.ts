@@ -1,5 +1,6 @@
 // core: problems of a cluster as sentences for a terminal: what is wrong with its brokers, and why a server
 // did not answer.
+import { messageOf } from "../../base/message-of.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { type AddressFault, addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
 import { ClientError } from "../../client/errors.ts";
@@ -107,7 +108,7 @@ export function whyNoAnswer(address: Address, error: unknown, timeoutMs: number)
     const seconds = Math.max(1, Math.round(timeoutMs / 1_000));
     return { reason: `no answer within ${seconds} s`, remedy, isFinal: false };
   }
-  return { reason: error instanceof Error ? error.message : String(error), remedy: null, isFinal: false };
+  return { reason: messageOf(error), remedy: null, isFinal: false };
 }
 
 /** Puts the server's address before the reason, unless the reason contains it. */

@@ -1,5 +1,6 @@
 // shell: finds the topic _schemas and its leader, and creates it.
 import { InvariantError } from "../../base/assert.ts";
+import { messageOf } from "../../base/message-of.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../../cluster/metadata/image.ts";
 import { isRegistryOn, schemasTopic, unsafeSchemasConfig } from "../../cluster/metadata/schema-registry.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
@@ -53,7 +54,7 @@ export async function askLeader<Response extends { errorCode: number; errorMessa
     const who = `broker ${leader}, which leads ${schemasTopic},`;
     if (error instanceof Error && (error.cause as { code?: unknown } | undefined)?.code === unimplemented)
       throw new BrokerError("UNSUPPORTED_VERSION", `${who} runs a release without the registry; upgrade it`);
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new BrokerError("NETWORK_EXCEPTION", `${who} did not respond (${reason})`);
   }
   if (response.errorCode === ErrorCode.NONE) return response;

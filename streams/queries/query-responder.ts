@@ -1,5 +1,6 @@
 // shell: answers the queries of other instances. Requests come from the network, so none of them is trusted.
 
+import { messageOf } from "../../base/message-of.ts";
 import { hasClientCode } from "../../client/core.ts";
 import { codecFor } from "../dsl/codec-types.ts";
 import type { Graph } from "../dsl/graph.ts";
@@ -55,7 +56,7 @@ export class QueryResponder {
       if (request === null) return refusal(400, "the request is malformed");
       return request.kind === "lookup" ? this.#lookUp(request) : await this.#scan(request, signal);
     } catch (error) {
-      return refusal(statusOf(error), error instanceof Error ? error.message : String(error));
+      return refusal(statusOf(error), messageOf(error));
     }
   }
 

@@ -1,4 +1,5 @@
 // core: counts the records that had no effect, by operator and reason, with one example of each.
+import { messageOf } from "../../base/message-of.ts";
 import type { DropReason } from "../topology/operator.ts";
 
 export interface DroppedRecords {
@@ -28,7 +29,7 @@ export class DropCounts {
   ): void {
     const id = `${reason} ${step}`;
     const { topic, partition, offset, timestamp } = record;
-    const text = error === null ? null : error instanceof Error ? error.message : String(error);
+    const text = error === null ? null : messageOf(error);
     const example = { topic, partition, offset, timestamp, error: text };
     this.#dropped.set(id, { step, reason, count: (this.#dropped.get(id)?.count ?? 0) + 1, example });
   }

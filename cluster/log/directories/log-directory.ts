@@ -3,6 +3,7 @@
 // acknowledged.
 import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
 import { limits } from "../../../base/limits.ts";
+import { messageOf } from "../../../base/message-of.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { DiskFile, DiskLock } from "../../../base/ports/disk.ts";
 import type { Host } from "../../../base/ports/env.ts";
@@ -565,8 +566,4 @@ export class LogDirectory implements ParentDirectory {
       this.full(error.message);
     }
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,6 @@
 // adapter: the typed client of the console's API. A call that fails rejects with ApiError.
 import { hc } from "hono/client";
+import { messageOf } from "../../../base/message-of.ts";
 import type { Api } from "../../server/api.ts";
 import type { Problem, ProblemKind } from "../../server/problem.ts";
 import { currentToken } from "./token.ts";
@@ -16,7 +17,7 @@ export class ApiError extends Error implements Problem {
 
 export function asProblem(error: unknown): Problem {
   if (error instanceof ApiError) return error;
-  return { kind: "bug", message: error instanceof Error ? error.message : String(error) };
+  return { kind: "bug", message: messageOf(error) };
 }
 
 function lost(error: unknown): never {

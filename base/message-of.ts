@@ -1,0 +1,5 @@
+// core: the message of whatever was thrown.
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
