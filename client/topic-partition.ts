@@ -1,6 +1,8 @@
 // core: topic partitions as values: map keys, sets, differences, and the per-topic lists used in protocol
 // messages.
 
+import { compareText } from "../base/text.ts";
+
 export interface TopicPartition {
   readonly topic: string;
   readonly partition: number;
@@ -33,10 +35,6 @@ export function sortPartitions<T extends TopicPartition>(partitions: readonly T[
   return [...partitions].sort(
     (one, other) => compareText(one.topic, other.topic) || one.partition - other.partition,
   );
-}
-
-export function compareText(one: string, other: string): number {
-  return one < other ? -1 : one > other ? 1 : 0;
 }
 
 export function groupByTopic(partitions: readonly TopicPartition[]): TopicPartitions[] {

@@ -4,6 +4,7 @@ import { readFileSync, statSync } from "node:fs";
 import { parseProperties } from "../formats/properties.ts";
 import { GuessGate } from "../guess-gate.ts";
 import { isUsableToken, tokenForm } from "../http-token.ts";
+import { basicAuthorization } from "../text.ts";
 import { realClock } from "./clock.ts";
 import { realHashes } from "./hashes.ts";
 import { isForeignHash, looksHashed, PasswordChecks, parsePasswordHash } from "./password-hash.ts";
@@ -50,9 +51,6 @@ type Secrets = readonly (readonly [name: string, secret: string])[];
 
 const basicChallenge = 'Basic realm="ottla", charset="UTF-8"';
 const bearerChallenge = 'Bearer realm="ottla"';
-
-export const basicAuthorization = (user: string, password: string): string =>
-  `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`;
 
 export const realGuessGate = (): GuessGate =>
   new GuessGate({ clock: realClock(), hashes: realHashes, random: realRandom() });

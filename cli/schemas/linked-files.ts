@@ -4,6 +4,7 @@ import { dirname, extname, join, relative, resolve } from "node:path";
 import { readTextFile } from "../../base/formats/read-input.ts";
 import { limits } from "../../base/limits.ts";
 import { quoted } from "../../base/quoted.ts";
+import { percentDecoded } from "../../base/text.ts";
 import type { SchemaReference, SchemaText, SchemaType } from "../../proto/schemas/types.ts";
 import { schemaFormats } from "../../registry/formats/formats.ts";
 import { SchemaError } from "../../registry/formats/schema-error.ts";
@@ -170,7 +171,7 @@ class Linker {
     const searched = this.#include.length > 0 ? this.#include : [dirname(this.#root), "."];
     const paths =
       this.#type === "JSON"
-        ? [join(dirname(from), unescaped(name))]
+        ? [join(dirname(from), percentDecoded(name))]
         : searched.map((each) => (resolve(each).endsWith(join("/", name)) ? each : join(each, name)));
     const path = paths.find((each) => kindOf(each) === "file");
     return path === undefined ? null : { path, name };
@@ -195,14 +196,6 @@ class Linker {
         throw new UsageError(`${quoted(name)} is defined in each of ${paths}; choose with --include FILE`);
     }
     return null;
-  }
-}
-
-function unescaped(name: string): string {
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    return name;
   }
 }
 

@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
-import { basicAuthorization, FileLogins } from "../../base/real/http-logins.ts";
+import { FileLogins } from "../../base/real/http-logins.ts";
+import { basicAuthorization } from "../../base/text.ts";
 import { temporaryFolder } from "../../test/process/running-cluster.ts";
 import { runMain } from "../../test/support/commands/run-main.ts";
 

@@ -1,5 +1,6 @@
 // shell: admin calls about groups: listing, describing and deleting them, and removing members. Groups of the
 // consumer protocol (KIP-848) are described by ConsumerGroupDescribe, classic groups by DescribeGroups.
+import { compareText } from "../../base/text.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import {
@@ -13,7 +14,7 @@ import type {
 } from "../../proto/kafka/generated/messages.ts";
 import type { Coordinator } from "../cluster/coordinators.ts";
 import { brokerError, ClientError } from "../errors.ts";
-import { compareText, flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
+import { flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import {
   askCoordinator,

@@ -1,4 +1,5 @@
 // shell: admin calls about client quotas.
+import { compareText } from "../../base/text.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import {
@@ -11,7 +12,6 @@ import {
 import { type Quota, type QuotaEntity, type QuotaKey, quotaEntityKey } from "../../proto/security/quota.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import { compareText } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import { checkFields, inRequests } from "./security-input.ts";
 

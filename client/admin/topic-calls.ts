@@ -1,11 +1,12 @@
 // shell: admin calls about topics: creating, deleting, listing and describing them, adding partitions,
 // deleting records.
+import { compareText } from "../../base/text.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { MetadataResponseMetadataResponseTopic } from "../../proto/kafka/generated/messages.ts";
 import { brokerError, ClientError } from "../errors.ts";
-import { compareText, type TopicPartition } from "../topic-partition.ts";
+import type { TopicPartition } from "../topic-partition.ts";
 import { type AdminCalls, ThrottledError } from "./admin-calls.ts";
 
 /** A topic to create. */

@@ -2,11 +2,12 @@
 // producers, which aborts what they have left open.
 //
 // Sources: KIP-664; KIP-994 (filter by duration)
+import { compareText } from "../../base/text.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Coordinator } from "../cluster/coordinators.ts";
 import { brokerError } from "../errors.ts";
-import { compareText, flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
+import { flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import {
   askCoordinators,

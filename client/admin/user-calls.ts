@@ -1,5 +1,6 @@
 // shell: admin calls about SCRAM users. Passwords are salted here and are never sent.
 import { duplicatesOf } from "../../base/duplicates.ts";
+import { compareText } from "../../base/text.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf } from "../../proto/kafka/apis.ts";
 import { scramMechanismOf } from "../../proto/security/admin-codes.ts";
@@ -7,7 +8,6 @@ import { ScramKeys, scramIterations } from "../../proto/security/scram.ts";
 import { type ScramMechanism, scramMechanismCodes } from "../../proto/security/scram-credential.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import { compareText } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import { checkFields, inRequests } from "./security-input.ts";
 

@@ -1,8 +1,8 @@
 // core: the partitions that existed when a group subscribed to their topics. With offsetReset "latest", these
 // are read from the end, and all others from the beginning. A member starts with what exists when it
 // subscribes, and lowers that to what the group's commits show (see start-mark.ts).
+import { compareText } from "../../base/text.ts";
 import type { Uuid } from "../../base/uuid.ts";
-import { compareText } from "../topic-partition.ts";
 import { matchTopics, type Subscription } from "./group-options.ts";
 import type { CommittedOffset } from "./offset-commit.ts";
 import { areDifferentIds, type MarkEntry, markHash, readMark, writeMark } from "./start-mark.ts";

@@ -1,13 +1,13 @@
 // shell: what a member needs to know about topics that it may not read itself: which ones match its
 // subscription, how many partitions they have, and their names by id. Asks the cluster each time, except for
 // names by id, which never change.
+import { compareText } from "../../base/text.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { metadataOf, topicIdsIn } from "../cluster/topic-ids.ts";
 import { brokerError } from "../errors.ts";
-import { compareText } from "../topic-partition.ts";
 import type { CoordinatorConnection } from "./coordinator-connection.ts";
 import { matchTopics, type Subscription } from "./group-options.ts";
 

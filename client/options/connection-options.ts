@@ -1,5 +1,6 @@
 // core: the options that producer, consumer and admin share, and the addresses in `bootstrap`.
 import type { Address } from "../../base/ports/network.ts";
+import { hostText } from "../../base/text.ts";
 import { ClientError } from "../errors.ts";
 import type { OnClientEvent } from "../events.ts";
 import { type OptionRules, readOptions, text, whole } from "./read-options.ts";
@@ -140,5 +141,5 @@ function parseAddress(given: string): Address {
 }
 
 export function addressText(address: Address): string {
-  return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
+  return `${hostText(address.host)}:${address.port}`;
 }

@@ -2,6 +2,7 @@
 // or what the brokers advertise together with the cluster's own TLS and login.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ClientTls } from "../../base/ports/tls.ts";
+import { basicAuthorization } from "../../base/text.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
@@ -36,15 +37,11 @@ const askTimeoutMs = 5_000;
 const otherBrokersMs = 200;
 const askAgainMs = 3_000;
 
-function basic(username: string, password: string): string {
-  return `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
-}
-
 export function givenLocation(env: ClientEnv, options: SchemaRegistryOptions): RegistryLocation {
   const { username, password = "", token, ssl } = options;
   const urls = registryUrlsOf(options.url)!;
   const authorize = async (): Promise<string | null> => {
-    if (token === undefined) return username === undefined ? null : basic(username, password);
+    if (token === undefined) return username === undefined ? null : basicAuthorization(username, password);
     const value = typeof token === "string" ? token : await token();
     if (isBearerToken(value)) return `Bearer ${value}`;
     throw new Error('schemaRegistry.token should return a token without spaces or a "Bearer" prefix');
@@ -109,7 +106,8 @@ export class AdvertisedLocation implements RegistryLocation {
       const remedy = "use verified TLS for the brokers and the registry, or set the option schemaRegistry";
       return { tls, authorization: null, advice: `${reason}; ${remedy}` };
     }
-    if ("username" in sasl) return { tls, authorization: basic(sasl.username, sasl.password), advice };
+    if ("username" in sasl)
+      return { tls, authorization: basicAuthorization(sasl.username, sasl.password), advice };
     const { value } = await bearerToken(this.#env, sasl, "log in", connectTimeoutMs);
     return { tls, authorization: `Bearer ${value}`, advice };
   }

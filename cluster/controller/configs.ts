@@ -11,6 +11,7 @@
 
 import { duplicatesOf } from "../../base/duplicates.ts";
 import { nearestName } from "../../base/nearest-name.ts";
+import { splitList } from "../../base/text.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
   AlterConfigsRequest,
@@ -263,8 +264,8 @@ class ConfigChanges {
       const text = `${name} is not a list, so it can be set, but not appended to or subtracted from`;
       throw new BrokerError("INVALID_CONFIG", text);
     }
-    const present = itemsOf(after.get(name) ?? configs.inForce(this.#image, subject, name));
-    const given = itemsOf(value);
+    const present = splitList(after.get(name) ?? configs.inForce(this.#image, subject, name));
+    const given = splitList(value);
     if (operation === operations.subtract) return without(present, given).join(",");
     return [...present, ...without(given, present)].join(",");
   }
@@ -283,13 +284,6 @@ class ConfigChanges {
 function without(items: readonly string[], others: readonly string[]): string[] {
   const unwanted = new Set(others);
   return items.filter((item) => !unwanted.has(item));
-}
-
-function itemsOf(list: string): string[] {
-  return list
-    .split(",")
-    .map((item) => item.trim())
-    .filter((item) => item !== "");
 }
 
 function shownResource({ resourceType, resourceName }: Resource): string {

@@ -1,6 +1,7 @@
 // core: what the metadata says about the schema registry. A broker that serves it registers its address as
 // one more listener, under a name that no Kafka listener can have. So all nodes agree on whether the registry
 // is on, and releases that do not know it can still read the metadata.
+import { hostText } from "../../base/text.ts";
 import type { RegisteredListener } from "../../proto/peer/peer-api.ts";
 import type { BrokerImage, MetadataImage } from "./image.ts";
 
@@ -48,7 +49,7 @@ export function registryUrl({ brokers }: MetadataImage, nodeId: number, listener
     if (listener === undefined || host === undefined) continue;
     const isPlain = broker.listeners.some(({ name }) => name === `${plainPrefix}${listenerName}`);
     const scheme = isPlain ? "http" : listener.name.slice(namePrefix.length);
-    return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${listener.port}`;
+    return `${scheme}://${hostText(host)}:${listener.port}`;
   }
   return null;
 }

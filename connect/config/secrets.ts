@@ -1,5 +1,6 @@
 // core: finds the secrets of a configuration and removes them from text. Messages are redacted where they
 // leave the worker, so a connector or driver that quotes a password does not leak it.
+import { percentDecoded } from "../../base/text.ts";
 import { type Config, declaredName, type OptionTable } from "../options.ts";
 import { hasVariables, isVariable } from "./variables.ts";
 
@@ -47,19 +48,16 @@ export function isSecretOption(table: OptionTable, key: string): boolean {
   return (name !== null && table[name]!.type === "PASSWORD") || secretName.test(key);
 }
 
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
-
 /** The forms in which messages quote a value. */
 function spellings(value: string): string[] {
   const text = value.trim().toWellFormed();
   const base64 = text.length < embeddedLengthMin ? "" : Buffer.from(text).toString("base64");
-  const forms = [encodeURIComponent(text), encodeURI(text), decoded(text), JSON.stringify(text).slice(1, -1)];
+  const forms = [
+    encodeURIComponent(text),
+    encodeURI(text),
+    percentDecoded(text),
+    JSON.stringify(text).slice(1, -1),
+  ];
   return [text, ...forms, base64].filter((form) => form !== "");
 }
 

@@ -16,15 +16,6 @@ export function fromUtf8(bytes: Uint8Array): string | null {
   return !text.includes("\ufffd") || Buffer.from(text).equals(bytes) ? text : null;
 }
 
-/** Decodes a part of a URL. Text that is not validly encoded stays as it is. */
-export function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
-
 /** Both methods return null for input that the character set cannot represent. */
 export interface Charset {
   readonly name: string;

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
-import { basicAuthorization } from "../../base/real/http-logins.ts";
 import { hashPassword } from "../../base/real/password-hash.ts";
+import { basicAuthorization } from "../../base/text.ts";
 import { clientTlsOf } from "../../client/shells.ts";
 import { TestWorker, untilAborted } from "../../test/connect/test-worker.ts";
 import { PemFiles } from "../../test/security/pem-files.ts";

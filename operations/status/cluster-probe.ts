@@ -2,6 +2,7 @@
 // one broker and waits for its timeout if that one is paused. Here a silent broker delays nothing, and
 // metadata comes from the broker that has applied the most, because one that is cut off reports the past.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { compareText } from "../../base/text.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import type { QuorumDescription } from "../../client/admin/quorum.ts";
 import { type TopicDescription, toDescription } from "../../client/admin/topic-calls.ts";
@@ -13,7 +14,6 @@ import {
   type ConnectionOptions,
   parseBootstrap,
 } from "../../client/options/connection-options.ts";
-import { compareText } from "../../client/topic-partition.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { probeSettings, type RegisteredBroker, registeredBrokers } from "./ask-cluster.ts";
 import { levelsOf, quorumAt } from "./broker-questions.ts";

@@ -1,4 +1,5 @@
 // core: the routes that read schemas, subjects and versions.
+import { compareText } from "../../base/text.ts";
 import { ask, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import {
@@ -40,11 +41,7 @@ function idEntry({ state, call }: RouteContext): IdEntry {
 function withGuid({ state, call }: RouteContext): StoredSchema[] {
   const schemas = state.guids.get(call.key.toLowerCase());
   if (schemas === undefined) throw new Refusal("noSchema", `Schema ${quoted(call.key)} not found.`);
-  return schemas.toSorted((one, other) => compare(one.context, other.context) || one.id - other.id);
-}
-
-function compare(one: string, other: string): number {
-  return one < other ? -1 : Number(one > other);
+  return schemas.toSorted((one, other) => compareText(one.context, other.context) || one.id - other.id);
 }
 
 function* schemaAnswer(route: RouteContext, schema: StoredSchema): Steps<Outcome> {
@@ -74,7 +71,7 @@ function usesOfId(route: RouteContext): IdEntry["uses"] {
     .uses.filter(
       ({ subject, version }) => withDeleted || !versionAt(route.state, subject, version)!.isDeleted,
     )
-    .sort((one, other) => compare(one.subject, other.subject) || one.version - other.version);
+    .sort((one, other) => compareText(one.subject, other.subject) || one.version - other.version);
 }
 
 export function versionsOfId(route: RouteContext): Outcome {
@@ -92,7 +89,7 @@ function selected({ state, call }: RouteContext): (readonly Version[])[] {
   const isDeletedOnly = flag(call, "deletedOnly");
   return [...state.subjects.entries()]
     .filter(([subject]) => hasPrefix(subject, prefix))
-    .sort(([one], [other]) => compare(one, other))
+    .sort(([one], [other]) => compareText(one, other))
     .map(([, versions]) => {
       const live = versions.filter(({ isDeleted }) => !isDeleted);
       if (isDeletedOnly) return live.length === 0 ? versions : [];

@@ -1,5 +1,6 @@
 // core: the settings of a node's extra brokers (ottla.brokers.per.node). They inherit all settings of the
 // first broker, except for the id, the role, the ports and the files that a broker writes.
+import { hostText } from "../../base/text.ts";
 import type { HostPort } from "./listeners.ts";
 import { extraBrokersFolder, type NodeConfig } from "./node-config.ts";
 import { ConfigError } from "./setting-types.ts";
@@ -111,7 +112,7 @@ function checkPorts(config: NodeConfig, indexes: readonly number[]): void {
 }
 
 function addressText({ host, port }: HostPort, index: number): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${shifted(port, index)}`;
+  return `${hostText(host)}:${shifted(port, index)}`;
 }
 
 function settingsOf(config: NodeConfig, index: number): Record<string, string> {

@@ -1,5 +1,7 @@
 // core: the types of settings. Each parses a text, or throws a ConfigError that quotes it.
 
+import { splitList } from "../../base/text.ts";
+
 export interface ValueType<T = unknown> {
   /** As in Kafka's DescribeConfigs and in the documentation. */
   readonly name: "boolean" | "int" | "long" | "double" | "string" | "list" | "password";
@@ -105,24 +107,17 @@ export function choice<const T extends string>(...values: T[]): ValueType<T> {
   return { name: "string", allowed, parse };
 }
 
-function items(text: string): string[] {
-  return text
-    .split(",")
-    .map((item) => item.trim())
-    .filter((item) => item !== "");
-}
-
 export const list: ValueType<string[]> = {
   name: "list",
   allowed: "values separated by commas",
-  parse: (_, text) => items(text),
+  parse: (_, text) => splitList(text),
 };
 
 /** A list whose items are all in `values`. */
 export function listOf<const T extends string>(...values: T[]): ValueType<T[]> {
   const allowed = `a list of ${values.join(", ")}`;
   const parse = (setting: string, text: string): T[] => {
-    const found = items(text);
+    const found = splitList(text);
     if (found.some((item) => !values.includes(item as T))) refuse(setting, text, allowed);
     return found as T[];
   };

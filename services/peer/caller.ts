@@ -11,6 +11,7 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { limits } from "../../base/limits.ts";
+import { hostText } from "../../base/text.ts";
 import { peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
 import { type AnyMethod, methodOf, peerDefinitions } from "./definitions.ts";
@@ -73,7 +74,7 @@ class GrpcCaller implements PeerCaller {
   constructor({ nodeId, host, port }: PeerAddress, channelCredentials: ChannelCredentials) {
     this.credentials = channelCredentials;
     this.nodeId = nodeId;
-    this.target = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    this.target = `${hostText(host)}:${port}`;
     this.clients = { control: this.client("control"), pull: this.client("pull") };
   }
 

@@ -15,6 +15,7 @@ import { limits } from "../../base/limits.ts";
 import type { Host } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Address } from "../../base/ports/network.ts";
+import { hostText } from "../../base/text.ts";
 import { peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerApi } from "../../proto/peer/peer-api.ts";
 import { peerDefinitions } from "./definitions.ts";
@@ -121,7 +122,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
 }
 
 function bind(server: Server, { host, port }: { host: string; port: number }): Promise<number> {
-  const at = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const at = `${hostText(host)}:${port}`;
   return new Promise((resolve, reject) => {
     server.bindAsync(at, ServerCredentials.createInsecure(), (error, bound) => {
       if (error === null) return resolve(bound);

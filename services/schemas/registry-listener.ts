@@ -3,6 +3,7 @@
 import { isLoopback } from "../../base/host-check.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
+import { hostText } from "../../base/text.ts";
 import { plainRegistryListener, registryListener } from "../../cluster/metadata/schema-registry.ts";
 import type { RegisteredListener } from "../../proto/peer/peer-api.ts";
 import {
@@ -92,7 +93,7 @@ export async function openRegistry(
   const registered = [own, ...plainFor.map((name) => plainRegistryListener(name, own))];
   const urlHost = advertised.host || config.listeners[0]!.advertisedHost;
   const scheme = logins.tls === null ? "http" : "https";
-  const url = `${scheme}://${urlHost.includes(":") ? `[${urlHost}]` : urlHost}:${own.port}`;
+  const url = `${scheme}://${hostText(urlHost)}:${own.port}`;
   const close = (): Promise<void> => {
     drops.close();
     return listener.close();

@@ -2,7 +2,7 @@
 import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { fetchWith } from "../../base/real/http-client.ts";
-import { basicAuthorization } from "../../base/real/http-logins.ts";
+import { basicAuthorization } from "../../base/text.ts";
 import { readCluster } from "../../cli/launch/cluster-folder.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { httpAccessOf } from "../../cli/options/http-access.ts";

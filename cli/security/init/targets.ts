@@ -1,5 +1,6 @@
 // core: what `ottla security init` generates files for, and the names and addresses that the nodes have
 // there.
+import { hostText } from "../../../base/text.ts";
 import { UsageError } from "../../usage-error.ts";
 
 export const targetKinds = ["compose", "helm", "machines"] as const;
@@ -83,5 +84,5 @@ export function bootstrapOf(target: Target): string {
   if (target.for === "helm") return `${usualHosts(target)[0]}:9092`;
   const hosts = target.hosts.filter((host) => !host.startsWith("*."));
   if (hosts.length === 0) throw new UsageError("every --host is a wildcard; name a broker with --bootstrap");
-  return hosts.map((host) => `${host.includes(":") ? `[${host}]` : host}:9092`).join(",");
+  return hosts.map((host) => `${hostText(host)}:9092`).join(",");
 }

@@ -1,6 +1,7 @@
 // core: the interface through which a classic group's leader assigns partitions. Custom assignors implement
 // it too.
-import { compareText, type TopicPartition } from "../../topic-partition.ts";
+import { compareText } from "../../../base/text.ts";
+import type { TopicPartition } from "../../topic-partition.ts";
 
 /** A member as the leader sees it. */
 export interface AssignorMember {

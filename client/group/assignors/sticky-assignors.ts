@@ -1,8 +1,8 @@
 // core: "sticky" (KIP-54) and "cooperative-sticky" (KIP-429): loads are as even as the subscriptions allow,
 // and as many partitions as possible stay with their owners.
 import { asBuffer } from "../../../base/as-buffer.ts";
+import { compareText } from "../../../base/text.ts";
 import {
-  compareText,
   flattenTopics,
   groupByTopic,
   sortPartitions,

@@ -1,4 +1,5 @@
 // core: the interface of server-side assignors, and the order in which they visit a group's members.
+import { compareText } from "../../../base/text.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import type { PartitionsByTopic } from "../state/group-image.ts";
 
@@ -38,15 +39,11 @@ export function inAssignmentOrder<T extends Pick<AssignedMember, "memberId" | "i
 ): T[] {
   return [...members].sort((one, other) => {
     if (one.instanceId !== null && other.instanceId !== null)
-      return compareTexts(one.instanceId, other.instanceId);
+      return compareText(one.instanceId, other.instanceId);
     if (one.instanceId !== null) return -1;
     if (other.instanceId !== null) return 1;
-    return compareTexts(one.memberId, other.memberId);
+    return compareText(one.memberId, other.memberId);
   });
-}
-
-export function compareTexts(one: string, other: string): number {
-  return one < other ? -1 : one > other ? 1 : 0;
 }
 
 /** Sorts the numbers of each topic in place. */

@@ -8,11 +8,11 @@
 import { assert } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { MinHeap } from "../../../base/min-heap.ts";
+import { compareText } from "../../../base/text.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import {
   type AssignorInput,
   type AssignorOutput,
-  compareTexts,
   inAssignmentOrder,
   sortPartitionNumbers,
 } from "./assignor.ts";
@@ -76,7 +76,7 @@ class PartitionOwners {
       (one, other) =>
         one.subscribers.length - other.subscribers.length ||
         other.owners.length - one.owners.length ||
-        compareTexts(one.topicId, other.topicId),
+        compareText(one.topicId, other.topicId),
     );
     this.topics = topics;
     this.#keepPartitions(ordered);

@@ -2,12 +2,12 @@
 // subscriptions allow, and moves no more partitions than it has to.
 //
 // Source: KIP-848, "uniform"
+import { compareText } from "../../../base/text.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import {
   type AssignedMember,
   type AssignorInput,
   type AssignorOutput,
-  compareTexts,
   inAssignmentOrder,
   type ServerAssignor,
   sortPartitionNumbers,
@@ -47,7 +47,7 @@ type TakenPartitions = ReadonlyMap<Uuid, Uint8Array>;
  */
 function assignEvenShares({ members, partitionCounts }: AssignorInput): AssignorOutput {
   const ordered = inAssignmentOrder(members);
-  const topicIds = [...(ordered[0]?.topicIds ?? [])].sort(compareTexts);
+  const topicIds = [...(ordered[0]?.topicIds ?? [])].sort(compareText);
   const taken = new Map<Uuid, Uint8Array>();
   let total = 0;
   for (const topicId of topicIds) {

@@ -3,6 +3,7 @@
 // between it has members of both protocols.
 //
 // Source: KIP-848, "Upgrade", "Downgrade"
+import { compareText } from "../../../base/text.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import {
@@ -13,7 +14,6 @@ import {
   encodeAssignment,
 } from "../../../proto/kafka/consumer-protocol.ts";
 import { findTopic, type MetadataImage } from "../../metadata/image.ts";
-import { compareTexts } from "../assignors/assignor.ts";
 import type { CoordinatorSettings } from "../coordinator-settings.ts";
 import {
   type ClassicGroupImage,
@@ -185,7 +185,7 @@ function chooseSharedProtocol(all: readonly ClassicMemberMetadata["protocols"][]
     if (preferred !== undefined) votes.set(preferred, (votes.get(preferred) ?? 0) + 1);
   }
   const ranked = [...votes].sort(
-    ([one, votesOfOne], [other, votesOfOther]) => votesOfOther - votesOfOne || compareTexts(one, other),
+    ([one, votesOfOne], [other, votesOfOther]) => votesOfOther - votesOfOne || compareText(one, other),
   );
   return ranked[0]?.[0] ?? null;
 }

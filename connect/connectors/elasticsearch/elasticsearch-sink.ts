@@ -5,17 +5,11 @@
 // that moved to another partition). Only the partition's owner can commit, so a commit tells the two apart.
 // The owner then writes the document under the version that it already has.
 import { createHash, randomUUID } from "node:crypto";
+import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { ConfigError, DataError, fullMessage, retriable } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
-import {
-  basicAuthorization,
-  failureText,
-  type HttpRequest,
-  parseUrl,
-  send,
-  shownUrl,
-} from "../http/request.ts";
+import { failureText, type HttpRequest, parseUrl, send, shownUrl } from "../http/request.ts";
 import { placeholderTest } from "../jdbc/sink/toast-placeholder.ts";
 import {
   type BulkItem,

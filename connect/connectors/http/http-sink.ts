@@ -1,20 +1,13 @@
 // adapter: http-sink sends each record, or each batch of records, to an HTTP server.
 import { createHash } from "node:crypto";
+import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import { DeliveryLedger } from "./delivery-ledger.ts";
 import { OauthTokens } from "./oauth-tokens.ts";
-import {
-  basicAuthorization,
-  failureText,
-  type HttpResponse,
-  itemsIn,
-  parseHeaders,
-  parseUrl,
-  send,
-} from "./request.ts";
+import { failureText, type HttpResponse, itemsIn, parseHeaders, parseUrl, send } from "./request.ts";
 import { type HttpSinkOptions, httpSinkOptions } from "./sink-options.ts";
 
 /** Where requests go, and how they are authorized. */

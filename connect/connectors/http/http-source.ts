@@ -1,5 +1,6 @@
 // adapter: http-source polls an HTTP server for a JSON listing, follows its pages, and emits each new item.
 import { createHash } from "node:crypto";
+import { basicAuthorization } from "../../../base/text.ts";
 import {
   type Problems,
   type Source,
@@ -14,15 +15,7 @@ import { quoted } from "../../data/quoted.ts";
 import { ConfigError, RetriableError, retriable } from "../../errors.ts";
 import { directionOf, fingerprintLength, type Item, positionOf, SeenItems } from "./listing.ts";
 import { firstPageRequest, type Page, type PageRequest, pageOf, valueAt } from "./pages.ts";
-import {
-  basicAuthorization,
-  type HttpResponse,
-  itemsIn,
-  parseHeaders,
-  parseUrl,
-  send,
-  shownUrl,
-} from "./request.ts";
+import { type HttpResponse, itemsIn, parseHeaders, parseUrl, send, shownUrl } from "./request.ts";
 import { type Fill, inBody, inUrl, templateFiller } from "./request-template.ts";
 import { type HttpSourceOptions, httpSourceOptions } from "./source-options.ts";
 import { fieldText, minuteMs, Timestamps, timeStepsMs, unitOption, zoneOption } from "./timestamps.ts";

@@ -1,7 +1,8 @@
 // adapter: access tokens from OAuth 2's client credentials grant (RFC 6749, section 4.4).
 
+import { basicAuthorization } from "../../../base/text.ts";
 import { ConfigError } from "../../errors.ts";
-import { basicAuthorization, failureText, type HttpRequest, parseUrl, send, shownUrl } from "./request.ts";
+import { failureText, type HttpRequest, parseUrl, send, shownUrl } from "./request.ts";
 import type { HttpSinkOptions } from "./sink-options.ts";
 
 const renewEarlyMs = 30_000;

@@ -1,6 +1,6 @@
 // adapter: HTTP requests for connectors. It classifies failures as transient or permanent, and follows a
 // redirect only if the request stays the same.
-import { percentDecoded } from "../../data/bytes.ts";
+import { basicAuthorization, percentDecoded } from "../../../base/text.ts";
 import { quoted } from "../../data/quoted.ts";
 import { ConfigError, fullMessage, RetriableError } from "../../errors.ts";
 
@@ -60,10 +60,6 @@ export function parseHeaders(items: readonly string[], option: string): Headers 
     }
   }
   return headers;
-}
-
-export function basicAuthorization(user: string, password: string): string {
-  return `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`;
 }
 
 /** For messages, which reach statuses and dead letters. The path of a webhook is its password. */

@@ -1,5 +1,6 @@
 // core: JDBC URLs. Every parameter is honoured, refused if it concerns security, or reported in a warning.
 // Messages never quote the URL or a parameter's value, because either may contain a password.
+import { hostText, percentDecoded } from "../../../base/text.ts";
 import { ConfigError } from "../../errors.ts";
 import {
   booleanOf,
@@ -70,15 +71,6 @@ const harmlessParameters = [
   /^(stringtype=unspecified|tcpKeepAlive=true|gssEncMode=(disable|allow)|channelBinding=disable)$/i,
 ];
 
-/** Decodes percent escapes. Text that is not valid as such stays as it is. */
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
-
 /** Splits at the first separator. */
 function cut(text: string, separator: string): [string, string | null] {
   const at = text.indexOf(separator);
@@ -94,7 +86,7 @@ export function parseJdbcUrl(url: string): DatabaseAddress {
   for (const pair of query?.split("&").filter((item) => item !== "") ?? []) {
     const [name, raw] = cut(pair, "=");
     // MariaDB's driver takes values literally.
-    const value = scheme === "mariadb" ? (raw ?? "") : decoded((raw ?? "").replaceAll("+", " "));
+    const value = scheme === "mariadb" ? (raw ?? "") : percentDecoded((raw ?? "").replaceAll("+", " "));
     unread.set(name.toLowerCase(), { name, value });
   }
   const all = new Map(unread);
@@ -125,7 +117,9 @@ function addressOf(scheme: string, rest: string, parameter: Parameter): Address 
 
 /** Resolves a `file:` URI here, so that `files.allowed` sees the path that is opened. */
 function sqliteFile(rest: string): string {
-  const file = rest.startsWith("file:") ? decoded(rest.replace(/^file:(\/\/(localhost)?(?=\/))?/, "")) : rest;
+  const file = rest.startsWith("file:")
+    ? percentDecoded(rest.replace(/^file:(\/\/(localhost)?(?=\/))?/, ""))
+    : rest;
   if (file === "" || file.startsWith("file:")) throw invalid("must name a file, as in jdbc:sqlite:shop.db");
   return file;
 }
@@ -151,9 +145,9 @@ function serverOf(rest: string, defaultPort: number, parameter: Parameter): Omit
   return {
     host: found[1] ?? (found[2] || "127.0.0.1"),
     port,
-    database: decoded(path),
-    user: parameter("user") ?? (user === null ? null : decoded(user)),
-    password: parameter("password") ?? (password === null ? null : decoded(password)),
+    database: percentDecoded(path),
+    user: parameter("user") ?? (user === null ? null : percentDecoded(user)),
+    password: parameter("password") ?? (password === null ? null : percentDecoded(password)),
   };
 }
 
@@ -205,7 +199,7 @@ export function filesOf(address: DatabaseAddress): string[] {
 export function placeOf(address: DatabaseAddress): string {
   if (address.dialect === "sqlite") return address.file;
   const { dialect, host, port, database } = address;
-  return `${dialect}://${host.includes(":") ? `[${host}]` : host}:${port}/${database}`;
+  return `${dialect}://${hostText(host)}:${port}/${database}`;
 }
 
 /** `host:port`, or the file of a SQLite database. Empty for an invalid URL. */

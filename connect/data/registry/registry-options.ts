@@ -1,5 +1,6 @@
 // core: the options that all converters with a schema registry share, under Confluent's names.
 
+import { percentDecoded } from "../../../base/text.ts";
 import { connectionFromProperties, type SchemaRegistryOptions } from "../../../client/core.ts";
 import { ConfigError, fullMessage } from "../../errors.ts";
 import {
@@ -15,7 +16,6 @@ import {
   text,
   unsupported,
 } from "../../options.ts";
-import { percentDecoded } from "../bytes.ts";
 
 const strategies = ["TopicNameStrategy", "RecordNameStrategy", "TopicRecordNameStrategy"] as const;
 

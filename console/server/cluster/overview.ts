@@ -1,4 +1,5 @@
 // core: combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
+import { hostText } from "../../../base/text.ts";
 import type { QuorumDescription } from "../../../client/core.ts";
 import type { LogDirState, PartitionState, TopicState } from "../../../operations/status/cluster-report.ts";
 import type { NodeActivity } from "../../../operations/status/node-metrics.ts";
@@ -46,7 +47,7 @@ export function allBrokers(
     brokers.set(id, { ...unlisted, id, address: kafka, state });
   }
   for (const { host, port, ...broker } of cluster.brokers)
-    brokers.set(broker.id, { ...broker, address: `${host.includes(":") ? `[${host}]` : host}:${port}` });
+    brokers.set(broker.id, { ...broker, address: `${hostText(host)}:${port}` });
   return [...brokers.values()].sort((one, other) => one.id - other.id);
 }
 

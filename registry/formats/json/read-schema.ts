@@ -1,6 +1,7 @@
 // core: reads a JSON Schema of draft 4 to 2020-12 into nodes. A `$ref` is looked up in the schema and its
 // imports, and never fetched.
 import { limits } from "../../../base/limits.ts";
+import { percentDecoded } from "../../../base/text.ts";
 import type { SchemaText } from "../../../proto/schemas/types.ts";
 import { type Json, JsonNumber, type JsonObject, parseJson, printJson } from "../json-text.ts";
 import { SchemaError } from "../schema-error.ts";
@@ -253,14 +254,6 @@ function fingerprint(
     visit(json);
   }
   return text;
-}
-
-function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 /** Recursion has to pass through a property or an item, or checking a value would never end. */

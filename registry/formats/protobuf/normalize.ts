@@ -1,5 +1,6 @@
 // core: the form that a registry stores with `normalize`: sorted, with full type names, and with maps written
 // as `map<>`. Messages keep their order, because records refer to them by position.
+import { compareText } from "../../../base/text.ts";
 import type { Definition, Names } from "./link.ts";
 import {
   type Declarations,
@@ -14,8 +15,6 @@ import {
   type Reserved,
 } from "./syntax.ts";
 
-const byText = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
-
 export function normalized(file: ProtoFile, names: Names): ProtoFile {
   const scope = names.scopeOf(file);
   const side = <Side extends { type: string }>(one: Side): Side => ({
@@ -28,7 +27,7 @@ export function normalized(file: ProtoFile, names: Names): ProtoFile {
     ...declarations(file, file, names),
     // The default syntax has one spelling.
     syntax: file.syntax === "proto3" ? "proto3" : null,
-    imports: imports.sort((a, b) => byText(a.path, b.path)),
+    imports: imports.sort((a, b) => compareText(a.path, b.path)),
     services: file.services.map(({ name, options, methods }) => ({
       name,
       options: sorted(options),
@@ -97,7 +96,7 @@ function sortedEnum(one: ProtoEnum, file: ProtoFile): ProtoEnum {
   // proto3 needs zero first, even if there are negative values.
   const rank = (number: number): number => (number === 0 && file.syntax === "proto3" ? -(2 ** 32) : number);
   const values = one.values.map((value) => ({ ...value, options: sorted(value.options) }));
-  values.sort((a, b) => rank(a.number) - rank(b.number) || byText(a.name, b.name));
+  values.sort((a, b) => rank(a.number) - rank(b.number) || compareText(a.name, b.name));
   return { name: one.name, options: sorted(one.options), reserved: split(one.reserved), values };
 }
 
@@ -109,7 +108,7 @@ function split(reserved: Reserved[]): Reserved[] {
 
 function sorted(options: readonly ProtoOption[]): ProtoOption[] {
   const inner = options.map(({ name, value }) => ({ name, value: sortedValue(value) }));
-  return inner.sort((a, b) => byText(a.name, b.name));
+  return inner.sort((a, b) => compareText(a.name, b.name));
 }
 
 function sortedValue(value: OptionValue): OptionValue {
