@@ -1,7 +1,7 @@
 // shell: reads everything from a registry, with the routes that all Confluent-compatible registries have.
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
-import { RegistryError } from "../../client/errors.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import { orNull } from "../../client/schemas/registry-client.ts";
 import { errorCodes } from "../../registry/core/responses.ts";
 import { defaultContext } from "../../registry/core/subject-names.ts";
 import { ClusterFailure } from "../usage-error.ts";
@@ -21,16 +21,6 @@ const readingsMax = 4;
 
 export const noSubject = 40401;
 export const noVersion = 40402;
-
-/** Resolves with null if the registry refuses the request with one of these codes. */
-export async function unless<T>(request: Promise<T>, ...codes: readonly number[]): Promise<T | null> {
-  try {
-    return await request;
-  } catch (error) {
-    if (error instanceof RegistryError && codes.includes(error.errorCode)) return null;
-    throw error;
-  }
-}
 
 /** The API has no snapshots, so this reads until two readings in a row are equal. */
 export async function readSettled(transfer: Transfer): Promise<Snapshot> {
@@ -70,7 +60,7 @@ export async function readRegistry(
   });
   const all = scopes.map((scope) => found.get(scope)!);
   const whole = await retry(() =>
-    unless(client.subjects({ complete: true, limit: 1 }), errorCodes.incomplete),
+    orNull(client.subjects({ complete: true, limit: 1 }), errorCodes.incomplete),
   );
   return {
     isPartial: whole === null,
@@ -94,13 +84,13 @@ async function subjectsOf({ client, retry }: Transfer, subjectPrefix?: string): 
 /** Leaves out what is deleted permanently meanwhile. */
 async function versionsOf({ client, retry }: Transfer, subject: string): Promise<SnapshotVersion[]> {
   const numbers = async (deleted: boolean): Promise<number[]> =>
-    (await retry(() => unless(client.versions(subject, { deleted }), noSubject))) ?? [];
+    (await retry(() => orNull(client.versions(subject, { deleted }), noSubject))) ?? [];
   const all = await numbers(true);
   const live = new Set(await numbers(false));
   const versions: SnapshotVersion[] = [];
   for (const number of all.sort((one, other) => one - other)) {
     const found = await retry(() =>
-      unless(client.version(subject, number, { deleted: true }), noSubject, noVersion),
+      orNull(client.version(subject, number, { deleted: true }), noSubject, noVersion),
     );
     if (found === null) continue;
     const { guid: _, ...version } = found;

@@ -3,6 +3,7 @@
 import { RegistryError } from "../../client/errors.ts";
 import type { NewSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import { orNull } from "../../client/schemas/registry-client.ts";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import { contextOf, qualified } from "../../registry/core/subject-names.ts";
 import { reasonIn } from "../../registry/tools/schema-check.ts";
@@ -10,7 +11,7 @@ import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import type { LinkedFile, LinkedSchema } from "./linked-files.ts";
 import { emptyRegistry, memoryClient } from "./memory-client.ts";
-import { noSubject, unless } from "./read-registry.ts";
+import { noSubject } from "./read-registry.ts";
 
 export interface Registering {
   readonly subject: string;
@@ -117,7 +118,7 @@ async function rehearse(client: RegistryClient, request: Registering): Promise<V
     if (!("path" in use)) await copyVersion(qualified(use.subject, contextOf(subject)), use.version);
   const defaults = await client.config(null);
   for (const name of [subject, ...linked.files.map((file) => subjectOf(request, file))]) {
-    for (const number of (await unless(client.versions(name), noSubject)) ?? [])
+    for (const number of (await orNull(client.versions(name), noSubject)) ?? [])
       await copyVersion(name, number);
     await copy.setConfig(name, { ...defaults, ...(await client.config(name, { defaultToGlobal: true })) });
   }

@@ -1,6 +1,7 @@
 // shell: carries out the plan of an import, and verifies it. Only the subjects that are being written are in
 // IMPORT mode, so the rest of the registry keeps working. Every request can be repeated.
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import { orNull } from "../../client/schemas/registry-client.ts";
 import { placeOf } from "../../registry/core/state.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import {
@@ -11,7 +12,7 @@ import {
   type VersionStep,
   versionText,
 } from "./import-plan.ts";
-import { noSubject, noVersion, readRegistry, type Transfer, unless } from "./read-registry.ts";
+import { noSubject, noVersion, readRegistry, type Transfer } from "./read-registry.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 export interface PreparedImport {
@@ -129,7 +130,7 @@ class Import {
     if (action === "delete" || action === "permanently delete") {
       const permanent = action !== "delete";
       const done = permanent ? [noSubject, noVersion] : [deletedAlready];
-      await retry(() => unless(this.#client.deleteVersion(subject, version, { permanent }), ...done));
+      await retry(() => orNull(this.#client.deleteVersion(subject, version, { permanent }), ...done));
       // Some registries drop a subject's mode with its last version.
       this.#ready.delete(subject);
       return;
@@ -147,7 +148,7 @@ class Import {
     // Without `force`, the registry would remove the subject's soft-deleted versions for good.
     await retry(() => this.#client.setMode(subject, "IMPORT", { force: true }));
     // Confluent's registry would overwrite a version that was registered since the plan was made.
-    const versions = await retry(() => unless(this.#client.versions(subject, { deleted: true }), noSubject));
+    const versions = await retry(() => orNull(this.#client.versions(subject, { deleted: true }), noSubject));
     const version = versions?.find((each) => !this.#known.has(placeOf({ subject, version: each })));
     if (version !== undefined)
       throw new Error(`somebody has registered ${versionText({ subject, version })}`);
@@ -162,7 +163,7 @@ class Import {
   async #setMode(subject: string | null, mode: string | null): Promise<void> {
     await this.#transfer.retry(async () => {
       if (mode !== null) await this.#client.setMode(subject, mode, { force: true });
-      else await unless(this.#client.deleteMode(subject!), noSubject, noMode);
+      else await orNull(this.#client.deleteMode(subject!), noSubject, noMode);
     });
   }
 

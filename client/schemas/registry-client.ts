@@ -305,7 +305,7 @@ function readMode(answer: unknown): string | undefined {
   return readText(fieldsOf(answer).mode);
 }
 
-async function orNull<T>(call: Promise<T>, ...codes: readonly number[]): Promise<T | null> {
+export async function orNull<T>(call: Promise<T>, ...codes: readonly number[]): Promise<T | null> {
   try {
     return await call;
   } catch (error) {

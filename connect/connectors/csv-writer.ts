@@ -105,9 +105,9 @@ export class CsvWriter {
 
   #cell(form: unknown): string {
     if (form === null || form === undefined) return "";
-    if (typeof form === "string") return quoted(this.#needsApostrophe(form) ? `'${form}` : form);
+    if (typeof form === "string") return csvQuoted(this.#needsApostrophe(form) ? `'${form}` : form);
     const text = jsonText(form);
-    return text.startsWith("{") || text.startsWith("[") ? quoted(text) : text;
+    return text.startsWith("{") || text.startsWith("[") ? csvQuoted(text) : text;
   }
 
   #needsApostrophe(text: string): boolean {
@@ -117,7 +117,7 @@ export class CsvWriter {
   }
 }
 
-function quoted(text: string): string {
+function csvQuoted(text: string): string {
   return `"${text.replaceAll('"', '""')}"`;
 }
 

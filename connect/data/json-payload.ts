@@ -1,5 +1,6 @@
 // core: converts values with a schema to and from the JSON of Kafka's JsonConverter. Where Kafka would
 // truncate or wrap a value that does not fit its type, these functions throw DataError.
+import { javaDoubleText } from "../../base/java-double-text.ts";
 import { setField } from "../../base/objects.ts";
 import { DataError } from "../errors.ts";
 import { fromBase64 } from "./bytes.ts";
@@ -7,7 +8,7 @@ import { dayMs } from "./calendar.ts";
 import { jsonForm } from "./json-form.ts";
 import { exactJson, jsonNumber } from "./json-text.ts";
 import { asStruct, dateOrCount, epochMs, isHeldInDate } from "./logical-types.ts";
-import { fitFloat, fitInteger, isNumeric, javaDoubleText, toDecimal, typeMismatch } from "./numbers.ts";
+import { fitFloat, fitInteger, isNumeric, toDecimal, typeMismatch } from "./numbers.ts";
 import { quoted } from "./quoted.ts";
 import {
   base64,

@@ -74,15 +74,6 @@ export function roundToFloat32(value: number): number {
   return float;
 }
 
-/** Java's `Double.toString`: `1.0`, `0.001`, `1.0E7`. */
-export function javaDoubleText(value: number): string {
-  if (!Number.isFinite(value)) return String(value);
-  if (value === 0) return Object.is(value, -0) ? "-0.0" : "0.0";
-  const isPlain = Math.abs(value) >= 1e-3 && Math.abs(value) < 1e7;
-  const [digits = "", exponent] = (isPlain ? String(value) : value.toExponential()).split("e");
-  return `${digits}${digits.includes(".") ? "" : ".0"}${isPlain ? "" : `E${Number(exponent)}`}`;
-}
-
 /** Java's `BigDecimal.toString`: `12.50`, `1E-7`, `1.2E+3`. */
 export function javaDecimalText(value: Decimal): string {
   const sign = value.unscaled < 0n ? "-" : "";

@@ -1,8 +1,9 @@
 // core: values as text, for headers, keys and the StringConverter.
+import { javaDoubleText } from "../../base/java-double-text.ts";
 import { dayMs, formatTime } from "./calendar.ts";
 import { dateCount } from "./json-payload.ts";
 import { epochMs } from "./logical-types.ts";
-import { isFloatType, javaDecimalText, javaDoubleText } from "./numbers.ts";
+import { isFloatType, javaDecimalText } from "./numbers.ts";
 import {
   base64,
   checkDepth,

@@ -147,7 +147,7 @@ export function rulesOf(acls: Iterable<Acl>): Rule[] {
 }
 
 /** Clients choose names, so a name must not be able to add words or lines to a file of ACLs. */
-function quoted(word: string): string {
+function quotedIfNeeded(word: string): string {
   if (/^[!$-~]+$/.test(word)) return word;
   const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return JSON.stringify(word).replace(/[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, escaped);
@@ -158,7 +158,7 @@ export function aclLines(acls: Iterable<Acl>): string[] {
   return rulesOf(acls).map((rule) => {
     const { principal, permission, operations, host } = rule;
     const words = [principal, permission.toLowerCase(), operations.map(wordOf).join(","), resourceText(rule)];
-    return [...words, ...(host === "*" ? [] : ["from", host])].map(quoted).join(" ");
+    return [...words, ...(host === "*" ? [] : ["from", host])].map(quotedIfNeeded).join(" ");
   });
 }
 

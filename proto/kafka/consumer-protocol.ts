@@ -4,12 +4,11 @@
 //
 // Source: https://kafka.apache.org/protocol, ConsumerProtocolSubscription, ConsumerProtocolAssignment
 import { ProtocolError } from "../errors.ts";
-import { readMessage, writeMessage } from "./codec.ts";
+import { encodeRecordPart, readMessage } from "./codec.ts";
 import type { ConsumerProtocolAssignment, ConsumerProtocolSubscription } from "./generated/messages.ts";
 import { Reader } from "./reader.ts";
 import { recordSchemas } from "./record-schemas.ts";
 import type { Input, MessageSchema } from "./schema.ts";
-import { joinChunks, Writer } from "./writer.ts";
 
 /** The protocol type under which consumers join a group. */
 export const consumerProtocolType = "consumer";
@@ -20,7 +19,7 @@ export function encodeSubscription(
   value: Input<ConsumerProtocolSubscription>,
   version = newestVersion,
 ): Uint8Array {
-  return encode(recordSchemas.ConsumerProtocolSubscription, version, value);
+  return encodeRecordPart(recordSchemas.ConsumerProtocolSubscription, version, value);
 }
 
 /** Null if the bytes are not a subscription. `userData` is a view into them. */
@@ -32,7 +31,7 @@ export function encodeAssignment(
   value: Input<ConsumerProtocolAssignment>,
   version = newestVersion,
 ): Uint8Array {
-  return encode(recordSchemas.ConsumerProtocolAssignment, version, value);
+  return encodeRecordPart(recordSchemas.ConsumerProtocolAssignment, version, value);
 }
 
 /**
@@ -48,13 +47,6 @@ export function decodeAssignment(bytes: Uint8Array): ConsumerProtocolAssignment 
 export function assignmentVersionFor(subscription: Uint8Array): number {
   if (subscription.length < 2) return 0;
   return Math.max(0, Math.min(new Reader(subscription, 0).int16(), newestVersion));
-}
-
-function encode<T>(schema: MessageSchema<T>, version: number, value: Input<T>): Uint8Array {
-  const writer = new Writer(128);
-  writer.int16(version);
-  writeMessage(writer, schema, version, value);
-  return joinChunks(writer.finish());
 }
 
 function decode<T>(schema: MessageSchema<T>, bytes: Uint8Array): T | null {

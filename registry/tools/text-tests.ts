@@ -2,6 +2,7 @@
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
 import type { Condition } from "../../base/formats/conditions.ts";
 import { indentJson } from "../../base/indent-json.ts";
+import { isJson as isJsonText } from "../../base/json-text.ts";
 import { nanosecondsOf } from "../../base/times.ts";
 import { FilterError } from "./filter-error.ts";
 
@@ -136,10 +137,5 @@ const startsNumber = (byte = 0): boolean =>
   byte === 0x2b || byte === 0x2d || byte === 0x2e || (byte >= 0x30 && byte <= 0x39);
 
 export function isJson(bytes: Buffer): boolean {
-  try {
-    JSON.parse(bytes.toString("utf8").replace(/^\uFEFF/, ""));
-    return true;
-  } catch {
-    return false;
-  }
+  return isJsonText(bytes.toString("utf8"));
 }

@@ -8,6 +8,7 @@ import { limits } from "../../base/limits.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { waitForChange } from "../../base/with-timeout.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
+import { findTopic } from "../../cluster/metadata/image.ts";
 import { endOfBatches, selectReadReplica } from "../../cluster/replication/partition-reads.ts";
 import { batch } from "../../proto/batch/header.ts";
 import type { RequestContext, ResponseBuffers, Rights } from "../../proto/broker-api.ts";
@@ -24,7 +25,6 @@ import {
   LeaderHints,
   noLeaderHint,
   requireReplica,
-  topicByName,
 } from "./lookups.ts";
 
 type FetchResponse = ResponseOf<"Fetch">;
@@ -245,7 +245,7 @@ class Reader {
     const byId = this.#byId ? image.topics.get(topicId) : null;
     if (byId === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
     const denial = this.#rights?.denial("READ", "TOPIC", byId?.name ?? topic);
-    return denial?.code ?? byId ?? topicByName(image, topic) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+    return denial?.code ?? byId ?? findTopic(image, topic) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
   }
 
   #partition(topic: TopicImage | number, requested: RequestedPartition): PartitionResult {

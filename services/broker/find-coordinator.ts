@@ -6,14 +6,14 @@
 import { limits } from "../../base/limits.ts";
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
 import { requireTransactions } from "../../cluster/coordinator/transactions/coordinator.ts";
-import { machineCount, type TopicImage } from "../../cluster/metadata/image.ts";
+import { findTopic, machineCount, type TopicImage } from "../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import type { BrokerDeps } from "./deps.ts";
 import { forwardToController, waitForImage } from "./forwarding.ts";
-import { brokerAddress, isAlive, topicByName } from "./lookups.ts";
+import { brokerAddress, isAlive } from "./lookups.ts";
 
 type FoundCoordinator = ResponseOf<"FindCoordinator">["coordinators"][number];
 
@@ -89,7 +89,7 @@ export async function handleFindCoordinator(
   // One attempt to create the topic serves all keys.
   let created: Promise<TopicImage> | null = null;
   const getTopic = async (needed: CoordinatorKind): Promise<TopicImage> => {
-    const existing = topicByName(deps.metadata.image, needed.topic);
+    const existing = findTopic(deps.metadata.image, needed.topic);
     if (existing !== undefined) return existing;
     if (needed === transactionKind) requireTransactions(deps.metadata.image);
     created ??= createTopic(deps, needed, context);
@@ -129,7 +129,7 @@ export async function offsetsPartitionOf(
   groupId: string,
   context: RequestContext,
 ): Promise<number> {
-  const existing = topicByName(deps.metadata.image, offsetsTopic);
+  const existing = findTopic(deps.metadata.image, offsetsTopic);
   const { partitions } = existing ?? (await createTopic(deps, groupKind, context));
   return coordinatorPartition(groupId, partitions.length);
 }
@@ -188,8 +188,8 @@ async function createTopic(
   const created = response.topics[0];
   const exists =
     created?.errorCode === ErrorCode.NONE || created?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
-  if (exists) await waitForImage(deps, (image) => topicByName(image, name) !== undefined, imageTimeoutMs);
-  const topic = topicByName(deps.metadata.image, name);
+  if (exists) await waitForImage(deps, (image) => findTopic(image, name) !== undefined, imageTimeoutMs);
+  const topic = findTopic(deps.metadata.image, name);
   if (topic !== undefined) return topic;
   const why = created?.errorMessage ?? "it is being created";
   throw new BrokerError("COORDINATOR_NOT_AVAILABLE", `${name} does not exist yet: ${why}`);

@@ -1,5 +1,6 @@
 // core: resolves the topics, partitions and brokers named in requests against the metadata image.
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
+import { findTopic } from "../../cluster/metadata/image.ts";
 import { BrokerError, ErrorCode, type ErrorName } from "../../proto/errors.ts";
 import type { BrokerDeps, ClientPartition } from "./deps.ts";
 
@@ -20,14 +21,9 @@ function itemError(name: ErrorName, message: string): BrokerError {
   return error;
 }
 
-export function topicByName(image: MetadataImage, name: string): TopicImage | undefined {
-  const topicId = image.topicIdsByName.get(name);
-  return topicId === undefined ? undefined : image.topics.get(topicId);
-}
-
 /** Throws UNKNOWN_TOPIC_OR_PARTITION. */
 export function requireTopicByName(image: MetadataImage, name: string): TopicImage {
-  const topic = topicByName(image, name);
+  const topic = findTopic(image, name);
   if (topic !== undefined) return topic;
   throw itemError("UNKNOWN_TOPIC_OR_PARTITION", `there is no topic "${name.slice(0, 300)}" here`);
 }

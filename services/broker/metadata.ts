@@ -4,6 +4,7 @@
 // Source: kafka-protocol Metadata; KIP-516 (topic ids), KIP-511 (client software in ApiVersions)
 import { zeroUuid } from "../../base/uuid.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
+import { findTopic } from "../../cluster/metadata/image.ts";
 import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
 import {
   knownVersions,
@@ -25,7 +26,6 @@ import {
   isAlive,
   isValidTopicName,
   type NodeAddress,
-  topicByName,
 } from "./lookups.ts";
 
 type MetadataRequest = RequestOf<"Metadata">;
@@ -87,7 +87,7 @@ function lookUpTopic(scope: MetadataScope, requested: RequestedTopic): MetadataT
   if (wanted === undefined) return failed(ErrorCode.UNKNOWN_TOPIC_ID);
   if (rights?.denial("DESCRIBE", "TOPIC", wanted) || notCreatable.has(wanted))
     return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED);
-  const topic = topicByName(image, wanted);
+  const topic = findTopic(image, wanted);
   return topic === undefined ? failed(missingTopic(wanted).errorCode) : describeTopic(scope, topic);
 }
 
@@ -150,7 +150,7 @@ export function handleDescribeTopicPartitions(
       topics.push({ ...missingTopic(name), errorCode: denial.code });
       continue;
     }
-    const topic = topicByName(image, name);
+    const topic = findTopic(image, name);
     if (topic === undefined) {
       // Only a request that names the topic, or continues from it, reaches this.
       topics.push(missingTopic(name));

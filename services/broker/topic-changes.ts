@@ -1,6 +1,6 @@
 // shell: requests that change topics, partitions and brokers. The active controller carries them out; the
 // response waits, within the request's time, until this broker has applied the change.
-import { isReassigning, type MetadataImage } from "../../cluster/metadata/image.ts";
+import { findTopic, isReassigning, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -8,7 +8,7 @@ import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts
 import { dynamicText } from "../config/dynamic-settings.ts";
 import type { BrokerDeps } from "./deps.ts";
 import { deadline, forwardToController, waitForImage } from "./forwarding.ts";
-import { isValidTopicName, topicByName } from "./lookups.ts";
+import { isValidTopicName } from "./lookups.ts";
 
 export async function handleCreateTopics(
   deps: BrokerDeps,
@@ -29,7 +29,7 @@ function isUnknown(code: number): boolean {
 }
 
 function isLed(image: MetadataImage, name: string): boolean {
-  const topic = topicByName(image, name);
+  const topic = findTopic(image, name);
   return topic?.partitions.every(({ leader }) => leader >= 0) ?? false;
 }
 
@@ -74,8 +74,7 @@ export async function handleCreatePartitions(
   const response = await forwardToController(deps, apis.CreatePartitions, { request, context, timeoutMs });
   if (request.validateOnly) return response;
   const counts = new Map(request.topics.map(({ name, count }) => [name, count]));
-  const size = (image: MetadataImage, name: string): number =>
-    topicByName(image, name)?.partitions.length ?? 0;
+  const size = (image: MetadataImage, name: string): number => findTopic(image, name)?.partitions.length ?? 0;
   for (const row of response.results) {
     // A request is sent to the controller again when its response is lost. If the topic has grown to the
     // requested count meanwhile, the first attempt did it.
@@ -106,7 +105,7 @@ export async function handleElectLeaders(
       .map(({ partitionId }) => ({ topic, partitionId })),
   );
   const epoch = (image: MetadataImage, { topic, partitionId }: (typeof elected)[number]): number =>
-    topicByName(image, topic)?.partitions[partitionId]?.leaderEpoch ?? Number.MAX_SAFE_INTEGER;
+    findTopic(image, topic)?.partitions[partitionId]?.leaderEpoch ?? Number.MAX_SAFE_INTEGER;
   const isElected = (image: MetadataImage): boolean =>
     elected.every((one) => epoch(image, one) > epoch(before, one));
   await waitForImage(deps, isElected, until.leftMs());
@@ -140,8 +139,8 @@ export async function handleAlterPartitionReassignments(
     deps,
     (image) =>
       moved.every(({ name, partitionIndex }) => {
-        const now = topicByName(image, name)?.partitions[partitionIndex];
-        const was = topicByName(before, name)?.partitions[partitionIndex];
+        const now = findTopic(image, name)?.partitions[partitionIndex];
+        const was = findTopic(before, name)?.partitions[partitionIndex];
         if (now === undefined || now.partitionEpoch !== was?.partitionEpoch) return true;
         // The partition was there already: the controller wrote no record, and the image does not change.
         const target = wanted.get(`${partitionIndex} ${name}`);
@@ -160,7 +159,7 @@ export function handleListPartitionReassignments(
   const requested =
     topics ?? [...image.topics.values()].map(({ name }) => ({ name, partitionIndexes: null }));
   const listed = requested.map(({ name, partitionIndexes }) => {
-    const all = topicByName(image, name)?.partitions ?? [];
+    const all = findTopic(image, name)?.partitions ?? [];
     const named = partitionIndexes && [...new Set(partitionIndexes)].sort((one, other) => one - other);
     const partitions = (named?.flatMap((index) => all[index] ?? []) ?? all)
       .filter((one) => isReassigning(one))
@@ -231,7 +230,7 @@ export async function createMissingTopics(
 }
 
 function isMissing({ metadata }: BrokerDeps, name: string): boolean {
-  return isValidTopicName(name) && !isInternalTopic(name) && topicByName(metadata.image, name) === undefined;
+  return isValidTopicName(name) && !isInternalTopic(name) && findTopic(metadata.image, name) === undefined;
 }
 
 async function createTopics(
@@ -252,7 +251,7 @@ async function createTopics(
       .filter(({ errorCode: code }) => code === ErrorCode.NONE || code === ErrorCode.TOPIC_ALREADY_EXISTS)
       .map(({ name }) => name);
     const isThere = (): boolean =>
-      created.every((name) => topicByName(deps.metadata.image, name) !== undefined);
+      created.every((name) => findTopic(deps.metadata.image, name) !== undefined);
     await waitForImage(deps, isThere, appliedTimeoutMs);
   } catch (error) {
     // The Metadata response then says that the topic is unknown, and the client asks again.

@@ -1,6 +1,7 @@
 // core: prints an Avro schema as Confluent's registry does, since the text determines the id and the guid.
+import { javaDoubleText } from "../../../base/java-double-text.ts";
 import { limits } from "../../../base/limits.ts";
-import { type Json, JsonNumber, type JsonObject, javaDoubleText, printJson } from "../json-text.ts";
+import { type Json, JsonNumber, type JsonObject, printJson } from "../json-text.ts";
 import { SchemaError } from "../schema-error.ts";
 import {
   type AvroField,

@@ -5,13 +5,14 @@
 import { type Uuid, zeroUuid } from "../../../base/uuid.ts";
 import type { OffsetResults } from "../../../cluster/coordinator/offsets/offsets.ts";
 import { coordinatorPartition } from "../../../cluster/coordinator/shard/coordinator-topic.ts";
+import { findTopic } from "../../../cluster/metadata/image.ts";
 import { offsetsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName, errorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { BrokerDeps, ClientPartition } from "../deps.ts";
 import { offsetsPartitionOf, validateGroupId, validateTransactionalId } from "../find-coordinator.ts";
-import { expectedError, topicByName } from "../lookups.ts";
+import { expectedError } from "../lookups.ts";
 
 export async function handleOffsetCommit(
   deps: BrokerDeps,
@@ -115,7 +116,7 @@ function checkTopics<P extends { readonly partitionIndex: number }>(
   topics: readonly { readonly name: string; readonly topicId: Uuid; readonly partitions: readonly P[] }[],
 ): { present: { name: string; partitions: P[] }[]; refused: OffsetResults[] } {
   const { other = [], same = [] } = Object.groupBy(topics, ({ name, topicId }) => {
-    const presentId = topicByName(deps.metadata.image, name)?.topicId ?? topicId;
+    const presentId = findTopic(deps.metadata.image, name)?.topicId ?? topicId;
     return topicId === zeroUuid || topicId === presentId ? "same" : "other";
   });
   const errorCode = ErrorCode.UNKNOWN_TOPIC_ID;
@@ -134,7 +135,7 @@ function existingPartitions<P extends { readonly partitionIndex: number }>(
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
 ): { name: string; partitions: P[] }[] {
   return topics.map(({ name, partitions }) => {
-    const topic = topicByName(metadata.image, name);
+    const topic = findTopic(metadata.image, name);
     return {
       name,
       partitions: partitions.filter(({ partitionIndex }) => topic?.partitions[partitionIndex] !== undefined),
@@ -199,7 +200,7 @@ async function fetchGroups(
 
 /** This broker's replica of the group's partition of __consumer_offsets. */
 function offsetsReplicaOf({ metadata, replicas }: BrokerDeps, groupId: string): ClientPartition | undefined {
-  const topic = topicByName(metadata.image, offsetsTopic);
+  const topic = findTopic(metadata.image, offsetsTopic);
   return topic && replicas.partition(topic.topicId, coordinatorPartition(groupId, topic.partitions.length));
 }
 

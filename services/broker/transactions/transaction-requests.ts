@@ -3,13 +3,13 @@
 //
 // Sources: KIP-98; KIP-360 (InitProducerId with id and epoch); KIP-890 (EndTxn 5 returns the next epoch)
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
+import { findTopic } from "../../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode, type ErrorName } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { offsetsPartitionOf, validateGroupId, validateTransactionalId } from "../find-coordinator.ts";
-import { topicByName } from "../lookups.ts";
 
 /** From this version on the epoch rises with each transaction. */
 const firstEndVersionWithEpoch = 5;
@@ -79,7 +79,7 @@ export async function handleAddPartitionsToTxn(
 /** Null: the partition can be part of a transaction. */
 function partitionProblem(image: MetadataImage, name: string, partition: number): ErrorName | null {
   if (name === transactionsTopic) return "INVALID_TOPIC_EXCEPTION";
-  return topicByName(image, name)?.partitions[partition] === undefined ? "UNKNOWN_TOPIC_OR_PARTITION" : null;
+  return findTopic(image, name)?.partitions[partition] === undefined ? "UNKNOWN_TOPIC_OR_PARTITION" : null;
 }
 
 /** Adds the partition of __consumer_offsets that has the group's offsets. */

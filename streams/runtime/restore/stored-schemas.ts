@@ -1,5 +1,6 @@
 // shell: the schemas that the entries of one replica use. They are fetched before the entries are stored, and
 // saved in the same batch, so that a store never has to wait for the registry.
+import { untilAborted } from "../../../base/with-timeout.ts";
 import type { StoreSchemas } from "../../schemas/app-schemas.ts";
 import type { KeptSchema } from "../../schemas/kept-schemas.ts";
 import { plainKeyOf } from "../../state/entry.ts";
@@ -31,21 +32,9 @@ export async function fetchSchemas(
   for (const entry of entries) {
     // The second pass takes the schemas that have arrived into those that are kept.
     for (request(entry); pending.size > 0; request(entry)) {
-      await untilAborted(Promise.all(pending), signal);
+      await untilAborted(signal, Promise.all(pending), () => signal?.throwIfAborted());
       pending.clear();
     }
-  }
-}
-
-export async function untilAborted(work: Promise<unknown>, signal?: AbortSignal): Promise<void> {
-  const aborted = Promise.withResolvers<never>();
-  const abort = (): void => aborted.reject(signal!.reason);
-  if (signal?.aborted) abort();
-  signal?.addEventListener("abort", abort, { once: true });
-  try {
-    await Promise.race([aborted.promise, work]);
-  } finally {
-    signal?.removeEventListener("abort", abort);
   }
 }
 

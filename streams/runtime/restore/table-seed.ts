@@ -6,6 +6,7 @@
 // compaction or retention has removed, the state folder of the earlier release and the existing changelog
 // fill in. The result is collected on disk, because a table may be larger than the heap.
 
+import { untilAborted } from "../../../base/with-timeout.ts";
 import type { CommittedOffset } from "../../../client/core.ts";
 import { ConsumerClient } from "../../../client/shells.ts";
 import type { SchemaInput } from "../../schemas/schema-input.ts";
@@ -24,7 +25,6 @@ import type { StoreChange } from "../../state/store.ts";
 import { InputQueue, type RawRecord } from "../../task/input-queue.ts";
 import type { AnyCodec, SourceSpec } from "../../topology/operator.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
-import { untilAborted } from "./stored-schemas.ts";
 import type { StoreReplica } from "./task-state.ts";
 
 export interface SeedInput {
@@ -135,7 +135,7 @@ export class TableSeed {
       queue.add(records, nextOffset);
       await replica.disk.write(this.#drain(queue));
       while (queue.size > 0) {
-        await untilAborted(schemas!.ready, signal);
+        await untilAborted(signal, schemas!.ready, () => signal?.throwIfAborted());
         if (isCancelled()) return;
         await replica.disk.write(this.#drain(queue));
       }
