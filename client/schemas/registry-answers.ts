@@ -126,6 +126,7 @@ export function hasRules({ ruleSet }: { readonly ruleSet: object | null }): bool
 
 export function readHighestIds(answer: unknown): Record<string, number> | undefined {
   if (!isObject(answer)) return undefined;
-  const isId = (id: number): boolean => Number.isInteger(id) && id > 0 && id < 2 ** 31;
+  const isId = (id: unknown): boolean =>
+    typeof id === "number" && Number.isInteger(id) && id > 0 && id < 2 ** 31;
   return Object.values(answer).every(isId) ? (answer as Record<string, number>) : undefined;
 }
