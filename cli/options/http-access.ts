@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ClientTls } from "../../base/ports/tls.ts";
 import { type HttpAccess, HttpAccessError } from "../../base/real/http-client.ts";
+import { basicAuthorization } from "../../base/text.ts";
 import { TlsError } from "../../base/tls-error.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -73,7 +74,7 @@ async function authorizationOf(flags: HttpFlags, prefix: LoginPrefix): Promise<s
       ? process.env[`${variable}_PASSWORD`]
       : readSecret(`${flag}-password-file`, passwordFile);
   if (!password) throw new UsageError(`${flag}-user requires ${flag}-password-file or ${variable}_PASSWORD`);
-  return (await import("../../base/real/http-logins.ts")).basicAuthorization(user, password);
+  return basicAuthorization(user, password);
 }
 
 async function tlsOf(
