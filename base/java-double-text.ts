@@ -1,6 +1,6 @@
 // core: formats a number as Java does.
 
-/** Like `Double.toString`: `1.0`, `1.0E7`. */
+/** Like `Double.toString`: `1.0`, `0.001`, `1.0E-4`, `1.0E7`. */
 export function javaDoubleText(value: number): string {
   if (!Number.isFinite(value)) return String(value);
   if (value === 0) return Object.is(value, -0) ? "-0.0" : "0.0";

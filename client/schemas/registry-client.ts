@@ -305,6 +305,7 @@ function readMode(answer: unknown): string | undefined {
   return readText(fieldsOf(answer).mode);
 }
 
+/** Resolves with null if the registry refuses the call with one of these codes. */
 export async function orNull<T>(call: Promise<T>, ...codes: readonly number[]): Promise<T | null> {
   try {
     return await call;
