@@ -96,6 +96,12 @@ export class CommittedOffsets {
     return found;
   }
 
+  /** The group's offsets in every topic. Rejects like `fetch`. */
+  async fetchAll(options: RetryOptions): Promise<CommittedOffset[]> {
+    const found = await this.fetch(null, options);
+    return [...found.values()].filter((committed) => committed !== null);
+  }
+
   /** See `TopicLookup.idsAt`. Rejects like `fetch`. */
   async topicIds(
     names: ReadonlySet<string>,

@@ -240,13 +240,6 @@ export class OffsetCommitter {
     );
   }
 
-  /** The group's offsets in every topic. Rejects like `committed`. */
-  async allCommitted(shouldContinue: () => boolean): Promise<CommittedOffset[]> {
-    const { offsets, settings } = this.#deps;
-    const found = await offsets.fetch(null, { timeoutMs: settings.apiTimeoutMs, shouldContinue });
-    return [...found.values()].filter((committed) => committed !== null);
-  }
-
   /**
    * Remembers the partitions, to check later whether this member has owned them all the time. One that was
    * lost and came back does not count: its owner in between may have committed a later offset.

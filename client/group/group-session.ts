@@ -78,6 +78,7 @@ const noMember = {
 
 export class GroupSession {
   readonly partitions: OwnedPartitions;
+  readonly offsets: CommittedOffsets;
   readonly committer: OffsetCommitter;
   /** Null unless the subscription is a pattern. */
   pattern: TopicPattern | null = null;
@@ -147,6 +148,7 @@ export class GroupSession {
     this.#coordinator = coordinator;
     this.#topics = topics;
     this.#starts = starts;
+    this.offsets = offsets;
     this.committer = committer;
     this.partitions = new OwnedPartitions({
       env,

@@ -167,9 +167,7 @@ export class StartOffsets {
   async #allCommitted(): Promise<readonly CommittedOffset[]> {
     const { offsets, cluster, env } = this.#deps;
     try {
-      const shouldContinue = (): boolean => !cluster.isClosed;
-      const found = await offsets.fetch(null, { timeoutMs: attemptMs, shouldContinue });
-      return [...found.values()].filter((committed) => committed !== null);
+      return await offsets.fetchAll({ timeoutMs: attemptMs, shouldContinue: () => !cluster.isClosed });
     } catch (error) {
       if (isRetriable(error)) throw error;
       env.log.debug(

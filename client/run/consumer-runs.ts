@@ -106,7 +106,8 @@ export class ConsumerRuns<R> {
       ranges,
       topics,
       signal,
-      committed: () => group.committer.allCommitted(() => !signal.aborted),
+      committed: () =>
+        group.offsets.fetchAll({ timeoutMs: settings.apiTimeoutMs, shouldContinue: () => !signal.aborted }),
       isRead: (topic) => group.topicNames.includes(topic) || runner.originalOf(topic) !== null,
     });
   }
