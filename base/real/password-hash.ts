@@ -1,5 +1,6 @@
 // adapter: the hashed passwords of HTTP logins: scrypt (RFC 7914), written as a PHC string.
 import { remember } from "../guess-gate.ts";
+import { Mailbox } from "../mailbox.ts";
 
 export interface PasswordHash {
   readonly text: string;
@@ -46,7 +47,7 @@ export function parsePasswordHash(text: string): PasswordHash | null {
 }
 
 let waiting = 0;
-let last: Promise<unknown> = Promise.resolve();
+const hashing = new Mailbox({ name: "password hashing" });
 
 /** On Node's thread pool, and one at a time, because disk syncs need the other threads. */
 function derive(password: string, { cost, salt, key }: PasswordHash): Promise<Buffer> {
@@ -58,9 +59,7 @@ function derive(password: string, { cost, salt, key }: PasswordHash): Promise<Bu
         error === null ? resolve(derived) : reject(error),
       ),
     );
-  const derived = last.then(start).finally(() => waiting--);
-  last = derived.catch(() => {});
-  return derived;
+  return hashing.post(start).finally(() => waiting--);
 }
 
 export async function hashPassword(password: string): Promise<string> {

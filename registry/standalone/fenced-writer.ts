@@ -3,6 +3,7 @@
 // All nodes use one transactional id, so a new writer fences the previous one and aborts its transaction. In
 // addition, a transaction commits only if the log has nothing between the state that it was decided on and
 // its first record. So a decision is never based on a stale state, even if two nodes think that they write.
+import { Mailbox } from "../../base/mailbox.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, ClientError } from "../../client/core.ts";
 import { ProducerClient } from "../../client/shells.ts";
@@ -32,7 +33,7 @@ export class FencedWriter {
   readonly #topic: SchemasTopic;
   #isChosen = false;
   #producer: ProducerClient | null = null;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #mailbox = new Mailbox({ name: "schema writer" });
 
   constructor(deps: NodeDeps, topic: SchemasTopic) {
     this.#deps = deps;
@@ -49,12 +50,12 @@ export class FencedWriter {
   /** Resolves when the write in progress has ended. */
   async resign(): Promise<void> {
     this.#isChosen = false;
-    await this.#inTurn(() => this.#dropProducer());
+    await this.#mailbox.post(() => this.#dropProducer());
   }
 
   /** Does not begin after `deadlineMs`. Rejects only if `decide` throws. */
   write(decide: Decide, deadlineMs: number): Promise<WriteResult> {
-    return this.#inTurn(async () => {
+    return this.#mailbox.post(async () => {
       if (!this.#isChosen) return notWritten(errorCodes.noLeader, "this node is no longer the writer");
       if (this.#deps.env.clock.monotonicMs() > deadlineMs) {
         return notWritten(errorCodes.timeout, "earlier requests took too long");
@@ -127,12 +128,6 @@ export class FencedWriter {
     const producer = this.#producer;
     this.#producer = null;
     await producer?.close({ timeoutMs: 1_000 });
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => {});
-    return result;
   }
 
   #inTime<T>(work: Promise<T>): Promise<T> {

@@ -6,6 +6,7 @@
 // deposed leader can append but cannot commit. It cannot report the end of the log either, as it must first
 // confirm its leadership.
 import { limits } from "../../base/limits.ts";
+import { Mailbox } from "../../base/mailbox.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { schemasTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
@@ -42,7 +43,7 @@ interface LeaderDeps extends SchemaDeps {
 
 export class SchemaLeader {
   readonly #deps: LeaderDeps;
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  readonly #writes = new Mailbox({ name: "schema writes" });
   readonly #queued = { writes: 0, bytes: 0 };
 
   constructor(deps: LeaderDeps) {
@@ -77,11 +78,9 @@ export class SchemaLeader {
     try {
       if (queued.writes > queuedWritesMax || queued.bytes > queuedBytesMax)
         throw new BrokerError("BROKER_NOT_AVAILABLE", "too many changes of schemas are waiting");
-      const turn = this.#lastWrite.then(() =>
+      const response = await this.#writes.post(() =>
         this.#write({ method, path, query, headers, body }, deadlineMs),
       );
-      this.#lastWrite = turn.catch(() => {});
-      const response = await turn;
       const type = response.headers["content-type"] ?? "application/json";
       return { ...noError, status: response.status, contentType: type, body: response.body };
     } catch (error) {

@@ -11,6 +11,7 @@
 // newer one, for which the log was already trimmed.
 import { isDiskFull } from "../../../base/disk-error.ts";
 import { limits } from "../../../base/limits.ts";
+import { Mailbox } from "../../../base/mailbox.ts";
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { KeyValueStore } from "../../../base/ports/kv.ts";
@@ -44,7 +45,7 @@ export class SnapshotStore {
   private readonly codecs: Codecs;
   /** At most two snapshots, the newer one first. */
   private kept: Kept[] = [];
-  private work: Promise<unknown> = Promise.resolve();
+  private readonly saves = new Mailbox({ name: "snapshot saves" });
 
   constructor(store: KeyValueStore, codecs: Codecs) {
     this.store = store;
@@ -76,9 +77,7 @@ export class SnapshotStore {
    * When it resolves, this snapshot or one that covers more is on stable storage. Calls run one at a time.
    */
   save(mark: SnapshotMark, bytes: Uint8Array): Promise<void> {
-    const saved = this.work.then(() => this.write(mark, bytes));
-    this.work = saved.catch(() => {});
-    return saved;
+    return this.saves.post(() => this.write(mark, bytes));
   }
 
   /** Null if the snapshot no longer exists, or has no piece at this position. */
@@ -91,7 +90,7 @@ export class SnapshotStore {
   }
 
   async close(): Promise<void> {
-    await this.work;
+    await this.saves.idle();
     await this.store.close();
   }
 
