@@ -4,7 +4,7 @@
 //   compact    orders     123123!23123            one leader per partition; ! no leader, red: not all in sync
 //   summary    the counts, then the topics with problems first, compact
 import { conditionOf, type PartitionCondition } from "../../operations/status/partition-health.ts";
-import { brokerStyle, columns, cut, type Span, type StyledLine, span } from "./spans.ts";
+import { brokerStyle, columns, cut, type Span, type StyledLine, span, widthOf } from "./spans.ts";
 import type { PartitionRow, WatchState } from "./state.ts";
 
 const nameWidthMax = 24;
@@ -28,23 +28,13 @@ export function partitionPanel(
   height: number,
 ): StyledLine[] {
   if (partitions.length === 0) return [[span("  no topics yet", "dim")]];
-  const topics = byTopic(partitions);
+  const topics = Map.groupBy(partitions, ({ topic }) => topic);
   const nameWidth = Math.min(nameWidthMax, Math.max(...[...topics.keys()].map((name) => name.length))) + 2;
   for (const drawn of [detailed, compact]) {
     const lines = [...topics].flatMap(([name, rows]) => drawn(name, rows, nameWidth, width));
     if (lines.length <= height) return lines;
   }
   return summary(topics, partitions, nameWidth, width, height);
-}
-
-function byTopic(partitions: readonly ShownPartition[]): Map<string, ShownPartition[]> {
-  const topics = new Map<string, ShownPartition[]>();
-  for (const row of partitions) {
-    const rows = topics.get(row.topic);
-    if (rows === undefined) topics.set(row.topic, [row]);
-    else rows.push(row);
-  }
-  return topics;
 }
 
 function detailed(
@@ -54,10 +44,10 @@ function detailed(
   width: number,
 ): StyledLine[] {
   const cells = rows.map(cellOf);
-  const wide = Math.max(...cells.map((cell) => lengthOf(cell))) + minCellGap;
+  const wide = Math.max(...cells.map((cell) => widthOf(cell))) + minCellGap;
   const perLine = Math.max(1, Math.floor((width - nameWidth - 2) / wide));
   return wrapped(name, nameWidth, cells, perLine, (cell) => {
-    return [...cell, span(" ".repeat(wide - lengthOf(cell)))];
+    return [...cell, span(" ".repeat(wide - widthOf(cell)))];
   }).map((line) => cut(line, width));
 }
 
@@ -106,10 +96,6 @@ function signOf(row: ShownPartition): Span {
   if (row.leader < 0) return span("!", "bad");
   const sign = row.leader < 36 ? row.leader.toString(36) : "+";
   return isWhole(row) ? span(sign, brokerStyle(row.leader)) : span(sign, "bad");
-}
-
-function lengthOf(cell: readonly Span[]): number {
-  return cell.reduce((sum, { text }) => sum + text.length, 0);
 }
 
 function summary(

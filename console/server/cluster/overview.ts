@@ -3,7 +3,7 @@ import { hostText } from "../../../base/text.ts";
 import type { QuorumDescription } from "../../../client/core.ts";
 import type { LogDirState, PartitionState, TopicState } from "../../../operations/status/cluster-report.ts";
 import type { NodeActivity } from "../../../operations/status/node-metrics.ts";
-import { partitionsByCondition } from "../../../operations/status/partition-health.ts";
+import { laggingReplicas, partitionsByCondition } from "../../../operations/status/partition-health.ts";
 import type { ProbedBroker, ProbedCluster, ProbedTopic } from "../../../operations/status/probed-cluster.ts";
 import { timeOf } from "../../../operations/status/quorum-findings.ts";
 import type { DevBroker } from "../dev-controls.ts";
@@ -56,14 +56,16 @@ export function replicaCounts(
 ): Map<number, { leaders: number; replicas: number; outOfSync: number }> {
   const counts: ReturnType<typeof replicaCounts> = new Map();
   for (const { partitions } of topics)
-    for (const { leader, replicas, isr, adding } of partitions)
-      for (const id of replicas) {
+    for (const partition of partitions) {
+      const lagging = laggingReplicas(partition);
+      for (const id of partition.replicas) {
         const count = counts.get(id) ?? { leaders: 0, replicas: 0, outOfSync: 0 };
         count.replicas++;
-        if (id === leader) count.leaders++;
-        if (!isr.includes(id) && !adding?.includes(id)) count.outOfSync++;
+        if (id === partition.leader) count.leaders++;
+        if (lagging.includes(id)) count.outOfSync++;
         counts.set(id, count);
       }
+    }
   return counts;
 }
 
