@@ -55,7 +55,7 @@ function bearer(token: string, source: string): string {
 /** How the flags and variables are named: --http-user and OTTLA_HTTP_TOKEN, or --connect-user and so on. */
 export type LoginPrefix = "http" | "connect";
 
-async function authorizationOf(flags: HttpFlags, prefix: LoginPrefix): Promise<string | null> {
+function authorizationOf(flags: HttpFlags, prefix: LoginPrefix): string | null {
   const { httpUser: user, httpPasswordFile: passwordFile, httpTokenFile: tokenFile } = flags;
   const flag = `--${prefix}`;
   const variable = `OTTLA_${prefix.toUpperCase()}`;
@@ -99,7 +99,7 @@ async function tlsOf(
 
 /** Throws UsageError. */
 export async function httpAccessOf(flags: HttpFlags, prefix: LoginPrefix = "http"): Promise<HttpAccess> {
-  return { authorization: await authorizationOf(flags, prefix), tls: await tlsOf(flags, prefix) };
+  return { authorization: authorizationOf(flags, prefix), tls: await tlsOf(flags, prefix) };
 }
 
 export const loginAdvice = "log in with --http-user and --http-password-file, or with --http-token-file";
