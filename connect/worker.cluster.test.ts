@@ -1,13 +1,13 @@
 // test: workers run connectors: their own and Kafka's, with threads, failures, dead letters and secrets.
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { suiteFolder } from "../test/support/folders.ts";
 import { Cluster } from "../testing/index.ts";
 import { ConnectWorker } from "./worker.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-worker-"));
+const folder = suiteFolder();
 const modules = fileURLToPath(new URL("../test/connect/own-connectors.ts", import.meta.url));
 let cluster: Cluster;
 let worker: ConnectWorker;
@@ -27,7 +27,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await worker?.close();
   await cluster?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
 });
 
 interface Status {

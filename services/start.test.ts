@@ -1,17 +1,14 @@
-// test: the messages when a node cannot start because of its environment.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { DiskError } from "../base/disk-error.ts";
+import { temporaryFolder } from "../test/support/folders.ts";
 import { startError } from "./start.ts";
 
 const refusal = (path: string, code: string): DiskError =>
   new DiskError({ code: "EACCES", path, doing: "lock", cause: Object.assign(new Error(code), { code }) });
 
 it("a folder without write permission causes a message with the user and a solution", () => {
-  const folder = mkdtempSync(join(tmpdir(), "ottla-start-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const user = process.getuid?.();
   const group = process.getgid?.();
   const remedy = `cannot be written by user ${user}; chown ${user}:${group} it, or run as another user`;

@@ -1,10 +1,10 @@
 // test: compiles the tests that make assertions about types. Running them does not check those, and
 // `npm run types` covers only the source.
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { temporaryFolder } from "./support/folders.ts";
 import { readTree, root } from "./support/tidy/source-tree.ts";
 
 it("the assertions about types hold", { timeout: 300_000 }, () => {
@@ -12,8 +12,7 @@ it("the assertions about types hold", { timeout: 300_000 }, () => {
     .filter(({ kind, text }) => kind === "test" && /expectTypeOf[(<]|^\s*\/\/ @ts-expect-/m.test(text))
     .map(({ path }) => join(root, path));
   expect(files).toContain(join(root, "client/run/run-types.test.ts"));
-  const folder = mkdtempSync(join(tmpdir(), "ottla-types-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryFolder();
   const compilerOptions = { typeRoots: [join(root, "node_modules/@types")] };
   const config = { extends: join(root, "tsconfig.json"), compilerOptions, files, include: [] };
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));

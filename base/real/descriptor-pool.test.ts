@@ -1,8 +1,8 @@
 // test: more files than descriptors: contents, names and sync errors survive the loss of a descriptor.
-import { fsync, fsyncSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { fsync, fsyncSync, openSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import type { DiskFile } from "../ports/disk.ts";
 import { DescriptorPool, type PoolCalls } from "./descriptor-pool.ts";
 import { realDisk } from "./disk.ts";
@@ -11,11 +11,10 @@ let root = "";
 const opened: DiskFile[] = [];
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "ottla-pool-"));
+  root = temporaryFolder();
 });
 afterEach(() => {
   for (const file of opened.splice(0)) file.close();
-  rmSync(root, { recursive: true, force: true });
 });
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code });

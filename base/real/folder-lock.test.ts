@@ -1,10 +1,10 @@
 // test: locks of folders between processes.
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { bootId } from "./host.ts";
 
@@ -12,9 +12,8 @@ const source = fileURLToPath(new URL("./folder-lock.ts", import.meta.url));
 let folder = "";
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "ottla-lock-"));
+  folder = temporaryFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 function script(body: string): string[] {
   const start =

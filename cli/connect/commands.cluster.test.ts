@@ -1,13 +1,13 @@
 // test: `ottla connect` as a user types it: a first file, a preview, plan and apply, status and logs.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ConnectWorker, secret, source, text } from "../../connect/index.ts";
 import { runMain } from "../../test/support/commands/run-main.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-commands-"));
+const folder = suiteFolder();
 const pipelines = join(folder, "pipelines");
 const vault = source({
   options: { pin: secret("A secret.", null), url: text("A URL.", null) },
@@ -29,7 +29,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await worker?.close();
   await cluster?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
 });
 
 async function connect(...args: string[]): Promise<string> {

@@ -1,18 +1,18 @@
 // test: a user's own connector, named by its path, in a CommonJS project such as `npm init` creates.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { runMain } from "../../test/support/commands/run-main.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 
 const bin = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const entry = fileURLToPath(new URL("../../connect/index.ts", import.meta.url));
-const root = mkdtempSync(join(tmpdir(), "ottla-own-"));
+const root = suiteFolder();
 const project = join(root, "a, b");
 const folder = join(project, "connectors");
 let cluster: Cluster;
@@ -30,10 +30,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1 });
 });
 
-afterAll(async () => {
-  await cluster?.[Symbol.asyncDispose]();
-  rmSync(root, { recursive: true });
-});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const argsOf = (...args: string[]): string[] => [bin, "connect", ...args, "--bootstrap", cluster.bootstrap];
 

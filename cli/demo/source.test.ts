@@ -1,13 +1,12 @@
 // test: how the demo reads different files.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { csvFiles, type InputFile, jsonFiles } from "../../test/support/commands/input-files.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { eventTime, readSource } from "./source.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-source-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = suiteFolder();
 
 function written(name: string, content: string | Uint8Array): string {
   const path = join(folder, name);

@@ -1,11 +1,11 @@
 // test: the docker commands that stop and restore containers. A script takes the place of docker: it records
 // its arguments and answers as docker does.
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { composeCluster, type InspectedContainer } from "./compose-nodes.ts";
 import { composeTarget } from "./compose-target.ts";
 
@@ -62,7 +62,7 @@ function container(id: number, further: Partial<InspectedContainer> = {}): Inspe
 }
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), "ottla-compose-"));
+  folder = temporaryFolder();
   file = join(folder, "compose.yaml");
   writeFileSync(file, "services: {}\n");
   process.env.PATH = `${folder}${delimiter}${path}`;
@@ -74,7 +74,6 @@ beforeEach(async () => {
 afterEach(async () => {
   process.env.PATH = path;
   await new Promise((resolve) => readyz.close(resolve));
-  rmSync(folder, { recursive: true, force: true });
 });
 
 describe("the containers of a compose file", () => {

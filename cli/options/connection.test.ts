@@ -1,19 +1,19 @@
 // test: a connection flag that no command knows by name reaches every connection.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { parseBootstrap } from "../../client/options/connection-options.ts";
 import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { commandTree } from "../main.ts";
 import { findBootstrap } from "./wait-for-cluster.ts";
 
 let cluster: Cluster;
-const folder = mkdtempSync(join(tmpdir(), "ottla-connection-"));
+const folder = suiteFolder();
 const input = join(folder, "input.txt");
 
 beforeAll(async () => {
@@ -21,10 +21,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1 });
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 function addProbeFlag(command: Command): void {
   if (command.commands.length === 0) command.option("--probe <value>");

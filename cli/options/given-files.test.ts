@@ -1,13 +1,13 @@
 // test: files from spreadsheets, editors and Kafka's tools, as input of `ottla group reset --from-file` and
 // `ottla cluster rebalance --plan`, with a real broker.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type MainEnd, runMain } from "../../test/support/commands/run-main.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/cluster.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-given-"));
+const folder = suiteFolder();
 let cluster: Cluster;
 
 beforeAll(async () => {
@@ -21,10 +21,7 @@ beforeAll(async () => {
   await cluster.producer().sendBatch(records);
 });
 
-afterAll(async () => {
-  rmSync(folder, { recursive: true, force: true });
-  await cluster.stop();
-});
+afterAll(() => cluster.stop());
 
 function given(command: readonly string[], content: string | Uint8Array): Promise<MainEnd> {
   const path = join(folder, "given");

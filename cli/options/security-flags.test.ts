@@ -1,6 +1,5 @@
 // test: commands on a secure cluster, with flags, variables and a properties file.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
 import { RawConnection } from "../../bench/load/raw-connection.ts";
@@ -8,10 +7,11 @@ import { ask } from "../../bench/load/wire.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
 import { runMain } from "../../test/support/commands/run-main.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { connectionArguments, connectionOf } from "./connection.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-flags-"));
+const folder = suiteFolder();
 let cluster: Cluster;
 let password: string;
 let tls: string[];
@@ -41,10 +41,7 @@ beforeAll(async () => {
 
 afterEach(() => void vi.unstubAllEnvs());
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 it("a properties file gives the servers, the certificates and the login; flags override it", async () => {
   expect(await runMain(["whoami", "--command-config", config])).toMatchObject({

@@ -1,19 +1,17 @@
 // test: report files are checked before a measurement, and one that fails does not prevent the others.
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { UsageError } from "../usage-error.ts";
 import { checkFiles, writeFiles } from "./print.ts";
 
 let folder = "";
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "ottla-files-"));
+  folder = temporaryFolder();
   mkdirSync(join(folder, "taken"));
 });
-
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the files of a report", () => {
   it("are refused before anything is measured where they cannot be written", () => {

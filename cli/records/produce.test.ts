@@ -1,15 +1,16 @@
 // test: `ottla produce` writes files as people have them to a real broker, and the test reads them back.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { OpenInput } from "../../base/formats/read-input.ts";
 import { csvFiles, type InputFile, jsonFiles } from "../../test/support/commands/input-files.ts";
 import { type MainEnd, runMain } from "../../test/support/commands/run-main.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/cluster.ts";
 import { writeAll } from "./write-records.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-input-"));
+const folder = suiteFolder();
 let cluster: Cluster;
 let topics = 0;
 
@@ -17,10 +18,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1 });
 });
 
-afterAll(async () => {
-  rmSync(folder, { recursive: true, force: true });
-  await cluster.stop();
-});
+afterAll(() => cluster.stop());
 
 async function newTopic(configs: Record<string, string> = {}): Promise<string> {
   const topic = `input-${++topics}`;

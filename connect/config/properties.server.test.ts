@@ -1,11 +1,11 @@
 // test: compares the properties parser with java.util.Properties on generated files.
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { skipWhen } from "../../test/parts/missing.ts";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { configFileText, parseProperties } from "./properties.ts";
 
 const missing =
@@ -56,8 +56,7 @@ function theirs(line: string): unknown {
 }
 
 test("properties are read as Java reads them", { ...skipWhen(missing), timeout: 60_000 }, () => {
-  const folder = mkdtempSync(join(tmpdir(), "ottla-properties-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   writeFileSync(join(folder, "Load.java"), program);
   const pieces = [..."abtnu=:#! \t\f\v\\\\\n\n\rü\xa0\x85", "\r\n", "\\\n", "\\u00e9", "\\u005c"];
   const texts = fc.sample(fc.string({ unit: fc.constantFrom(...pieces), maxLength: 30, size: "max" }), 5_000);

@@ -1,12 +1,12 @@
 // test: the contract suite passes correct connectors, and fails those with a planted fault.
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type ContractChange, checkSink, checkSource } from "../index.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-contract-test-"));
+const folder = suiteFolder();
 const entry = new URL("../index.ts", import.meta.url).href;
 let cluster: Cluster;
 
@@ -14,10 +14,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1 });
 });
 
-afterAll(async () => {
-  await cluster?.stop();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster?.stop());
 
 function ownConnector(topic: string, kind: "source" | "sink", body: string) {
   const file = join(folder, `${topic}.jsonl`);

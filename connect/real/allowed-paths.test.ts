@@ -1,14 +1,14 @@
 // test: neither paths nor config providers lead out of the allowed folders and names.
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { resolveVariables } from "../config/variables.ts";
 import type { Config } from "../options.ts";
 import { isWithin } from "./allowed-paths.ts";
 import { configProviders, resolveWorkerConfig } from "./config-providers.ts";
 
-const root = mkdtempSync(join(tmpdir(), "ottla-allowed-"));
+const root = suiteFolder();
 for (const folder of ["in/a/b", "in-not", "out/sub"]) mkdirSync(join(root, folder), { recursive: true });
 for (const file of ["in/file", "out/file"]) writeFileSync(join(root, file), `key=${file}`);
 const links = {
@@ -22,7 +22,6 @@ const links = {
   "in/loop": "loop",
 };
 for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
-afterAll(() => rmSync(root, { recursive: true }));
 
 describe("isWithin", () => {
   const check = (path: string): boolean => isWithin(`${root}/${path}`, [`${root}/alias/`]);

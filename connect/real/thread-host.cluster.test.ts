@@ -1,10 +1,10 @@
 // test: a task's thread follows early commands, and gets the errors of its calls to the worker.
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { valuesOf } from "../../test/connect/test-worker.ts";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { ThreadHost } from "./thread-host.ts";
 
@@ -19,8 +19,7 @@ export default { kind: "source", options: {}, definition: { name: "slow", read }
 it("resumes a paused task that has not started yet", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   await cluster.createTopic("connect-offsets", { partitions: 1 });
-  const folder = await mkdtemp(join(tmpdir(), "ottla-thread-"));
-  onTestFinished(() => rm(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const connectors = join(folder, "slow.mjs");
   await writeFile(connectors, slowModule);
   const worker = { "bootstrap.servers": cluster.bootstrap, connectors };
@@ -46,8 +45,7 @@ it("resumes a paused task that has not started yet", async () => {
 });
 
 it("fails only the task if its call to the worker fails", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "ottla-thread-"));
-  onTestFinished(() => rm(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const connectors = join(folder, "fed.mjs");
   const definition = '{ name: "fed", open: ({ feeds }) => feeds() }';
   await writeFile(connectors, `export default { kind: "sink", options: {}, definition: ${definition} };`);

@@ -1,16 +1,16 @@
 // test: a connector's configuration reaches neither the worker's credentials nor files outside files.allowed.
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, it, vi } from "vitest";
+import { afterEach, expect, it, vi } from "vitest";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { skipWhen } from "../../test/parts/missing.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
 import type { Config } from "../options.ts";
 import { resolveWorkerConfig } from "./config-providers.ts";
 import { loadWorkerFacts } from "./worker-facts.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-worker-facts-"));
+const folder = suiteFolder();
 const allowed = join(folder, "allowed");
 const secret = join(folder, "secret");
 const other = join(folder, "other");
@@ -23,7 +23,6 @@ const secretBehindLink = `${allowed}/link/../secret`;
 const ownCredentials = "holds the worker's own credentials";
 
 afterEach(() => void vi.unstubAllEnvs());
-afterAll(() => rmSync(folder, { recursive: true }));
 
 async function problemsOf(worker: Config, connector: Config, connection?: ConnectionConfig): Promise<string> {
   const facts = await loadWorkerFacts(resolveWorkerConfig(worker), connection);

@@ -1,17 +1,17 @@
 // test: what callers of the REST API can and cannot make a group of workers do or reveal. Tasks run in
 // threads.
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import type { ValidationAnswer } from "../config/validation.ts";
 import { logThrough } from "../runtime/log-lines.ts";
 import { ConnectWorker } from "../worker.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-guards-"));
+const folder = suiteFolder();
 const allowed = join(folder, "allowed");
 const module = `
 import { writeFileSync } from "node:fs";
@@ -78,7 +78,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all((workers ?? []).map((worker) => worker.close()));
   await cluster?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
 });
 
 /** Changes go to the follower, which forwards them. */

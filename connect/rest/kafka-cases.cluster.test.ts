@@ -1,16 +1,16 @@
 // test: the REST API of a worker in a group responds as Kafka Connect's does.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Case, casesOf, expectLike } from "../../test/connect/case-data.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { until } from "../../test/support/until.ts";
 import { Cluster } from "../../testing/index.ts";
 import { ConnectWorker } from "../worker.ts";
 import { type ApiDeps, ConnectorsApi } from "./connectors-api.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-connect-"));
+const folder = suiteFolder();
 const file = join(folder, "a.txt");
 let cluster: Cluster;
 let worker: ConnectWorker;
@@ -86,7 +86,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await worker?.close();
   await cluster?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
 });
 
 function withoutLeader(): ConnectorsApi {

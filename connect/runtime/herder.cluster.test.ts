@@ -1,9 +1,9 @@
 // test: workers hand over tasks without repeating records, and keep their statuses true.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Connector, sink, source } from "../connector.ts";
 import { retriable } from "../errors.ts";
@@ -192,8 +192,7 @@ describe("a worker", () => {
   const config = { "connector.class": "echo", topic: "echo", "poll.interval.ms": 20 };
 
   it("restarts a task when a variable changes, unless config.action.reload is none", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "ottla-reload-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const folder = temporaryFolder();
     const file = join(folder, "words.properties");
     writeFileSync(file, "fixed=fixed-1\nlive=live-1\n");
     await using worker = await TestWorker.start(cluster, { echo });

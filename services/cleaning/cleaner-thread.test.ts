@@ -1,7 +1,5 @@
 // test: passes of the cleaner in a worker thread, on a real disk.
-import { mkdtempSync, rmSync, truncateSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { truncateSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { MemoryMetrics } from "../../base/memory/metrics.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -10,6 +8,7 @@ import { cleanLog } from "../../cluster/log/cleaning/clean-log.ts";
 import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { readBatches } from "../../proto/batch/read.ts";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { compression } from "../../test/support/log/compaction-model.ts";
 import { key, logConfig, topicId } from "../../test/support/log/log-model.ts";
 import { CleanerThread } from "./cleaner-thread.ts";
@@ -29,14 +28,13 @@ let folder: string;
 let executor: CleanerThread;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "ottla-cleaning-"));
+  folder = temporaryFolder();
   broken.length = 0;
   executor = new CleanerThread((what) => broken.push(what));
 });
 
 afterEach(() => {
   executor.stop();
-  rmSync(folder, { recursive: true, force: true });
 });
 
 async function fixture() {

@@ -1,17 +1,16 @@
 // test: reads the bootstrap user's settings and password file.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { realDisk } from "../../base/real/disk.ts";
 import { blockingHashes as hashes } from "../../base/real/hashes.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { ScramKeys } from "../../proto/security/scram.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { ConfigValues } from "../config/values.ts";
 import { loadBootstrapUser } from "./bootstrap-user.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-bootstrap-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
 function fileWith(name: string, text: string): string {
   writeFileSync(join(folder, name), text, { mode: 0o400 });

@@ -2,11 +2,10 @@
 // verdict is compared with that of a real handshake between two nodes.
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it } from "vitest";
 import type { Log } from "../../base/ports/log.ts";
 import { realEnv } from "../../base/real/env.ts";
 import { TlsAcceptor } from "../../base/real/tls/accept.ts";
@@ -14,12 +13,13 @@ import { createAuthority, issueCertificate, type KeyPair } from "../../base/real
 import { shakeHands } from "../../base/real/tls/connect.ts";
 import { loadTlsSource } from "../../base/real/tls/source.ts";
 import { skipWhen } from "../../test/parts/missing.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { resolveConfig } from "../config/node-config.ts";
 import { NodeTls } from "./node-tls.ts";
 import { peerTlsOf } from "./peer-access.ts";
 
 const host = "127.0.0.1";
-const folder = mkdtempSync(join(tmpdir(), "ottla-flaws-"));
+const folder = suiteFolder();
 const missing = spawnSync("openssl", ["version"]).status === 0 ? null : "openssl is not installed";
 const real = realEnv({ logLevel: "error" });
 let ca: KeyPair;
@@ -53,7 +53,6 @@ beforeAll(async () => {
   ca = await createAuthority({ commonName: "CA" });
   fit = storeOf(await issue());
 });
-afterAll(() => rmSync(folder, { recursive: true }));
 
 function startNode(store: string, ...settings: string[]) {
   const own = join(folder, `own-${++nodes}`);

@@ -1,18 +1,18 @@
 // test: from the `ssl.*` settings to a listener's TLS, and what a node reports about its certificates.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it } from "vitest";
 import type { Log } from "../../base/ports/log.ts";
 import type { TlsSpec } from "../../base/ports/tls.ts";
 import { createAuthority, issueCertificate, type KeyPair } from "../../base/real/tls/authority.ts";
 import { loadTlsSource } from "../../base/real/tls/source.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { suiteFolder } from "../../test/support/folders.ts";
 import { ConfigError } from "../config/setting-types.ts";
 import { ConfigValues } from "../config/values.ts";
 import { NodeTls } from "./node-tls.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-node-tls-"));
+const folder = suiteFolder();
 let ca: KeyPair;
 let own: KeyPair;
 let store: string;
@@ -27,8 +27,6 @@ beforeAll(async () => {
   own = await issueCertificate(ca, { commonName: "own", days: 30 });
   store = `ssl.keystore.location=${file("own.pem", own.key + own.certificate)}`;
 });
-
-afterAll(() => rmSync(folder, { recursive: true }));
 
 function start(...overrides: string[]) {
   const world = createVirtualWorld({ seed: 1 });

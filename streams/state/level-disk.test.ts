@@ -1,9 +1,9 @@
 // test: state folders on a real disk: who has one, and what happens to damaged ones.
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { StateFolder } from "../runtime/restore/state-folder.ts";
 import { levelDisks } from "./level-disk.ts";
 
@@ -14,10 +14,8 @@ const open = (application = "app"): Promise<StateFolder> =>
 let root: string;
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "ottla-state-"));
+  root = temporaryFolder();
 });
-
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 it("instances take a folder each, and find it again", async () => {
   const one = await open();

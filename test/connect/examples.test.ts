@@ -1,14 +1,5 @@
 // test: the examples of Connect do what their README says.
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -16,13 +7,13 @@ import { readConnectorFiles } from "../../cli/connect/connector-files.ts";
 import { ConnectWorker } from "../../connect/worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
+import { suiteFolder } from "../support/folders.ts";
 import { type DatabaseServer, password, type TestDatabase } from "./servers/database-server.ts";
 import { missingOpensearch, type SearchServer, startOpensearch } from "./servers/opensearch.ts";
 import { missingPostgres, startPostgres } from "./servers/postgres.ts";
 
 const examples = fileURLToPath(new URL("../../examples/connect", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "ottla-examples-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = suiteFolder();
 
 describe("examples", skipWhen(missingPostgres ?? missingOpensearch), () => {
   let server: DatabaseServer;

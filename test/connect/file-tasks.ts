@@ -1,18 +1,7 @@
-// test: a temporary folder, and a source that a test polls by hand.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import type { Source, SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { DataError } from "../../connect/errors.ts";
 import { configTexts, requireOptions } from "../../connect/options.ts";
-
-/** Removed when the test ends. */
-export function temporaryFolder(parent: string = tmpdir()): string {
-  const folder = mkdtempSync(join(parent, "ottla-files-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
 
 export class PolledSource {
   offset: SourceOffset;

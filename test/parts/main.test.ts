@@ -1,23 +1,17 @@
 // test: CI's run begins with its plan, and ends by itself.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { isProcessAlive } from "../../cli/launch/broker-process.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { until } from "../support/until.ts";
 import { readHistory, writeHistory } from "./history.ts";
 import { runInGroup } from "./process-group.ts";
 import { sets } from "./schedule.ts";
 
-function folder(): string {
-  const path = mkdtempSync(join(tmpdir(), "ottla-ci-"));
-  onTestFinished(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
-
 it("prints the plan first, and fails without taking a turn when its time is up", () => {
-  const cache = folder();
+  const cache = temporaryFolder();
   const path = join(cache, "history.json");
   const history = { turn: 4, passedOn: {} };
   writeHistory(path, history);
@@ -31,7 +25,7 @@ it("prints the plan first, and fails without taking a turn when its time is up",
 });
 
 it.each(["", "setsid"])("stops a part together with a child that runs as `%s sleep`", async (prefix) => {
-  const path = join(folder(), "pid");
+  const path = join(temporaryFolder(), "pid");
   const stop = new AbortController();
   const script = `${prefix} sh -c 'echo $$ > "$0.new"; mv "$0.new" "$0"; exec sleep 600' "$0" & wait`;
   const ended = runInGroup(["sh", "-c", script, path], { signal: stop.signal });

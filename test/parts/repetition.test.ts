@@ -1,8 +1,8 @@
 // test: what a real vitest run reports for files that fail once, twice, or outside their tests.
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { temporaryFolder } from "../support/folders.ts";
 import { root } from "../support/tidy/source-tree.ts";
 import { runAndRepeat } from "./repetition.ts";
 import { readResults, recordVariable } from "./results.ts";
@@ -22,8 +22,7 @@ const fail = () => { throw new Error("error " + run); };`;
 
 /** Every file but "unit" may be repeated. */
 async function runOf(files: Record<string, string>) {
-  const cwd = mkdtempSync(join(tmpdir(), "ottla-repetition-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  const cwd = temporaryFolder();
   symlinkSync(join(root, "node_modules"), join(cwd, "node_modules"));
   writeFileSync(join(cwd, "vitest.config.mjs"), config);
   for (const [name, text] of Object.entries(files))

@@ -2,9 +2,8 @@
 // command line. The broker keeps running and serves other clients. A mistake gives a message that names it
 // and says what to do, and an exit code, never a stack trace.
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -12,6 +11,7 @@ import { newClusterIds } from "../../cli/launch/dev-cluster.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
 import { formatLogDirectory } from "../../services/format.ts";
+import { suiteFolder } from "../support/folders.ts";
 import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
@@ -141,7 +141,7 @@ describe("bytes that are not Kafka requests", () => {
 });
 
 describe("mistakes on the command line", () => {
-  const folder = mkdtempSync(join(tmpdir(), "ottla-bad-"));
+  const folder = suiteFolder();
   let server: Server;
   let busyPort = 0;
 
@@ -153,7 +153,6 @@ describe("mistakes on the command line", () => {
 
   afterAll(() => {
     server.close();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   async function ottla(...args: string[]): Promise<{ code: number | null; text: string }> {

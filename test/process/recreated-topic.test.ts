@@ -1,12 +1,8 @@
-// test: a topic is deleted and created again under its readers, on a real broker. No offset of the old topic
-// may be committed for the new one.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, expect, it } from "vitest";
 import { topic as defineTopic, pipeline, retry, string } from "../../client/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/cluster.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 const soon = { interval: 20, timeout: 20_000 };
 let cluster: Cluster;
@@ -103,8 +99,7 @@ it.each([20, 8])(
   async (count) => {
     const name = `streams-${count}`;
     const codecs = { value: string() };
-    const stateFolder = mkdtempSync(join(tmpdir(), "ottla-recreated-"));
-    onTestFinished(() => rmSync(stateFolder, { recursive: true, force: true }));
+    const stateFolder = temporaryFolder();
     await create(name, values("old", count));
     await create(`${name}-out`, []);
     const app = new Streams(name);

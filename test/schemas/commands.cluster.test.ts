@@ -1,6 +1,5 @@
 // test: `ottla schemas`, `ottla produce --schema` and the decoding of `ottla consume`, on a cluster.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { openInput } from "../../base/formats/read-input.ts";
@@ -11,16 +10,14 @@ import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts"
 import { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type CommandEnd, ottla, runCommand } from "../process/command.ts";
+import { suiteFolder } from "../support/folders.ts";
 
 let cluster: Cluster;
-const folder = mkdtempSync(join(tmpdir(), "ottla-schemas-"));
+const folder = suiteFolder();
 beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1 });
 });
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 const slow = { timeout: 240_000 };
 const at = (): string[] => ["--bootstrap", cluster.bootstrap];

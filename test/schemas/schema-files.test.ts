@@ -1,17 +1,16 @@
 // test: schemas in several files, checked and registered in a registry in memory.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { linkFiles } from "../../cli/schemas/linked-files.ts";
 import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts";
 import { checkFiles, type Registering, registerReferences } from "../../cli/schemas/register-files.ts";
 import { readSchemaFile } from "../../cli/schemas/schema-file.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { logicalWarnings } from "../../registry/tools/schema-check.ts";
+import { suiteFolder } from "../support/folders.ts";
 
-const top = mkdtempSync(join(tmpdir(), "ottla-schema-files-"));
-afterAll(() => rmSync(top, { recursive: true }));
+const top = suiteFolder();
 
 type Files = Record<string, string | object>;
 

@@ -170,8 +170,8 @@ describe("the test driver", () => {
 });
 
 describe("union branches", () => {
-  const holding = (type: unknown): Codec<object> =>
-    avro<object>(JSON.stringify({ type: "record", name: "Id", fields: [{ name: "id", type }] }));
+  const holding = (type: unknown) =>
+    avro(JSON.stringify({ type: "record", name: "Id", fields: [{ name: "id", type }] })) as Codec<object>;
   const payloads = (driver: StreamsDriver, name: string, part: "key" | "value"): string[] =>
     driver
       .read(topic(name, { key: bytes(), value: bytes() }))

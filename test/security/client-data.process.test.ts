@@ -1,16 +1,14 @@
 // test: no record is lost or repeated when a quota throttles a client, or its rights go and come back.
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { pipeline, skip, string, topic } from "../../client/index.ts";
 import { allow, parseResource } from "../../operations/access/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { suiteFolder } from "../support/folders.ts";
 import { untilEqual } from "../support/until.ts";
 
-const stateFolder = mkdtempSync(join(tmpdir(), "ottla-client-data-"));
+const stateFolder = suiteFolder();
 const pollOptions = { timeout: 40_000 };
 let cluster: Cluster;
 
@@ -22,10 +20,7 @@ beforeAll(async () => {
   });
 }, 60_000);
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(stateFolder, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 it("a throttled producer with acks 0 hands over all its records before it closes", async () => {
   await using cluster = await Cluster.start({ brokers: 1, secure: true });

@@ -1,6 +1,3 @@
-// test: Ottla's clients on a secure cluster: refused logins and certificates, denials, and secrets.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -10,10 +7,11 @@ import { Admin, Consumer, Producer, pipeline, string, topic } from "../../client
 import { allow, parseResource } from "../../operations/access/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { suiteFolder } from "../support/folders.ts";
 
 const secret = "n0t-the-passw0rd";
 const orders = topic("orders", { value: string() });
-const stateFolder = mkdtempSync(join(tmpdir(), "ottla-client-"));
+const stateFolder = suiteFolder();
 let cluster: Cluster;
 let open: Cluster;
 let foreignCa: string;
@@ -32,7 +30,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.all([cluster.stop(), open.stop()]);
-  rmSync(stateFolder, { recursive: true });
 });
 
 async function readInGroup(

@@ -1,7 +1,3 @@
-// test: Streams does not take a topic that it may not see for a deleted one, nor guess the limits of one.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { json, skip, string, topic } from "../../client/index.ts";
@@ -10,18 +6,16 @@ import { Streams } from "../../streams/index.ts";
 import { planApplicationReset } from "../../streams/inspect/reset.ts";
 import { Cluster } from "../../testing/index.ts";
 import { recordsOf, valuesOf } from "../connect/test-worker.ts";
+import { suiteFolder } from "../support/folders.ts";
 
-const stateFolder = mkdtempSync(join(tmpdir(), "ottla-hidden-topics-"));
+const stateFolder = suiteFolder();
 let cluster: Cluster;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1, secure: true, settings: { "log.cleaner.backoff.ms": 50 } });
 }, 60_000);
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(stateFolder, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 async function deny(
   user: string,

@@ -1,7 +1,3 @@
-// test: connectors, `consumer.run` and stateful Streams lose nothing when their rights go and come back.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { deadLetter, json, skip, string, topic } from "../../client/index.ts";
 import { sink, source } from "../../connect/index.ts";
@@ -9,8 +5,9 @@ import { allow, parseResource } from "../../operations/access/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";
+import { suiteFolder } from "../support/folders.ts";
 
-const stateFolder = mkdtempSync(join(tmpdir(), "ottla-revoked-rights-"));
+const stateFolder = suiteFolder();
 const pollOptions = { timeout: 40_000 };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 let cluster: Cluster;
@@ -20,10 +17,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 3, secure: true, settings });
 }, 60_000);
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(stateFolder, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 /** A user who may do everything, except between `revoke` and `restore`. */
 async function userOf(name: string, denied: string) {

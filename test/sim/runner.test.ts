@@ -1,12 +1,11 @@
 // test: a slow seed does not count as hanging, and a seed that hangs or dies is reported.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { suiteFolder } from "../support/folders.ts";
 import { runSeeds } from "./runner.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-runner-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = suiteFolder();
 
 function childThat(name: string, code: string): string {
   const path = join(folder, `${name}.mjs`);

@@ -1,12 +1,10 @@
-// test: a connection option that Streams does not know by name reaches every client that it creates.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it, vi } from "vitest";
 import { string, topic } from "../../client/index.ts";
 import { Streams, type StreamsEvent } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { probeConnections } from "../support/fakes/connection-probe.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 const codecs = { key: string(), value: string() };
 const orders = topic("orders", codecs);
@@ -43,8 +41,7 @@ it.each(["atLeastOnce", "exactlyOnce"] as const)(
     await consumer.assign([{ topic: users.name }]);
     await consumer.commit([{ topic: users.name, partition: 0, offset: 1 }]);
     await consumer.close();
-    const stateFolder = mkdtempSync(join(tmpdir(), "ottla-streams-"));
-    onTestFinished(() => rmSync(stateFolder, { recursive: true, force: true }));
+    const stateFolder = temporaryFolder();
 
     using probe = probeConnections();
     const events: StreamsEvent[] = [];

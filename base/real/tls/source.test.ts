@@ -1,11 +1,11 @@
 // test: loading and reloading keys and certificates. test/security/stores.interop.test.ts has the stores that
 // keytool and openssl write.
 import { createPrivateKey } from "node:crypto";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import type { TlsSource, TlsSpec } from "../../ports/tls.ts";
 import { TlsError } from "../../tls-error.ts";
 import { createAuthority, issueCertificate, type KeyPair } from "./authority.ts";
@@ -146,8 +146,7 @@ describe("a mistake is named, without the key", () => {
 describe("reloading", () => {
   /** Files as Kubernetes mounts a secret: behind a symbolic link that is swapped. */
   function mounted(checkEveryMs = 0) {
-    const folder = mkdtempSync(join(tmpdir(), "ottla-tls-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const folder = temporaryFolder();
     let version = 0;
     const mount = (files: Partial<KeyPair>): void => {
       const data = join(folder, String(version++));

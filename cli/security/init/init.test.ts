@@ -1,12 +1,12 @@
 // test: the files of `ottla security init`, what a second run keeps, and what it refuses.
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { parseProperties } from "../../../base/formats/properties.ts";
 import { createAuthority } from "../../../base/real/tls/authority.ts";
 import { connectionFromProperties } from "../../../client/core.ts";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import { commandTree } from "../../main.ts";
 import { initSecurity } from "./init.ts";
 import type { CaStep, Target } from "./targets.ts";
@@ -14,10 +14,9 @@ import type { CaStep, Target } from "./targets.ts";
 let scratch: string;
 let folder: string;
 beforeEach(() => {
-  scratch = mkdtempSync(join(tmpdir(), "ottla-init-"));
+  scratch = temporaryFolder();
   folder = join(scratch, "Max Brod's secrets ü");
 });
-afterEach(() => rmSync(scratch, { recursive: true }));
 
 const init = (given: Partial<Target> = {}, caStep?: CaStep) =>
   initSecurity(folder, given, { days: 365, caStep });

@@ -12,8 +12,8 @@ import {
 import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { temporaryFolder } from "../../../test/connect/file-tasks.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import { Decimal } from "../../data/schema.ts";
 import { configTexts, requireOptions } from "../../options.ts";
 import { tryOut } from "../../try-out.ts";

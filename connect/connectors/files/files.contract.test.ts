@@ -4,7 +4,6 @@ import {
   copyFileSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -13,25 +12,22 @@ import {
   writeFileSync,
 } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { csvRowsOf } from "../../../base/formats/csv.ts";
+import { suiteFolder } from "../../../test/support/folders.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { type ContractChange, checkSink, checkSource } from "../../index.ts";
 
-const root = mkdtempSync(join(tmpdir(), "ottla-files-contract-"));
+const root = suiteFolder();
 let cluster: Cluster;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ brokers: 1 });
 });
 
-afterAll(async () => {
-  await cluster?.stop();
-  rmSync(root, { recursive: true });
-});
+afterAll(() => cluster?.stop());
 
 const exactlyOnce = { "exactly.once.support": "required" };
 

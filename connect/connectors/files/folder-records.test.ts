@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
+import { PolledSource } from "../../../test/connect/file-tasks.ts";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { Decimal, decimalName, timestampName } from "../../data/schema.ts";
 import { spooldirDefaults } from "./folder-options.ts";

@@ -18,8 +18,9 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { PolledSource, temporaryFolder } from "../../../test/connect/file-tasks.ts";
+import { PolledSource } from "../../../test/connect/file-tasks.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import { configTexts, requireOptions } from "../../options.ts";

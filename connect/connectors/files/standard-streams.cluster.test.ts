@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { temporaryFolder } from "../../../test/connect/file-tasks.ts";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import { Cluster } from "../../../testing/index.ts";
 
 const ottla = fileURLToPath(new URL("../../../bin/ottla.mjs", import.meta.url));

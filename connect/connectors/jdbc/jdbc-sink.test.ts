@@ -1,9 +1,9 @@
 // test: what the JDBC sink makes of its options and records, before it looks at a table.
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { recordsOf } from "../../../test/connect/jdbc-sink-fixture.ts";
+import { temporaryFolder } from "../../../test/support/folders.ts";
 import { withClassDefaults } from "../../config/connector-types.ts";
 import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
@@ -68,8 +68,7 @@ it.each([
 });
 
 it("validates a new SQLite database without creating it", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "ottla-jdbc-sink-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   expect(await check({ "connection.url": `jdbc:sqlite:${folder}/new.db` })).toEqual({});
   expect(existsSync(join(folder, "new.db"))).toBe(false);
   expect(await check({ "connection.url": `jdbc:sqlite:${folder}/no/new.db` })).toHaveProperty([

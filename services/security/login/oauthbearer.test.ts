@@ -1,21 +1,20 @@
 // test: OAUTHBEARER with real tokens, against keys in a file and at a provider on this machine.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } from "jose";
-import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { loginFixture } from "../../../test/security/login-fixture.ts";
+import { suiteFolder } from "../../../test/support/folders.ts";
 import type { OAuthConfig } from "../../config/login-config.ts";
 import { JwtVerifier } from "./jwt-verifier.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "ottla-jwks-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
 async function signingKey(kid: string) {
   const { privateKey, publicKey } = await generateKeyPair("ES256");

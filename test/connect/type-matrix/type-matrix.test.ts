@@ -3,15 +3,15 @@
 // samples.ts lists the types and values, sources.ts reads them, flows.ts converts them, check-sink.ts writes
 // them, and meaning.ts compares what arrived with the samples.
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
-import { afterAll, beforeAll, describe, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, it } from "vitest";
 import { skipWhen } from "../../parts/missing.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { databaseKinds } from "../servers/databases.ts";
 import { missingHdfs, startHdfs } from "../servers/hdfs.ts";
 import { missingOpensearch, startOpensearch } from "../servers/opensearch.ts";
@@ -157,8 +157,7 @@ async function checkOpensearch(): Promise<void> {
 }
 
 async function checkFiles(): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "ottla-type-matrix-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   for (const format of ["json", "csv"] as const) {
     const fileOf = ({ name }: Flow): string => join(folder, `${name}.${format}`);
     await checkSink(flows, {
