@@ -1,7 +1,6 @@
-// test: clusters inside a test: how they start, what kill, stop, pause and isolate do, and errors.
-import { createConnection } from "node:net";
 import { describe, expect, it } from "vitest";
 import { type Delivery, type Producer, string, topic } from "../client/index.ts";
+import { isListening } from "../test/support/is-listening.ts";
 import { Cluster } from "./cluster.ts";
 
 const texts = topic("texts", { key: string(), value: string() });
@@ -16,18 +15,6 @@ async function readAll(cluster: Cluster, name = "texts"): Promise<string[]> {
 
 function send(producer: Producer, value: string): Promise<Delivery> {
   return producer.send({ topic: texts, key: "k", value });
-}
-
-function isListening(address: string): Promise<boolean> {
-  const [host, port] = address.split(":");
-  return new Promise((resolve) => {
-    const socket = createConnection({ host: host!, port: Number(port) });
-    socket.on("connect", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on("error", () => resolve(false));
-  });
 }
 
 describe("a cluster inside a test", () => {

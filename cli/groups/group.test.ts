@@ -1,21 +1,9 @@
 // test: wrong usage of `ottla group` is refused before the command connects to a cluster.
 
 import { expect, it } from "vitest";
+import { parseError } from "../../test/support/commands/parse-error.ts";
 import { unusedServer } from "../../test/support/commands/unused-server.ts";
-import { commandTree } from "../main.ts";
 import { isUsageError } from "../usage-error.ts";
-
-async function refusal(...args: string[]): Promise<unknown> {
-  const program = await commandTree(["group"]);
-  for (const one of [program, ...program.commands.flatMap((each) => [each, ...each.commands])])
-    one.configureOutput({ writeErr: () => {}, writeOut: () => {} });
-  try {
-    await program.parseAsync(["group", ...args], { from: "user" });
-    return null;
-  } catch (error) {
-    return error;
-  }
-}
 
 it("wrong usage is refused, and says what is wrong", async () => {
   await using server = await unusedServer();
@@ -38,7 +26,7 @@ it("wrong usage is refused, and says what is wrong", async () => {
     [["delete-offsets", "g"], "specify --topic NAME"],
   ];
   for (const [args, text] of cases) {
-    const error = await refusal(...args);
+    const error = await parseError("group", ...args);
     expect(isUsageError(error), String(error)).toBe(true);
     expect((error as Error).message).toContain(text);
   }
@@ -48,6 +36,6 @@ it("wrong usage is refused, and says what is wrong", async () => {
     ["lag", "--watch", "0"],
     ["seek", "g", "t:0", "x"],
   ])
-    expect(await refusal(...args)).toMatchObject({ code: "commander.invalidArgument" });
+    expect(await parseError("group", ...args)).toMatchObject({ code: "commander.invalidArgument" });
   expect(server.connections()).toBe(0);
 });

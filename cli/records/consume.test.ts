@@ -1,21 +1,9 @@
 // test: wrong usage of `ottla consume` is refused before the command connects to a cluster.
 
 import { expect, it } from "vitest";
+import { parseError } from "../../test/support/commands/parse-error.ts";
 import { unusedServer } from "../../test/support/commands/unused-server.ts";
-import { commandTree } from "../main.ts";
 import { UsageError } from "../usage-error.ts";
-
-async function refusal(...args: string[]): Promise<unknown> {
-  const program = await commandTree(["consume"]);
-  for (const one of [program, ...program.commands])
-    one.configureOutput({ writeErr: () => {}, writeOut: () => {} });
-  try {
-    await program.parseAsync(["consume", ...args], { from: "user" });
-    return null;
-  } catch (error) {
-    return error;
-  }
-}
 
 it("wrong usage is refused, and says what is wrong", async () => {
   await using server = await unusedServer();
@@ -46,13 +34,13 @@ it("wrong usage is refused, and says what is wrong", async () => {
     [["a", "--value-decoder", "hex", "--raw"], "--raw prints the stored bytes"],
   ];
   for (const [args, text] of cases) {
-    const error = await refusal(...args);
+    const error = await parseError("consume", ...args);
     expect(error).toBeInstanceOf(UsageError);
     expect((error as Error).message).toContain(text);
   }
-  expect(await refusal("a", "--group", "g", "--protocol", "eager")).toMatchObject({
+  expect(await parseError("consume", "a", "--group", "g", "--protocol", "eager")).toMatchObject({
     code: "commander.invalidArgument",
   });
-  expect(await refusal()).toMatchObject({ code: "commander.missingArgument" });
+  expect(await parseError("consume")).toMatchObject({ code: "commander.missingArgument" });
   expect(server.connections()).toBe(0);
 });

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
+import { randomFault } from "../../test/support/fakes/random-fault.ts";
 import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { ClientError } from "../errors.ts";
 
@@ -18,15 +18,6 @@ const codes = [
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
   ErrorCode.MESSAGE_TOO_LARGE,
 ];
-
-function pickFault(random: SeededRandom): Fault {
-  const draw = random.uint32() % 5;
-  if (draw === 0) return { kind: "cutBefore" };
-  if (draw === 1) return { kind: "cutAfter" };
-  if (draw === 2) return { kind: "delay", ms: random.uint32() % 900 };
-  if (draw === 3) return { kind: "silence", carriedOut: random.float() < 0.5 };
-  return { kind: "code", code: codes[random.uint32() % codes.length]! };
-}
 
 interface Outcome {
   readonly values: readonly string[];
@@ -56,7 +47,7 @@ async function writeWithFaults(seed: number): Promise<{ fixture: TransactionFixt
     if (random.float() < 0.01)
       cluster.log("out", random.uint32() % partitions).moveTo(1 + (random.uint32() % 3));
     if (random.float() < 0.002) transactions.expire("tx");
-    const fault = random.float() < faultRate ? pickFault(random) : null;
+    const fault = random.float() < faultRate ? randomFault(random, codes, 900) : null;
     return fault?.kind === "code" && api !== "Produce" ? null : fault;
   };
   const make = () =>

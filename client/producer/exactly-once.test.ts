@@ -6,7 +6,8 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { FakeCluster, type Fault } from "../../test/support/fakes/fake-cluster.ts";
+import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
+import { randomFault } from "../../test/support/fakes/random-fault.ts";
 import { ClientError } from "../errors.ts";
 import { ProducerClient } from "./producer.ts";
 
@@ -21,15 +22,6 @@ const codes = [
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
 ];
-
-function pickFault(random: SeededRandom): Fault {
-  const draw = random.uint32() % 6;
-  if (draw === 0) return { kind: "cutBefore" };
-  if (draw === 1) return { kind: "cutAfter" };
-  if (draw === 2) return { kind: "delay", ms: random.uint32() % 400 };
-  if (draw === 3) return { kind: "silence", carriedOut: random.float() < 0.5 };
-  return { kind: "code", code: codes[random.uint32() % codes.length]! };
-}
 
 interface Outcome {
   readonly name: string;
@@ -56,7 +48,7 @@ async function writeWithFaults(seed: number): Promise<{ cluster: FakeCluster; ou
       cluster.log("t", random.uint32() % partitions).moveTo(1 + (random.uint32() % 3));
     }
     const isHit = random.float() < (api === "Produce" ? faultRate : faultRate / 4);
-    return isHit ? pickFault(random) : null;
+    return isHit ? randomFault(random, codes, 400, 6) : null;
   };
   const outcomes: Outcome[] = [];
   const feed = async (): Promise<void> => {

@@ -6,7 +6,7 @@ import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
-import type { Fault } from "../../test/support/fakes/fake-cluster.ts";
+import { randomFault } from "../../test/support/fakes/random-fault.ts";
 import { TransactionFixture } from "../../test/support/fakes/transaction-fixture.ts";
 import { HandlerError } from "../errors.ts";
 import type { ClientEvent } from "../events.ts";
@@ -356,15 +356,6 @@ const total = 300;
 const partitions = 4;
 const codes = [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.REQUEST_TIMED_OUT];
 
-function pickFault(random: SeededRandom): Fault {
-  const draw = random.uint32() % 5;
-  if (draw === 0) return { kind: "cutBefore" };
-  if (draw === 1) return { kind: "cutAfter" };
-  if (draw === 2) return { kind: "delay", ms: random.uint32() % 500 };
-  if (draw === 3) return { kind: "silence", carriedOut: random.float() < 0.5 };
-  return { kind: "code", code: codes[random.uint32() % codes.length]! };
-}
-
 /** As if the session of a member had ended. */
 function removeMember({ groups }: TransactionFixture, random: SeededRandom): void {
   const ids = groups.members("g");
@@ -394,7 +385,7 @@ async function copyWithFaults(seed: number): Promise<void> {
       cluster.log("out", random.uint32() % partitions).moveTo(1 + (random.uint32() % 3));
     if (random.float() < 0.001) for (const id of transactions.ids.keys()) transactions.expire(id);
     if (random.float() < memberFaultRate) removeMember(stage, random);
-    const fault = random.float() < faultRate ? pickFault(random) : null;
+    const fault = random.float() < faultRate ? randomFault(random, codes, 500) : null;
     return fault?.kind === "code" && api !== "Produce" ? null : fault;
   };
   const assignors =

@@ -1,7 +1,6 @@
 // test: controllers on a journal in memory: registrations, heartbeats, failed brokers, and what happens when
 // another controller becomes active.
 import { describe, expect, it } from "vitest";
-import type { Log } from "../../base/ports/log.ts";
 import type { Metrics } from "../../base/ports/metrics.ts";
 import { blockingHashes } from "../../base/real/hashes.ts";
 import { zeroUuid } from "../../base/uuid.ts";
@@ -12,13 +11,13 @@ import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { PeerStreamEvents, SessionAnswer, SessionBeat } from "../../proto/peer/peer-api.ts";
 import { DecisionHarness, testSettings, uuid } from "../../test/support/controller/decision-harness.ts";
 import { ManualClock } from "../../test/support/controller/manual-clock.ts";
+import { silentLog } from "../../test/support/silent-log.ts";
 import { MemoryJournal } from "../machine/memory-journal.ts";
 import { areEqual } from "../metadata/image.ts";
 import { Controller } from "./controller.ts";
 import type { ControllerEvent } from "./controller-events.ts";
 import type { BootstrapUser } from "./users.ts";
 
-const silent: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
 const ignored = { add() {}, set() {}, observe() {} };
 /** All controllers since `setUp` share these counters. */
 const counters = new Map<string, number>();
@@ -117,7 +116,7 @@ function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []
   };
   const controllers = Array.from({ length: nodes }, (_, index) => {
     return new Controller({
-      env: { clock, random: new SeededRandom(index), hashes: blockingHashes, log: silent, metrics, host },
+      env: { clock, random: new SeededRandom(index), hashes: blockingHashes, log: silentLog, metrics, host },
       settings: testSettings,
       sessionTimeoutMs: 1_000,
       heartbeatIntervalMs: 100,

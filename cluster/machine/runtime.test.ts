@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { InvariantError } from "../../base/assert.ts";
-import type { Log } from "../../base/ports/log.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { ManualClock } from "../../test/support/controller/manual-clock.ts";
+import { silentLog } from "../../test/support/silent-log.ts";
 import { MemoryJournal } from "./memory-journal.ts";
 import { MachineRuntime, type RuntimeOptions } from "./runtime.ts";
 import type { MachineSnapshot, StateMachine } from "./state-machine.ts";
@@ -35,7 +35,6 @@ const counters: StateMachine<Counters, Added, string[]> = {
   },
 };
 
-const silent: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
 type Options = RuntimeOptions<Counters, Added, string[]>;
 
 function cluster(nodes: number, extra: Partial<Options> = {}) {
@@ -49,7 +48,7 @@ function cluster(nodes: number, extra: Partial<Options> = {}) {
     const base: Options = {
       machine: counters,
       clock,
-      log: silent,
+      log: silentLog,
       halt,
       refusal: "NOT_CONTROLLER",
       pendingMax: 100,

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../base/assert.ts";
 import { uuidFromBytes, zeroUuid } from "../../base/uuid.ts";
 import { BrokerError } from "../../proto/errors.ts";
+import { silentLog } from "../../test/support/silent-log.ts";
 import { applyRecords, type MetadataLogEntry } from "./apply.ts";
 import {
   allPartitions,
@@ -316,7 +317,6 @@ describe("a replica", () => {
 });
 
 describe("the metadata publisher", () => {
-  const silent = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
   const halt = (reason: string): never => {
     throw new Error(`halted: ${reason}`);
   };
@@ -326,8 +326,8 @@ describe("the metadata publisher", () => {
   });
 
   it("publishes each image with its delta, after a snapshot too", () => {
-    const publisher = new MetadataPublisher({ log: silent, halt });
-    const other = new MetadataPublisher({ log: silent, halt });
+    const publisher = new MetadataPublisher({ log: silentLog, halt });
+    const other = new MetadataPublisher({ log: silentLog, halt });
     const published: string[] = [];
     publisher.subscribe((image, delta) => published.push(`${image.end}: ${[...delta.brokers]}`));
     publisher.onCommitted([entry(0, { type: "RegisterBroker", brokerId: 1, incarnationId: uuid(1) })]);
@@ -341,7 +341,7 @@ describe("the metadata publisher", () => {
   });
 
   it("halts the process when it cannot decode a record", () => {
-    const publisher = new MetadataPublisher({ log: silent, halt });
+    const publisher = new MetadataPublisher({ log: silentLog, halt });
     const envelope = { offset: 0, epoch: 1, timestamp: 0 };
     expect(() => publisher.onCommitted([{ envelope, value: Uint8Array.of(1, 99, 0) }])).toThrow("type is 99");
   });

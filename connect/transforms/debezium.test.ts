@@ -1,5 +1,6 @@
 // test: Debezium's transforms, with and without schemas.
 import { describe, expect, it } from "vitest";
+import { optionalStruct } from "../../test/connect/struct.ts";
 import { debezium } from "../data/logical-types.ts";
 import type { Schema } from "../data/schema.ts";
 import { type Config, requireOptions } from "../options.ts";
@@ -14,22 +15,16 @@ const [unwrap, route] = debeziumTypes.map(
 type Apply = (config: Config, record: ConnectRecord) => ConnectRecord | null;
 
 const string: Schema = { type: "string", optional: true };
-const struct = (name: string, fields: Record<string, Schema>): Schema => ({
-  type: "struct",
-  name,
-  optional: true,
-  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
-});
 const namesOf = (schema: Schema | null | undefined) => schema?.fields?.map(({ field }) => field);
 const headersOf = (record: ConnectRecord | null) => record?.headers.map(({ key, value }) => [key, value]);
 
 function eventsOf(row: Record<string, unknown>, columns: Record<string, Schema>) {
-  const rowSchema = struct("shop.t.Value", columns);
-  const valueSchema = struct("shop.t.Envelope", {
+  const rowSchema = optionalStruct("shop.t.Value", columns);
+  const valueSchema = optionalStruct("shop.t.Envelope", {
     before: rowSchema,
     after: rowSchema,
-    source: struct("Source", { table: string, ts_ms: { type: "int64" } }),
-    transaction: struct("block", { id: string }),
+    source: optionalStruct("Source", { table: string, ts_ms: { type: "int64" } }),
+    transaction: optionalStruct("block", { id: string }),
     op: string,
     ts_ms: { type: "int64" },
   });
@@ -38,7 +33,7 @@ function eventsOf(row: Record<string, unknown>, columns: Record<string, Schema>)
     partition: null,
     timestamp: 0,
     key: { id: 1 },
-    keySchema: struct("Key", { id: { type: "int32" } }),
+    keySchema: optionalStruct("Key", { id: { type: "int32" } }),
     value: {
       before: op === "d" ? { ...row, ...changed } : null,
       after: op === "d" || op === "t" ? null : { ...row, ...changed },

@@ -1,16 +1,15 @@
 // test: jobs on a real thread, and what happens when a thread fails, hangs or is idle.
 import { expect, it, onTestFinished } from "vitest";
 import type { Clock } from "../../base/ports/clock.ts";
-import type { Log } from "../../base/ports/log.ts";
 import type { Threads } from "../../base/ports/threads.ts";
 import { realClock } from "../../base/real/clock.ts";
 import { realThreads } from "../../base/real/threads.ts";
 import { md5 } from "../../registry/memory-source.ts";
+import { silentLog as log } from "../../test/support/silent-log.ts";
 import type { SchemaJob } from "../core/schema-jobs.ts";
 import { SchemaParser } from "../core/schema-parser.ts";
 import { ParserThread } from "./parser-thread.ts";
 
-const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const examine = (type: "AVRO" | "JSON" | "PROTOBUF", text: string): SchemaJob => {
   return { kind: "examine", candidate: { type, text, imports: [] }, normalizes: true };
 };

@@ -1,5 +1,7 @@
 // test: one life of an embedded broker: jobs keep their order over pauses, nothing runs after the end, and an
 // uncaught error ends it.
+
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { realClock } from "../../base/real/clock.ts";
 import { BrokerLife, GatedClock, LifeOverError, settled } from "./broker-life.ts";
@@ -11,13 +13,12 @@ function newLife(): { life: BrokerLife; halts: string[] } {
   return { life, halts };
 }
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const killed = { kind: "killed", reason: "it was killed" } as const;
 
 async function turnsUntil(condition: () => boolean): Promise<void> {
   for (let turns = 0; !condition(); turns++) {
     if (turns > 1_000) throw new Error("it did not come about within 1000 turns");
-    await turn();
+    await nextTurn();
   }
 }
 
@@ -29,7 +30,7 @@ describe("the life of a broker", () => {
     expect(ran).toEqual([1]);
     life.pause();
     for (const n of [2, 3]) life.deliver(() => ran.push(n));
-    await turn();
+    await nextTurn();
     expect(ran).toEqual([1]);
     life.resume();
     life.deliver(() => ran.push(4));
@@ -61,7 +62,7 @@ describe("the life of a broker", () => {
     });
     life.deliver(() => ran.push(2));
     life.resume();
-    for (let turns = 0; turns < 5; turns++) await turn();
+    for (let turns = 0; turns < 5; turns++) await nextTurn();
     expect(ran).toEqual([1]);
     life.resume();
     await turnsUntil(() => ran.length === 2);
@@ -72,7 +73,7 @@ describe("the life of a broker", () => {
     const released: string[] = [];
     life.onEnd(() => void released.push("file"));
     life.onEnd(async () => {
-      await turn();
+      await nextTurn();
       released.push("store");
     });
     life.onEnd(() => void released.push("taken back"))();
@@ -84,7 +85,7 @@ describe("the life of a broker", () => {
     life.resume();
     life.deliver(() => released.push("never"));
     life.onEnd(() => void released.push("late"));
-    await turn();
+    await nextTurn();
     expect(released).toEqual(["file", "store", "late"]);
     expect(() => life.check()).toThrow(LifeOverError);
   });
@@ -96,7 +97,7 @@ describe("the life of a broker", () => {
     void settled(life, promise).then((value) => (answer = value));
     await life.end(killed);
     resolve(7);
-    await turn();
+    await nextTurn();
     expect(answer).toBe(0);
   });
 

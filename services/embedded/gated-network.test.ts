@@ -1,16 +1,17 @@
 // test: client connections over real sockets lose and reorder no byte, whatever pauses and cuts there are.
+
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, it } from "vitest";
 import type { Listener, Socket } from "../../base/ports/network.ts";
 import { realClock } from "../../base/real/clock.ts";
 import { realNetwork } from "../../base/real/network.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { until } from "../../test/support/until.ts";
 import { BrokerLife } from "./broker-life.ts";
 import { ClientCut, gatedNetwork } from "./gated-network.ts";
 
 const host = "127.0.0.1";
 const killed = { kind: "killed", reason: "it was killed" } as const;
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const clients: Socket[] = [];
 let life: BrokerLife;
 let cut: ClientCut;
@@ -66,12 +67,12 @@ it("passes on every byte in order through random pauses, cuts and back-pressure"
     if (what === 1) cut.set(true);
     if (what === 2) life.resume();
     if (what === 3) cut.set(false);
-    if (step % 7 === 0) await wait(1);
-    else await turn();
+    if (step % 7 === 0) await sleep(1);
+    else await nextTurn();
   }
   life.resume();
   cut.set(false);
-  for (let i = 0; receivedBytes() < sentBytes && i < 500; i++) await wait(5);
+  await until("all bytes have arrived", () => receivedBytes() >= sentBytes);
   expect(receivedBytes()).toBe(sentBytes);
   expect(Buffer.compare(Buffer.concat(client.received), Buffer.concat(sent))).toBe(0);
 });
@@ -84,14 +85,14 @@ it("accepts connections from a pause after it, and resets all at the end of the 
   });
   life.pause();
   const early = await connect(address.port);
-  await wait(10);
+  await sleep(10);
   expect(accepted).toHaveLength(0);
   life.resume();
-  for (let i = 0; accepted.length === 0 && i < 100; i++) await wait(1);
+  await until("the connection is accepted", () => accepted.length > 0);
   expect(accepted).toHaveLength(1);
   life.pause();
   const never = await connect(address.port);
-  await wait(10);
+  await sleep(10);
   await life.end(killed);
   await Promise.all([early.closed, never.closed]);
   expect(accepted).toHaveLength(1);
@@ -106,25 +107,25 @@ it("closes a connection for the broker at once, and for the client once it can b
     socket.start({ onData: () => {}, onDrain: () => {}, onClose: (error) => void ends.push(error) });
   });
   const client = await connect(address.port);
-  for (let i = 0; accepted.length === 0 && i < 100; i++) await wait(1);
+  await until("the connection is accepted", () => accepted.length > 0);
   cut.set(true);
   accepted[0]!.write([Buffer.from("held")]);
   accepted[0]!.end();
-  await wait(10);
+  await sleep(10);
   expect(client.received).toEqual([]);
   cut.set(false);
   await client.closed;
   expect(Buffer.concat(client.received).toString()).toBe("held");
   const second = await connect(address.port);
-  for (let i = 0; accepted.length === 1 && i < 100; i++) await wait(1);
+  await until("the second connection is accepted", () => accepted.length > 1);
   cut.set(true);
   const before = ends.length;
   accepted[1]!.destroy();
-  await turn();
+  await nextTurn();
   expect(ends.slice(before)).toEqual([null]);
   let isOver = false;
   void second.closed.then(() => (isOver = true));
-  await wait(10);
+  await sleep(10);
   expect(isOver).toBe(false);
   cut.set(false);
   await second.closed;
@@ -143,7 +144,7 @@ it("keeps a copy of data that waits while clients are cut off", async () => {
   socket.write([buffer], () => void buffer.fill("x"));
   expect(buffer.toString()).toBe("xxxx");
   cut.set(false);
-  for (let i = 0; client.received.length === 0 && i < 500; i++) await wait(5);
+  await until("the held bytes have arrived", () => client.received.length > 0);
   expect(Buffer.concat(client.received).toString()).toBe("held");
 });
 

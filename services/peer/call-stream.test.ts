@@ -4,7 +4,6 @@ import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { Log } from "../../base/ports/log.ts";
 import { virtualEnv } from "../../base/virtual/world.ts";
 import { peerCodecs } from "../../proto/peer/codec.ts";
 import type {
@@ -16,9 +15,9 @@ import type {
   PeerCaller,
 } from "../../proto/peer/peer-api.ts";
 import { StreamPair } from "../../test/support/replication/stream-pair.ts";
+import { silentLog as log } from "../../test/support/silent-log.ts";
 import { reopenMs, type StreamedApi, serveCalls, withCallStreams } from "./call-stream.ts";
 
-const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const timeoutMs = 1_000;
 
 interface ServedCall extends PromiseWithResolvers<LeaderEpochsResponse> {

@@ -5,10 +5,10 @@ import { connect as connectSocket, createServer } from "node:net";
 import { Client, credentials, Server, ServerCredentials, type sendUnaryData, status } from "@grpc/grpc-js";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { limits } from "../../base/limits.ts";
-import type { Log } from "../../base/ports/log.ts";
 import { realClock } from "../../base/real/clock.ts";
 import type { PeerApi, PeerCaller, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { isRefusal } from "../../proto/peer/refusal.ts";
+import { silentLog } from "../../test/support/silent-log.ts";
 import { serveCalls, withCallStreams } from "./call-stream.ts";
 import { grpcPeers } from "./caller.ts";
 import { methodOf, peerDefinitions } from "./definitions.ts";
@@ -28,8 +28,6 @@ function receive<Out, In>(stream: PeerStream<Out, In>): Received<Out, In> {
 
 /** Only ends a test that hangs. */
 const patient = { timeout: 20_000 };
-
-const noLog: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => noLog };
 
 function refuse(): never {
   throw new Error("not in this test");
@@ -68,7 +66,7 @@ async function serve(
     nodeId,
     host: "127.0.0.1",
     port,
-    log: noLog,
+    log: silentLog,
     process,
     isServing: () => serving.now,
   };
@@ -287,7 +285,7 @@ describe("streams between nodes", () => {
 describe("calls on a stream", () => {
   const request = { partitions: [] };
   const options = { timeoutMs: 60_000 };
-  const env = { clock: realClock(), log: noLog, host: { bootId: "", halt: refuse, during: refuse } };
+  const env = { clock: realClock(), log: silentLog, host: { bootId: "", halt: refuse, during: refuse } };
   const unary = async () => ({ leaderEpochs: [1] });
 
   function streamingCaller(port: number): PeerCaller {

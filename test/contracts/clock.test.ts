@@ -7,6 +7,7 @@ import type { Random } from "../../base/ports/random.ts";
 import { realClock } from "../../base/real/clock.ts";
 import { realRandom } from "../../base/real/random.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { until } from "../support/until.ts";
 
 interface Subject {
   clock: Clock;
@@ -119,13 +120,8 @@ function clockContract(name: string, make: () => Subject): void {
 clockContract("real", () => ({
   clock: realClock(),
   random: realRandom(),
-  until: async (condition) => {
-    const deadline = Date.now() + 10_000;
-    while (!condition()) {
-      if (Date.now() > deadline) throw new Error("the condition did not come true");
-      await new Promise((resolve) => setTimeout(resolve, 1));
-    }
-  },
+  until: async (condition) =>
+    void (await until(String(condition), condition, { timeoutMs: 10_000, intervalMs: 1 })),
 }));
 
 clockContract("virtual", () => {

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import type { Listener, Network, Socket } from "../../base/ports/network.ts";
 import { realNetwork } from "../../base/real/network.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { until } from "../support/until.ts";
 
 interface Subject {
   server: Network;
@@ -234,13 +235,8 @@ networkContract("real", () => ({
   client: realNetwork(),
   host: "127.0.0.1",
   settle: (promise) => promise,
-  until: async (condition) => {
-    const deadline = Date.now() + 10_000;
-    while (!condition()) {
-      if (Date.now() > deadline) throw new Error("the condition did not come true");
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-  },
+  until: async (condition) =>
+    void (await until(String(condition), condition, { timeoutMs: 10_000, intervalMs: 1 })),
 }));
 
 for (const seed of [1, 2, 3, 4, 5]) {

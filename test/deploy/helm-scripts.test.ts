@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { skipWhen } from "../parts/missing.ts";
 import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
+import { until } from "../support/until.ts";
 import { chart, missingHelm, Pod, rendered, runToEnd, type Values } from "./chart.ts";
 import { fakeKubernetes } from "./fake-kubernetes.ts";
 
@@ -67,7 +68,7 @@ describe("before a node starts", skipWhen(missingHelm), () => {
     kubernetes.objects.set(machine, 503);
     const testPod = pod({}, 0, scratch.path);
     const preparing = testPod.prepare({ KUBERNETES_API: kubernetes.url });
-    while (kubernetes.requests.length === 0) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until("the script has called Kubernetes", () => kubernetes.requests.length > 0);
     kubernetes.objects.set(machine, zone("b"));
     expect((await preparing).status).toBe(0);
     expect(testPod.config().rack).toBe("b");
@@ -127,7 +128,7 @@ describe("before a node stops", () => {
       isOver = true;
       return ran;
     });
-    while (requests < 3) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until("the script has sent three requests", () => requests >= 3);
     expect(isOver).toBe(false);
     underReplicated = 0;
     expect(await over).toEqual({ status: 0, stdout: "", stderr: "" });

@@ -23,6 +23,7 @@ import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
 import { Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";
+import { until } from "../support/until.ts";
 import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const mount = mkdtempSync(join(tmpdir(), "ottla-full-"));
@@ -42,13 +43,13 @@ function fill(file: string): void {
 
 /** Sends until a record is refused. */
 async function refused(producer: Producer): Promise<void> {
-  const deadline = performance.now() + 30_000;
-  while (performance.now() < deadline) {
-    const value = Buffer.alloc(5_000, "x");
-    const outcome = await producer.send({ topic: "orders", value }).catch((error: Error) => error);
-    if (outcome instanceof Error) return;
-  }
-  throw new Error("a broker on a full disk accepted records for 30 s");
+  const value = Buffer.alloc(5_000, "x");
+  const fails = () =>
+    producer.send({ topic: "orders", value }).then(
+      () => false,
+      () => true,
+    );
+  await until("a broker on a full disk refuses records", fails, { timeoutMs: 30_000, intervalMs: 0 });
 }
 
 /** Waits until the count stays the same for two seconds. */

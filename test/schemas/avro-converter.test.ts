@@ -11,16 +11,12 @@ import {
   timestampSchema,
 } from "../../connect/data/schema.ts";
 import { ConfigError, DataError } from "../../connect/errors.ts";
+import { struct } from "../connect/struct.ts";
 import { avroClass } from "./connect-fixture.ts";
 import { converterCases, converterOn, ListedSchemas } from "./converter-cases.ts";
 
 converterCases({ prefix: "converter-avro-", className: avroClass, type: "AVRO" });
 
-const struct = (fields: Record<string, Schema>, name?: string): Schema => ({
-  type: "struct",
-  ...(name && { name }),
-  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
-});
 const int32: Schema = { type: "int32" };
 const record = (...fields: object[]) => ({ type: "record", name: "R", fields });
 

@@ -8,22 +8,20 @@ import { ConfigError } from "../../connect/errors.ts";
 import type { Config } from "../../connect/options.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { memorySource } from "../../registry/memory-source.ts";
+import { optionalStruct } from "../connect/struct.ts";
 import { converterOn, ListedSchemas } from "./converter-cases.ts";
 import { protoText } from "./proto-files.ts";
 
 const text: Schema = { type: "string", optional: true };
-const struct = (name: string, fields: Record<string, Schema>): Schema => ({
-  type: "struct",
-  name,
-  optional: true,
-  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
-});
 const row = (value: Record<string, unknown>, name = "Row"): Data & { schema: Schema } => ({
-  schema: struct(name, Object.fromEntries(Object.keys(value).map((field) => [field, text]))),
+  schema: optionalStruct(name, Object.fromEntries(Object.keys(value).map((field) => [field, text]))),
   value,
 });
 const nested = (name: string, parts: Record<string, Data & { schema: Schema }>): Data => ({
-  schema: struct(name, Object.fromEntries(Object.entries(parts).map(([key, own]) => [key, own.schema]))),
+  schema: optionalStruct(
+    name,
+    Object.fromEntries(Object.entries(parts).map(([key, own]) => [key, own.schema])),
+  ),
   value: Object.fromEntries(Object.entries(parts).map(([key, own]) => [key, own.value])),
 });
 const latest = { "auto.register.schemas": "false", "use.latest.version": "true" };

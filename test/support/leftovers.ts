@@ -1,8 +1,8 @@
 // test: the process of testing/leftovers.test.ts. It starts clusters, stops them under load, and prints the
 // timers, sockets, open ports and unhandled rejections that are left. Then it must end by itself.
 import { createHook } from "node:async_hooks";
-import { createConnection } from "node:net";
 import { Cluster } from "../../testing/index.ts";
+import { isListening } from "./is-listening.ts";
 
 // Node opens stderr when a socket is destroyed, and then lists it as a resource.
 void process.stderr;
@@ -13,18 +13,6 @@ process.on("unhandledRejection", (reason) => void rejections.push(String(reason)
 async function resources(): Promise<string[]> {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
   return process.getActiveResourcesInfo().sort();
-}
-
-function isListening(address: string): Promise<boolean> {
-  const [host, port] = address.split(":");
-  return new Promise((resolve) => {
-    const socket = createConnection({ host: host!, port: Number(port) });
-    socket.on("connect", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on("error", () => resolve(false));
-  });
 }
 
 async function traffic(data: "memory" | "disk"): Promise<string[]> {

@@ -1,5 +1,7 @@
 // test: logs whose writers wait are synced beside a long sync that nobody waits for, and each one after the
 // other.
+
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, it } from "vitest";
 import type { SyncRound } from "./disk-backlog.ts";
 import { SyncRounds } from "./sync-rounds.ts";
@@ -30,8 +32,6 @@ class SlowLog {
   }
 }
 
-const settled = () => new Promise((resolve) => setImmediate(resolve));
-
 function start() {
   const ended: SyncRound[] = [];
   const failures: unknown[] = [];
@@ -50,11 +50,11 @@ it("syncs what writers wait for beside a long sync of the background", async () 
   const big = new SlowLog();
   const state = new SlowLog();
   rounds.requestInBackground(big);
-  await settled();
+  await nextTurn();
   rounds.request(state);
-  await settled();
+  await nextTurn();
   state.release();
-  await settled();
+  await nextTurn();
   expect(ended).toEqual([{ ms: 0, logs: 1, bytes: 10 }]);
   expect([big.syncs, state.syncs]).toEqual([1, 1]);
   big.release();
@@ -66,19 +66,19 @@ it("never syncs a log twice at a time, and syncs it again if a writer asked mean
   const { rounds } = start();
   const log = new SlowLog();
   rounds.requestInBackground(log);
-  await settled();
+  await nextTurn();
   rounds.request(log);
   rounds.requestInBackground(log);
-  await settled();
+  await nextTurn();
   expect(log.syncs).toBe(1);
   log.release();
-  await settled();
+  await nextTurn();
   expect(log.syncs).toBe(2);
   rounds.requestInBackground(log);
-  await settled();
+  await nextTurn();
   expect(log.syncs).toBe(2);
   log.release();
-  await settled();
+  await nextTurn();
   log.release();
   await rounds.idle();
   expect([log.syncs, log.atOnce]).toEqual([3, 1]);
@@ -88,10 +88,10 @@ it("gives up both kinds when one sync fails", async () => {
   const { rounds, failures } = start();
   const other = new SlowLog();
   rounds.requestInBackground({ syncNow: () => Promise.reject(new Error("EIO")) });
-  await settled();
+  await nextTurn();
   rounds.request(other);
   await rounds.idle();
-  await settled();
+  await nextTurn();
   expect([String(failures[0]), other.syncs]).toEqual(["Error: EIO", 0]);
 });
 
@@ -107,10 +107,10 @@ it("syncs the next logs while others wait for a checkpoint", async () => {
     },
   });
   for (let left = 100; left > 0; left--) rounds.requestInBackground(log());
-  await settled();
+  await nextTurn();
   expect([written, ended]).toEqual([100, []]);
   checkpoint.resolve(3);
-  await settled();
+  await nextTurn();
   expect(ended).toEqual([{ ms: 0, logs: 100, bytes: 300 }]);
 
   rounds.requestInBackground({
@@ -119,6 +119,6 @@ it("syncs the next logs while others wait for a checkpoint", async () => {
       throw new Error("EIO");
     },
   });
-  await settled();
+  await nextTurn();
   expect(failures).toHaveLength(1);
 });

@@ -1,4 +1,6 @@
 // test: a file whose writes wait in memory looks like one whose writes do not, at every moment.
+
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { DiskError } from "../../../base/disk-error.ts";
 import { MemoryDisk } from "../../../base/memory/disk.ts";
@@ -36,12 +38,11 @@ class HeldFile {
     const next = this.held.shift();
     if (act === "run") next?.run();
     else next?.fail(error);
-    await settled();
+    await nextTurn();
   }
 }
 
 /** Lets all settled promises run their handlers. */
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 const pace = { isSlow: true, nowMs: () => 0, tookMs: () => {}, writeFailed: () => {} };
 const text = (value: string): Uint8Array => Buffer.from(value);
@@ -98,7 +99,7 @@ describe("a file that is written behind", () => {
     file.writeAt([text("a")], 0);
     let isSynced = false;
     const synced = file.sync().then(() => (isSynced = true));
-    await settled();
+    await nextTurn();
     file.writeAt([text("b")], 1);
     expect([isSynced, held.syncs]).toEqual([false, 0]);
     await held.let("run");

@@ -1,9 +1,9 @@
 // test: the journal on Raft fulfils the contract of all journals.
+
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { describeJournalContract } from "../../../test/contracts/journal-contract.ts";
 import { VirtualRaftGroup } from "../../../test/scenarios/virtual-raft.ts";
 import type { JournalEvents } from "../../machine/state-machine.ts";
-
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 let seed = 100;
 
@@ -20,7 +20,7 @@ class RaftJournals {
 
   /** Runs the simulation, as real time would run. */
   private async pump(): Promise<void> {
-    while (!this.isStopped) if (!(await this.group.world.scheduler.step())) await turn();
+    while (!this.isStopped) if (!(await this.group.world.scheduler.step())) await nextTurn();
   }
 
   async until(condition: () => boolean): Promise<void> {
@@ -28,7 +28,7 @@ class RaftJournals {
     const deadlineMs = scheduler.nowMs + 60_000;
     while (!condition()) {
       if (scheduler.nowMs > deadlineMs) throw new Error(`it did not come about: ${this.group.describe()}`);
-      await turn();
+      await nextTurn();
     }
   }
 

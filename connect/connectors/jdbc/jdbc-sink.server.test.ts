@@ -3,9 +3,10 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { recordsOf, SinkFixture, valuesOf } from "../../../test/connect/jdbc-sink-fixture.ts";
 import { databaseKinds } from "../../../test/connect/servers/databases.ts";
+import { struct } from "../../../test/connect/struct.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { debezium } from "../../data/logical-types.ts";
-import { Decimal, decimalSchema, type Schema } from "../../data/schema.ts";
+import { Decimal, decimalSchema } from "../../data/schema.ts";
 import { debeziumSinkDefaults } from "./sink/sink-options.ts";
 
 const upsert = {
@@ -18,10 +19,6 @@ const creating = { "auto.create": true, "auto.evolve": true };
 const exactlyOnce = { "exactly.once": true };
 const placeholder = "__debezium_unavailable_value";
 const containing = (text: string): string => expect.stringContaining(text);
-const struct = (fields: Record<string, Schema>): Schema => ({
-  type: "struct",
-  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
-});
 
 for (const kind of databaseKinds) {
   describe(kind.name, { ...skipWhen(kind.missing), timeout: 60_000 }, () => {

@@ -1,6 +1,7 @@
 // test: what each format writes, and which records it refuses.
 import { parquetMetadata, parquetReadObjects } from "hyparquet";
 import { describe, expect, it } from "vitest";
+import { struct } from "../../../test/connect/struct.ts";
 import { debezium, variableScaleValue } from "../../data/logical-types.ts";
 import {
   asOptional,
@@ -22,11 +23,6 @@ async function encoded(name: string, values: readonly unknown[], schema: Schema 
   const format = formatOf(name, config);
   return Buffer.from(await format.encode(values.map((value) => format.row({ schema, value }).content)));
 }
-
-const struct = (fields: Record<string, Schema>): Schema => ({
-  type: "struct",
-  fields: Object.entries(fields).map(([field, schema]) => ({ field, schema })),
-});
 
 describe("line formats", () => {
   it("write exact JSON, in which null stays null", async () => {

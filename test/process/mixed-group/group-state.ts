@@ -1,5 +1,6 @@
 // test: the state of a group as kafkajs sees it: its committed offsets and its coordinator.
 import { Kafka, logLevel } from "kafkajs";
+import { until } from "../../support/until.ts";
 import type { Subscription } from "./group-member.ts";
 
 const timeoutMs = 30_000;
@@ -10,15 +11,14 @@ export async function waitForCommits(subscription: Subscription, records: number
   const admin = new Kafka({ brokers: bootstrap.split(","), logLevel: logLevel.NOTHING }).admin();
   await admin.connect();
   try {
-    const deadline = performance.now() + timeoutMs;
-    for (let sum = -1; sum !== records; ) {
-      if (performance.now() > deadline)
-        throw new Error(`group "${group}" has committed ${sum} of ${records} records of "${topic}"`);
+    let sum = -1;
+    const isCommitted = async (): Promise<boolean> => {
       const [fetched] = await admin.fetchOffsets({ groupId: group, topics: [topic] });
-      sum = 0;
-      for (const { offset } of fetched!.partitions) sum += Math.max(0, Number(offset));
-      if (sum !== records) await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+      sum = fetched!.partitions.reduce((total, { offset }) => total + Math.max(0, Number(offset)), 0);
+      return sum === records;
+    };
+    const options = { timeoutMs, intervalMs: 50, state: () => `it has committed ${sum}` };
+    await until(`group "${group}" has committed ${records} records of "${topic}"`, isCommitted, options);
   } finally {
     await admin.disconnect();
   }

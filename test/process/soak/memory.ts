@@ -2,10 +2,9 @@
 // heap-signal.ts.
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-
-const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** The bytes of the heap and of buffers; null if the process does not answer in time. */
 export async function brokerMemory(folder: string, pid: number): Promise<number | null> {
@@ -17,7 +16,7 @@ export async function brokerMemory(folder: string, pid: number): Promise<number 
     return null;
   }
   for (let tries = 0; tries < 100; tries++) {
-    await wait(50);
+    await sleep(50);
     if (!existsSync(file)) continue;
     const { heapUsed, external } = JSON.parse(readFileSync(file, "utf8"));
     rmSync(file, { force: true });
@@ -34,7 +33,7 @@ export async function ownMemory(): Promise<number> {
     collect = runInNewContext("gc") as () => void;
   }
   collect();
-  await wait(50);
+  await sleep(50);
   collect();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;

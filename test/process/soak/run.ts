@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createTopic, inSync, type ProxiedCluster, runProxiedCluster } from "../running-cluster.ts";
 import { nextFault, seededRandom } from "./faults.ts";
@@ -52,7 +53,6 @@ export const memoryGrowthMax = 5 * 1024 * 1024;
 const topic = "soak";
 const spared = 3;
 const numbering = { producers: 2, keys: 64 };
-const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export async function runSoak(options: SoakOptions): Promise<SoakReport> {
   const path = mkdtempSync(join(tmpdir(), "ottla-soak-"));
@@ -120,12 +120,12 @@ class Soak {
       this.#faults[fault.kind]++;
       if (fault.kind === "kill") this.#killing = Number(fault.text.at(-1));
       await fault.begin();
-      await wait(fault.lastsMs);
+      await sleep(fault.lastsMs);
       await fault.end();
       this.#killing = 0;
-      await wait(Math.max(1_000, round * faultEveryMs - 3_000 - this.#elapsed()));
+      await sleep(Math.max(1_000, round * faultEveryMs - 3_000 - this.#elapsed()));
       await this.#measure();
-      await wait(Math.max(0, round * faultEveryMs - this.#elapsed()));
+      await sleep(Math.max(0, round * faultEveryMs - this.#elapsed()));
       const gapMs = this.#load.takeGap();
       this.#longestGapMs = Math.max(this.#longestGapMs, gapMs);
       onRow({

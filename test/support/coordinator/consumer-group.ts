@@ -32,6 +32,7 @@ import {
   encodeAssignment,
   encodeSubscription,
 } from "../../../proto/kafka/consumer-protocol.ts";
+import { fixtureSettings } from "./group-fixture.ts";
 
 export type HeartbeatRequest = RequestOf<"ConsumerGroupHeartbeat">;
 export type HeartbeatReply = ResponseOf<"ConsumerGroupHeartbeat">;
@@ -40,20 +41,11 @@ export type HeartbeatReply = ResponseOf<"ConsumerGroupHeartbeat">;
 export type PartitionsByName = Readonly<Record<string, readonly number[]>>;
 
 export const testSettings: CoordinatorSettings = {
+  ...fixtureSettings,
   initialRebalanceDelayMs: 0,
-  sessionTimeoutMinMs: 6_000,
-  sessionTimeoutMaxMs: 1_800_000,
   groupSizeMax: 100,
-  consumerSessionTimeoutMs: 45_000,
   consumerHeartbeatIntervalMs: 5_000,
   consumerGroupSizeMax: 100,
-  consumerAssignors: ["uniform", "range"],
-  consumerMigrationPolicy: "bidirectional",
-  consumerProtocolEnabled: true,
-  offsetsCommitTimeoutMs: 5_000,
-  offsetMetadataBytesMax: 4_096,
-  offsetsRetentionMs: 604_800_000,
-  offsetsRetentionCheckIntervalMs: 600_000,
 };
 
 /** Numbers of partitions by topic name. The topic id is "id-<name>", unless the key is "<name>@<id>". */

@@ -1,5 +1,5 @@
 // test: the groups of the fake cluster, with the product's own coordinator and request handlers. One
-// coordinator with a log in memory holds all groups; a test decides which broker answers for which of them.
+// coordinator with a log in memory holds all groups; a test decides which broker coordinates which of them.
 import type { Env } from "../../../base/ports/env.ts";
 import type { VirtualWorld } from "../../../base/virtual/world.ts";
 import { GroupCoordinator } from "../../../cluster/coordinator/group-coordinator.ts";
@@ -15,6 +15,7 @@ import type { BrokerDeps } from "../../../services/broker/deps.ts";
 import * as admin from "../../../services/broker/groups/group-admin.ts";
 import * as members from "../../../services/broker/groups/members.ts";
 import * as offsets from "../../../services/broker/groups/offsets.ts";
+import { heartbeatOf } from "../coordinator/consumer-group.ts";
 import { fixtureSettings } from "../coordinator/group-fixture.ts";
 import { MemoryPartition } from "../coordinator/memory-partition.ts";
 import { recordsOfGroup, type StandingGroup } from "./standing-groups.ts";
@@ -61,24 +62,13 @@ const settings = {
   consumerHeartbeatIntervalMs: 500,
 };
 
-/** The optional fields of a ConsumerGroupHeartbeat. */
-const unchanged = {
-  instanceId: null,
-  rackId: null,
-  rebalanceTimeoutMs: -1,
-  subscribedTopicNames: null,
-  subscribedTopicRegex: null,
-  serverAssignor: null,
-  topicPartitions: null,
-};
-
 export class FakeGroups {
   /** The broker of the groups that are not in `placed`. */
   coordinator = 1;
   /** Broker ids by group id. */
   readonly placed = new Map<string, number>();
-  /** Asked before the first offsets of a transaction are stored. Returns an error code. */
-  checkTransaction: (asked: PartitionsOfTransaction) => number = () => ErrorCode.NONE;
+  /** Called before the first offsets of a transaction are stored. Returns an error code. */
+  checkTransaction: (request: PartitionsOfTransaction) => number = () => ErrorCode.NONE;
   readonly #cluster: Cluster;
   readonly #turn: (() => void)[] = [];
   #started: { env: Env; coordinator: GroupCoordinator } | null = null;
@@ -94,7 +84,7 @@ export class FakeGroups {
     if (api === "FindCoordinator") return this.#find(request, code);
     const context = { apiVersion, clientId, clientHost: "/10.0.0.1" } as RequestContext;
     try {
-      return await handlers[api]!(this.#portsOf(request.broker, code), body as never, context);
+      return await handlers[api]!(this.#depsOf(request.broker, code), body as never, context);
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       return buildErrorResponse(apis[api] as ApiDefinition, body, error) as object | null;
@@ -145,7 +135,7 @@ export class FakeGroups {
     const { classic, consumer } = this.shard;
     if (consumer.hasGroup(groupId)) {
       const sender = { clientId: "", clientHost: "", apiVersion: 1, newMemberId: "" };
-      void consumer.heartbeat({ ...unchanged, groupId, memberId, memberEpoch: -1 }, sender);
+      void consumer.heartbeat(heartbeatOf({ groupId, memberId, memberEpoch: -1 }), sender);
     } else classic.leave(groupId, [{ memberId, groupInstanceId: null }]);
   }
 
@@ -154,7 +144,7 @@ export class FakeGroups {
     this.#endTurn();
   }
 
-  // ---- The coordinator and its ports ----
+  // ---- The coordinator and its dependencies ----
 
   /** Started on first use, because its timers keep a world from going idle. */
   get #running(): { env: Env; coordinator: GroupCoordinator } {
@@ -211,7 +201,7 @@ export class FakeGroups {
     return this.placed.get(groupId) ?? this.coordinator;
   }
 
-  #portsOf(broker: number, code: number | null): BrokerDeps {
+  #depsOf(broker: number, code: number | null): BrokerDeps {
     const { env, coordinator } = this.#running;
     const shard = (): GroupShard => {
       if (code !== null) throw new BrokerError(errorName(code));
@@ -234,7 +224,7 @@ export class FakeGroups {
       replicas: { partition: () => replica },
       leadership: { confirm: async () => new Set([replica]) },
       transactionPartitions: {
-        ask: async (asked: PartitionsOfTransaction) => [{ errorCode: this.checkTransaction(asked) }],
+        ask: async (request: PartitionsOfTransaction) => [{ errorCode: this.checkTransaction(request) }],
       },
     } as unknown as BrokerDeps;
   }

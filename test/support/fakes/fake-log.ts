@@ -57,11 +57,6 @@ export class FakeLog {
     this.epochs.push({ epoch: this.leaderEpoch, startOffset: this.endOffset });
   }
 
-  /** Forgets the state of producers, as after a long time without writes. */
-  forgetProducers(): void {
-    this.#producers.clear();
-  }
-
   /** Loses the records from `offset` on, as in an unclean election, and begins a new leader epoch. */
   truncateTo(offset: number, leader: number): void {
     this.#entries = this.#entries.filter((entry) => entry.nextOffset <= offset);
