@@ -49,12 +49,12 @@ describe.concurrent("a broker", { timeout: 30_000 }, () => {
 
     using committedWire = await Wire.open(cluster);
     using groupWire = await Wire.open(cluster);
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       endAt(wire, 2),
       endAt(committedWire, 2, 1),
       committedAt(groupWire, 2),
     ]);
-    expect(answers).toEqual(["NOT_LEADER_OR_FOLLOWER", "NOT_LEADER_OR_FOLLOWER", "NOT_COORDINATOR"]);
+    expect(responses).toEqual(["NOT_LEADER_OR_FOLLOWER", "NOT_LEADER_OR_FOLLOWER", "NOT_COORDINATOR"]);
   });
 
   it("reports the end while no controller runs", async () => {

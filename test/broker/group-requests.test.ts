@@ -128,25 +128,25 @@ describe("members, by version", () => {
   it("LeaveGroup 0 to 2 has one member and one error code; 3 and newer have a list", async () => {
     const { memberId } = await member();
     for (const version of [0, 1, 2]) {
-      const answer = await send("LeaveGroup", { groupId, memberId: "nobody" }, { version });
-      expect(answer.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID);
+      const response = await send("LeaveGroup", { groupId, memberId: "nobody" }, { version });
+      expect(response.errorCode).toBe(ErrorCode.UNKNOWN_MEMBER_ID);
     }
     for (const version of [3, 4, 5]) {
-      const answer = await send("LeaveGroup", { groupId, members: [{ memberId: "nobody" }] }, { version });
-      expect(answer.errorCode).toBe(0);
-      expect(answer.members.map((one) => one.errorCode)).toEqual([ErrorCode.UNKNOWN_MEMBER_ID]);
+      const response = await send("LeaveGroup", { groupId, members: [{ memberId: "nobody" }] }, { version });
+      expect(response.errorCode).toBe(0);
+      expect(response.members.map((one) => one.errorCode)).toEqual([ErrorCode.UNKNOWN_MEMBER_ID]);
     }
     const members = [{ memberId }, { memberId }];
-    const answer = await send("LeaveGroup", { groupId, members }, { version: 5 });
-    expect(answer.members.map((one) => one.errorCode)).toEqual([0, ErrorCode.UNKNOWN_MEMBER_ID]);
+    const response = await send("LeaveGroup", { groupId, members }, { version: 5 });
+    expect(response.members.map((one) => one.errorCode)).toEqual([0, ErrorCode.UNKNOWN_MEMBER_ID]);
   });
 
   it("errors of JoinGroup can be decoded in every version", async () => {
     for (let version = 0; version <= 9; version++) {
-      const answer = await send("JoinGroup", joinBody({ memberId: "nobody" }), { version });
+      const response = await send("JoinGroup", joinBody({ memberId: "nobody" }), { version });
       // Versions before 7 have no null here; all versions have "".
-      expect(answer).toMatchObject({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID, protocolName: "" });
-      expect(answer).toMatchObject({ memberId: "nobody", generationId: -1 });
+      expect(response).toMatchObject({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID, protocolName: "" });
+      expect(response).toMatchObject({ memberId: "nobody", generationId: -1 });
       const elsewhere = await send("JoinGroup", joinBody(), { version, at: other });
       expect(elsewhere.errorCode).toBe(ErrorCode.NOT_COORDINATOR);
     }
@@ -157,9 +157,9 @@ describe("offsets, by version", () => {
   it("OffsetFetch 1 to 7 has one group, 8 and newer many; unknown groups are no error", async () => {
     expect(await commit(5)).toBe(0);
     for (let version = 1; version <= 7; version++) {
-      const answer = await send("OffsetFetch", { groupId, topics: flights(0, 2) }, { version });
-      expect(answer.errorCode).toBe(0);
-      const [topic] = answer.topics;
+      const response = await send("OffsetFetch", { groupId, topics: flights(0, 2) }, { version });
+      expect(response.errorCode).toBe(0);
+      const [topic] = response.topics;
       expect(topic!.partitions.map((one) => [one.committedOffset, one.errorCode])).toEqual([
         [5, 0],
         [-1, 0],
@@ -169,9 +169,9 @@ describe("offsets, by version", () => {
     }
     for (const version of [8, 9]) {
       const groups = [{ groupId, topics: flights(0) }];
-      const answer = await send("OffsetFetch", { groups }, { version });
-      expect(answer.groups[0]).toMatchObject({ groupId, errorCode: 0 });
-      expect(answer.groups[0]!.topics[0]!.partitions[0]!.committedOffset).toBe(5);
+      const response = await send("OffsetFetch", { groups }, { version });
+      expect(response.groups[0]).toMatchObject({ groupId, errorCode: 0 });
+      expect(response.groups[0]!.topics[0]!.partitions[0]!.committedOffset).toBe(5);
     }
   });
 
@@ -207,8 +207,8 @@ describe("offsets, by version", () => {
   it("commits of every version are stored", async () => {
     const who = await member();
     for (let version = 2; version <= 9; version++) {
-      const answer = await send("OffsetCommit", commitBody(version, who), { version });
-      expect(answer.topics[0]!.partitions).toEqual([{ partitionIndex: 0, errorCode: 0 }]);
+      const response = await send("OffsetCommit", commitBody(version, who), { version });
+      expect(response.topics[0]!.partitions).toEqual([{ partitionIndex: 0, errorCode: 0 }]);
       expect(await committed()).toBe(version);
     }
   });
@@ -216,21 +216,21 @@ describe("offsets, by version", () => {
   it("a topic that is twice in a commit is twice in the response", async () => {
     const partitions = (partitionIndex: number) => [{ partitionIndex, committedOffset: 7 }];
     const topics = [0, 1].map((index) => ({ name: "flights", partitions: partitions(index) }));
-    const answer = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
-    expect(answer.topics.map((topic) => topic.partitions[0]!.errorCode)).toEqual([0, 0]);
+    const response = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
+    expect(response.topics.map((topic) => topic.partitions[0]!.errorCode)).toEqual([0, 0]);
   });
 });
 
 describe("finding and listing", () => {
   it("FindCoordinator creates the topic, in every version", async () => {
     for (const version of [0, 1, 2, 3]) {
-      const answer = await send("FindCoordinator", { key: groupId }, { version });
-      expect(answer.errorCode).toBe(0);
-      expect(answer.port).toBeGreaterThan(0);
+      const response = await send("FindCoordinator", { key: groupId }, { version });
+      expect(response.errorCode).toBe(0);
+      expect(response.port).toBeGreaterThan(0);
     }
     for (const version of [4, 5, 6]) {
-      const answer = await send("FindCoordinator", { coordinatorKeys: [groupId, "x"] }, { version });
-      expect(answer.coordinators.map(({ key, errorCode }) => [key, errorCode])).toEqual([
+      const response = await send("FindCoordinator", { coordinatorKeys: [groupId, "x"] }, { version });
+      expect(response.coordinators.map(({ key, errorCode }) => [key, errorCode])).toEqual([
         [groupId, 0],
         ["x", 0],
       ]);
@@ -299,8 +299,8 @@ describe("invalid requests", () => {
     const { generationId } = await send("JoinGroup", joinBody({ memberId }));
     await send("SyncGroup", { groupId, memberId, generationId, assignments: [] });
     const who = { groupId, memberId, generationId };
-    const asked = await send("Heartbeat", { ...who, asksForInterval: true });
-    expect(asked).toMatchObject({ errorCode: 0, heartbeatIntervalMs: 50 });
+    const heartbeat = await send("Heartbeat", { ...who, asksForInterval: true });
+    expect(heartbeat).toMatchObject({ errorCode: 0, heartbeatIntervalMs: 50 });
     expect(await send("Heartbeat", who)).toMatchObject({ errorCode: 0, heartbeatIntervalMs: 0 });
   });
 
@@ -313,8 +313,8 @@ describe("invalid requests", () => {
     expect(groups[0]!.topics).toEqual([]);
     const partitions = [0, 99].map((partitionIndex) => ({ partitionIndex, committedOffset: 7 }));
     const topics = [{ name: "flights", partitions }];
-    const answer = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
-    expect(answer.topics[0]!.partitions.map((one) => one.errorCode)).toEqual([0, unknown]);
+    const response = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
+    expect(response.topics[0]!.partitions.map((one) => one.errorCode)).toEqual([0, unknown]);
     expect(await committed()).toBe(7);
     const forget = [{ name: "nowhere", partitions: [{ partitionIndex: 0 }] }];
     const forgotten = await send("OffsetDelete", { groupId, topics: forget });
@@ -333,9 +333,9 @@ describe("invalid requests", () => {
       committedMetadata: "x".repeat(bytes),
     });
     const topics = [{ name: "flights", partitions: [one(0, 4_096), one(1, 4_097), one(2, 30_000)] }];
-    const answer = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
+    const response = await send("OffsetCommit", { groupId, generationIdOrMemberEpoch: -1, topics });
     const tooLarge = ErrorCode.OFFSET_METADATA_TOO_LARGE;
-    expect(answer.topics[0]!.partitions.map((one) => one.errorCode)).toEqual([0, tooLarge, tooLarge]);
+    expect(response.topics[0]!.partitions.map((one) => one.errorCode)).toEqual([0, tooLarge, tooLarge]);
   });
 
   it("empty and very long group ids get INVALID_GROUP_ID in every request", async () => {

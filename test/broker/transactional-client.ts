@@ -49,8 +49,8 @@ export class Wire implements Disposable {
   /** The id of the broker that coordinates the transactional id. */
   async coordinatorOf(transactionalId: string): Promise<number> {
     for (;;) {
-      const asked = { coordinatorKeys: [transactionalId], keyType: transactionKey };
-      const [found] = (await this.request(1, "FindCoordinator", asked, 6)).coordinators;
+      const fields = { coordinatorKeys: [transactionalId], keyType: transactionKey };
+      const [found] = (await this.request(1, "FindCoordinator", fields, 6)).coordinators;
       if (found!.errorCode === ErrorCode.NONE) return found!.nodeId;
       if (found!.errorCode !== ErrorCode.COORDINATOR_NOT_AVAILABLE) throw new Error(found!.errorMessage!);
     }
@@ -94,12 +94,12 @@ export class RawProducer {
     for (;;) {
       const { transactionalId } = this;
       const request = { transactionalId, transactionTimeoutMs: 60_000 };
-      const answer = await this.#wire.request(this.coordinator, "InitProducerId", request);
-      if (answer.errorCode === ErrorCode.NONE) return this.#become(answer);
+      const response = await this.#wire.request(this.coordinator, "InitProducerId", request);
+      if (response.errorCode === ErrorCode.NONE) return this.#become(response);
       const { COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR } = ErrorCode;
       // The broker learns that it is the leader shortly after the others.
-      if (![COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR].some((code) => code === answer.errorCode))
-        throw new Error(errorName(answer.errorCode));
+      if (![COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR].some((code) => code === response.errorCode))
+        throw new Error(errorName(response.errorCode));
     }
   }
 
@@ -115,8 +115,8 @@ export class RawProducer {
       v3AndBelowProducerEpoch: this.producerEpoch,
       v3AndBelowTopics: [{ name: this.#topic, partitions }],
     };
-    const answer = await this.#wire.request(this.coordinator, "AddPartitionsToTxn", request, 3);
-    return errorName(answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode);
+    const response = await this.#wire.request(this.coordinator, "AddPartitionsToTxn", request, 3);
+    return errorName(response.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode);
   }
 
   /** Writes one record. The next sequence number is used, and counts once the write has succeeded. */
@@ -144,9 +144,9 @@ export class RawProducer {
   async end(committed: boolean, version = 5): Promise<ErrorName> {
     const { transactionalId, producerId, producerEpoch } = this;
     const request = { transactionalId, producerId, producerEpoch, committed };
-    const answer = await this.#wire.request(this.coordinator, "EndTxn", request, version);
-    if (answer.errorCode === ErrorCode.NONE && version >= 5) this.#become(answer);
-    return errorName(answer.errorCode);
+    const response = await this.#wire.request(this.coordinator, "EndTxn", request, version);
+    if (response.errorCode === ErrorCode.NONE && version >= 5) this.#become(response);
+    return errorName(response.errorCode);
   }
 }
 

@@ -178,9 +178,9 @@ it("producer ids are unique, over brokers and restarts", async () => {
   const take = async (from: Wire): Promise<void> => {
     for (const { id } of cluster.brokers)
       for (let times = 0; times < 3; times++) {
-        const answer = await from.request(id, "InitProducerId", { transactionalId: null });
-        expect(errorName(answer.errorCode)).toBe("NONE");
-        ids.push(answer.producerId);
+        const response = await from.request(id, "InitProducerId", { transactionalId: null });
+        expect(errorName(response.errorCode)).toBe("NONE");
+        ids.push(response.producerId);
       }
   };
   await take(wire);

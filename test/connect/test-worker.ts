@@ -42,9 +42,9 @@ export class TestWorker implements AsyncDisposable {
   async request<T>(method: string, path: string, body?: unknown): Promise<T> {
     const headers = { "content-type": "application/json" };
     const init = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
-    const answer = await fetch(this.worker.localUrl + path, init);
-    const text = await answer.text();
-    if (!answer.ok) throw new Error((JSON.parse(text) as { message: string }).message);
+    const response = await fetch(this.worker.localUrl + path, init);
+    const text = await response.text();
+    if (!response.ok) throw new Error((JSON.parse(text) as { message: string }).message);
     return (text === "" ? null : JSON.parse(text)) as T;
   }
 

@@ -59,8 +59,8 @@ describe("moving replicas", { timeout: 120_000 }, () => {
     const shown = await plan([]);
     await fill(shown.moves.map(({ partition }) => partition));
     expect((await plan([])).moves.map(({ partition }) => partition)).not.toEqual([0, 1]);
-    const answers = await Promise.all([start(shown, 50_000_000), start(shown, null)]);
-    expect(answers).toEqual([{ started: 2, refused: 0 }, refusal("")]);
+    const responses = await Promise.all([start(shown, 50_000_000), start(shown, null)]);
+    expect(responses).toEqual([{ started: 2, refused: 0 }, refusal("")]);
     await eventually(async () =>
       expect(await moves()).toMatchObject({ moving: [], throttles: [], run: { outcome: { failed: 0 } } }),
     );

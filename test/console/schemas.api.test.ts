@@ -70,9 +70,9 @@ it.each([
 it("registers only one of several drafts that were checked against the same version", async () => {
   const version = (doc: string): Draft => draft("raced", "JSON", `{"description":"${doc}"}`);
   const { id } = await register(version("first"));
-  const answers = await Promise.all([..."abcd"].map((doc) => register(version(doc), { version: 1, id })));
-  expect(answers.filter((one) => "id" in one)).toMatchObject([{ version: 2 }]);
-  expect(answers.filter((one) => !("id" in one))).toMatchObject(Array(3).fill({ kind: "conflict" }));
+  const responses = await Promise.all([..."abcd"].map((doc) => register(version(doc), { version: 1, id })));
+  expect(responses.filter((one) => "id" in one)).toMatchObject([{ version: 2 }]);
+  expect(responses.filter((one) => !("id" in one))).toMatchObject(Array(3).fill({ kind: "conflict" }));
 });
 
 it("finds a reference in the subject's own context", async () => {

@@ -73,14 +73,14 @@ export async function readEverything(
   for (const { method, path } of routes) {
     // A live view does not end.
     if (method === "POST" && (!path.startsWith("/api/read/") || path.endsWith("/follow"))) continue;
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       method === "GET"
         ? queries.map((query) => send(target, { method, path: `${path}?${query}` }))
         : bodies.map((body) => send(target, { method, path }, {}, body)),
     );
-    if (method === "GET" && answers.every(({ status }) => status === 400))
-      throw new Error(`no query fits ${path}: ${answers[0]!.body}`);
-    found.set(path, answers.map(({ body }) => body).join("\n"));
+    if (method === "GET" && responses.every(({ status }) => status === 400))
+      throw new Error(`no query fits ${path}: ${responses[0]!.body}`);
+    found.set(path, responses.map(({ body }) => body).join("\n"));
   }
   return found;
 }

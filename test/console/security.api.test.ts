@@ -57,10 +57,10 @@ async function expectRefused(
 ): Promise<void> {
   expect(tried.length).toBeGreaterThan(10);
   for (const route of tried) {
-    const answer = await send(at(target), route, headers);
+    const response = await send(at(target), route, headers);
     const body = expect.stringContaining(reason);
-    expect(answer, route.path).toMatchObject({ status, body, headers: securityHeaders });
-    expect(Object.keys(answer.headers).join(), route.path).not.toMatch(/access-control|cookie/);
+    expect(response, route.path).toMatchObject({ status, body, headers: securityHeaders });
+    expect(Object.keys(response.headers).join(), route.path).not.toMatch(/access-control|cookie/);
   }
 }
 
@@ -175,9 +175,9 @@ describe("requests from other sites", { timeout: 60_000 }, () => {
     );
     const others = ["/", "/healthz", "/../package.json", "/api/none"].map(get);
     for (const route of [...routes.filter(({ method }) => method === "GET"), ...others]) {
-      const answer = await send(at(served), route, headers);
-      expect(answer.headers, route.path).toMatchObject(securityHeaders);
-      expect(Object.keys(answer.headers).join(), route.path).not.toMatch(/access-control|cookie/);
+      const response = await send(at(served), route, headers);
+      expect(response.headers, route.path).toMatchObject(securityHeaders);
+      expect(Object.keys(response.headers).join(), route.path).not.toMatch(/access-control|cookie/);
     }
   });
 });

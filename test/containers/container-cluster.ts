@@ -95,8 +95,8 @@ export class ContainerCluster implements AsyncDisposable {
     const url = `http://${broker.getHost()}:${broker.getMappedPort(8080)}/readyz`;
     await vi.waitFor(
       async () => {
-        const answer = await fetch(url, { signal: AbortSignal.timeout(1_000) });
-        expect(answer.ok, `broker ${id}: ${await answer.text()}`).toBe(true);
+        const response = await fetch(url, { signal: AbortSignal.timeout(1_000) });
+        expect(response.ok, `broker ${id}: ${await response.text()}`).toBe(true);
       },
       { timeout: timeoutMs },
     );

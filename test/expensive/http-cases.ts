@@ -258,7 +258,7 @@ export async function sendCase(
   const what = `${route.split(" ")[0]} ${one.path}`;
   const value = one.body?.();
   const body = value === undefined || Buffer.isBuffer(value) ? value : Buffer.from(JSON.stringify(value));
-  const answers = await Promise.all(times(one.copies ?? 1, () => fixture.send(listener, what, body)));
+  const responses = await Promise.all(times(one.copies ?? 1, () => fixture.send(listener, what, body)));
   if (one.pipelined !== undefined) await fixture.pipeline(listener, what, one.pipelined);
-  return answers;
+  return responses;
 }

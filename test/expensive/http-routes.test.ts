@@ -31,10 +31,10 @@ async function harmless(name: string, work: () => Promise<unknown>): Promise<voi
 async function check(listener: Listener, route: string, one: HttpCase): Promise<void> {
   const expected = [one.status].flat();
   const isAnswered = async (): Promise<boolean> => {
-    const answers = await sendCase(fixture, listener, route, one);
-    for (const { status, text } of answers)
+    const responses = await sendCase(fixture, listener, route, one);
+    for (const { status, text } of responses)
       expect([...expected, unavailable], `${one.name}: ${text}`).toContain(status);
-    return answers.some(({ status }) => expected.includes(status));
+    return responses.some(({ status }) => expected.includes(status));
   };
   await harmless(one.name, () => until(`${one.name} is answered`, isAnswered, { timeoutMs: 180_000 }));
 }

@@ -29,8 +29,8 @@ async function statusOf(cluster: VirtualBrokers): Promise<string[]> {
 async function polledOf(cluster: VirtualBrokers): Promise<string[]> {
   const probe = new ClusterProbe(cluster.env, { bootstrap: cluster.bootstrap });
   const watch = new HealthWatch(cluster.env.clock, probe);
-  const answers = await cluster.run(Promise.all([probe.brokers(), probe.topics(), probe.quorum()]));
-  const probed = { cluster: answers[0], topics: answers[1], quorum: answers[2] };
+  const responses = await cluster.run(Promise.all([probe.brokers(), probe.topics(), probe.quorum()]));
+  const probed = { cluster: responses[0], topics: responses[1], quorum: responses[2] };
   await cluster.run(watch.refresh(probed));
   probe.close();
   return watch.health(probed).findings.map(({ kind, text }) => (kind === "note" ? `note: ${text}` : text));

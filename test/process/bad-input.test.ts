@@ -89,8 +89,8 @@ describe("bytes that are not Kafka requests", () => {
   it("answers a TLS hello with a line of text, and closes the connection", async () => {
     const socket = await opened();
     socket.write(Buffer.from("16030100c8010000c40303".padEnd(400, "0"), "hex"));
-    const answer = Buffer.concat(await socket.toArray());
-    expect(answer.toString()).toMatch(/^the client .*TLS.*\n$/);
+    const response = Buffer.concat(await socket.toArray());
+    expect(response.toString()).toMatch(/^the client .*TLS.*\n$/);
     await stillServes();
   });
 

@@ -14,8 +14,8 @@ const off = { "ottla.schemas.listener": "" };
 /** Repeats the request after a 503, as clients do. */
 function served(url: string, what: string, body?: unknown): ReturnType<typeof call> {
   return vi.waitUntil(async () => {
-    const answer = await call(url, what, body);
-    return answer.status !== 503 && answer;
+    const response = await call(url, what, body);
+    return response.status !== 503 && response;
   }, pollOptions) as ReturnType<typeof call>;
 }
 
@@ -174,9 +174,9 @@ describe("the registry under failures", slow, () => {
     await deposed.isolate({ from: "brokers" });
     const lonely = call(deposed.schemaRegistry, "POST /subjects/lonely/versions", schemaNamed("lonely"));
     const id = await register(other.schemaRegistry, "successor");
-    const asked = [`GET /schemas/ids/${id}`, "GET /subjects", `GET /schemas/ids/${known}`];
-    const answers = await Promise.all([lonely, ...asked.map((what) => call(deposed.schemaRegistry, what))]);
-    expect(answers.map(({ status }) => status)).toEqual([503, 503, 503, 200]);
+    const calls = [`GET /schemas/ids/${id}`, "GET /subjects", `GET /schemas/ids/${known}`];
+    const responses = await Promise.all([lonely, ...calls.map((what) => call(deposed.schemaRegistry, what))]);
+    expect(responses.map(({ status }) => status)).toEqual([503, 503, 503, 200]);
     await deposed.heal();
     const read = await served(deposed.schemaRegistry, `GET /schemas/ids/${id}`);
     expect(read.json).toMatchObject(schemaNamed("successor"));

@@ -25,8 +25,8 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
   });
   /** Null if the broker is down, paused or cannot serve. */
   const attempt = async (url: string, what: string, body?: unknown): Promise<HttpResult | null> => {
-    const answer = await call(url, what, body, { signal: AbortSignal.timeout(3_000) }).catch(() => null);
-    return answer?.status === 503 ? null : answer;
+    const response = await call(url, what, body, { signal: AbortSignal.timeout(3_000) }).catch(() => null);
+    return response?.status === 503 ? null : response;
   };
   const ids = new Map<string, number>();
   const problems: string[] = [];
@@ -35,14 +35,14 @@ it("gives out no id twice and loses none while leaders are killed and paused", s
   const write = async (writer: number): Promise<void> => {
     for (let count = 0, turn = writer; !isOver; turn++) {
       const name = `s${writer % 3}n${count}`;
-      const answer = await attempt(urls[turn % 3]!, `POST /subjects/${name}/versions`, schemaNamed(name));
-      if (answer === null) {
+      const response = await attempt(urls[turn % 3]!, `POST /subjects/${name}/versions`, schemaNamed(name));
+      if (response === null) {
         await pause(50);
         continue;
       }
-      const { id, version } = answer.json;
+      const { id, version } = response.json;
       if (version !== 1 || (ids.get(name) ?? id) !== id)
-        problems.push(`${name}: ${JSON.stringify(answer.json)}`);
+        problems.push(`${name}: ${JSON.stringify(response.json)}`);
       ids.set(name, id);
       count++;
       const read = await attempt(urls[(turn + 1) % 3]!, `GET /schemas/ids/${id}`);

@@ -11,12 +11,12 @@ const framed = (id: number, text = ""): Buffer => withIdPrefix(id, Buffer.from(t
 
 function register(cluster: Cluster, subject: string, name: string): Promise<{ id: number; guid: string }> {
   const attempt = async () => {
-    const answer = await call(
+    const response = await call(
       cluster.schemaRegistry,
       `POST /subjects/${subject}/versions`,
       schemaNamed(name),
     );
-    return answer.status === 200 && answer.json;
+    return response.status === 200 && response.json;
   };
   return vi.waitUntil(attempt, { timeout: 60_000 });
 }

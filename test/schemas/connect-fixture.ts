@@ -21,8 +21,8 @@ export async function registryRelay(target: string): Promise<RegistryRelay> {
       const body = await buffer(request);
       const headers = { "content-type": "application/json" };
       const init = { method: request.method!, headers, ...(body.length > 0 && { body }) };
-      const answer = await fetch(target + request.url, init);
-      response.writeHead(answer.status, headers).end(await answer.text());
+      const result = await fetch(target + request.url, init);
+      response.writeHead(result.status, headers).end(await result.text());
     } catch {
       request.socket.destroy();
     }
@@ -55,12 +55,12 @@ export async function newSchemaRecord(registry: string, subject: string, value: 
     doc: `${subject} ${value}`,
     fields: [{ name: "n", type: "int" }],
   });
-  const answer = await fetch(`${registry}/subjects/${subject}/versions`, {
+  const result = await fetch(`${registry}/subjects/${subject}/versions`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ schema }),
   });
   const bytes = Buffer.of(0, 0, 0, 0, 0, value * 2);
-  bytes.writeInt32BE(((await answer.json()) as { id: number }).id, 1);
+  bytes.writeInt32BE(((await result.json()) as { id: number }).id, 1);
   return bytes;
 }

@@ -168,8 +168,8 @@ describe("hidden resources", () => {
     await fixture.setAcls(
       [onTopic("WRITE"), onGroup("READ"), onCluster("CREATE")].map((need) => allow(need)),
     );
-    const asked = { includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true };
-    expect(await fixture.send("Metadata", { topics: null, ...asked }, 10)).toMatchObject({
+    const fields = { includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true };
+    expect(await fixture.send("Metadata", { topics: null, ...fields }, 10)).toMatchObject({
       topics: [{ topicAuthorizedOperations: 272 }],
       clusterAuthorizedOperations: 0,
     });

@@ -61,8 +61,8 @@ export const lastSchemaId = 11;
 /** The registry responds with 503 while it loads its topic, and while that topic's leader changes. */
 export function callRegistry(registry: string, what: string, body?: unknown): Promise<HttpResult> {
   const attempt = async (): Promise<HttpResult | false> => {
-    const answer = await call(registry, what, body);
-    return answer.status !== 503 && answer;
+    const response = await call(registry, what, body);
+    return response.status !== 503 && response;
   };
   return until(`the registry serves ${what}`, attempt, { intervalMs: 100 });
 }

@@ -58,11 +58,11 @@ export class Workers implements AsyncDisposable {
       for (const port of this.ports) {
         const headers = { "content-type": "application/json" };
         const init = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
-        const answer = await fetch(`http://127.0.0.1:${port}${path}`, init).catch(() => null);
+        const response = await fetch(`http://127.0.0.1:${port}${path}`, init).catch(() => null);
         // A rebalance is under way, or the worker has just been killed.
-        if (answer === null || answer.status === 409 || answer.status >= 500) continue;
-        const text = await answer.text();
-        return { status: answer.status, body: text === "" ? null : JSON.parse(text) };
+        if (response === null || response.status === 409 || response.status >= 500) continue;
+        const text = await response.text();
+        return { status: response.status, body: text === "" ? null : JSON.parse(text) };
       }
       await new Promise((resolve) => setTimeout(resolve, 50));
     }

@@ -73,8 +73,8 @@ export const subscription = (...topics: string[]): Uint8Array => encodeSubscript
 /** The name of the error that a call ended with; "NONE": there was none. */
 export async function outcome(call: () => unknown): Promise<ErrorName | "NONE"> {
   try {
-    const answer = (await call()) as { errorCode?: number } | number | undefined;
-    const code = typeof answer === "number" ? answer : (answer?.errorCode ?? 0);
+    const result = (await call()) as { errorCode?: number } | number | undefined;
+    const code = typeof result === "number" ? result : (result?.errorCode ?? 0);
     return errorName(code);
   } catch (error) {
     if (error instanceof BrokerError) return error.errorName;

@@ -137,9 +137,9 @@ export function checkAborted(log: PartitionLog, items: Items, random: SeededRand
       .sort()
       .join();
   const should = text(aborted.filter(({ first, last }) => first < upTo && last >= from));
-  const answer = log.abortedTransactions({ from, upTo });
+  const result = log.abortedTransactions({ from, upTo });
   const found = text(
-    answer.map(({ producerId, firstOffset, lastOffset }) => ({
+    result.map(({ producerId, firstOffset, lastOffset }) => ({
       producerId,
       first: firstOffset,
       last: lastOffset,

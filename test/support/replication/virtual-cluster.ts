@@ -291,9 +291,9 @@ export class VirtualCluster {
       this.after(this.random.between(1, 10), () => {
         if (fate < 0.1 || this.isolated.has(request.nodeId))
           return back(() => reject(new Error("lost on the way")));
-        const answer = this.controller.alterPartition(request);
+        const response = this.controller.alterPartition(request);
         if (fate < 0.2) return back(() => reject(new Error("the answer was lost")));
-        back(() => resolve(answer));
+        back(() => resolve(response));
       });
     });
   }
@@ -314,9 +314,9 @@ export class VirtualCluster {
     const partition = this.random.pick(leaders).partition(index)!;
     const { acks, records = 1 + this.random.below(3), timeoutMs = 2000 } = options;
     try {
-      const answer = partition.append({ batch: namedBatch(id, records), acks, origin: "internal" });
+      const response = partition.append({ batch: namedBatch(id, records), acks, origin: "internal" });
       if (acks === 1) return Promise.resolve(true);
-      const { end, leaderEpoch, baseOffset } = answer;
+      const { end, leaderEpoch, baseOffset } = response;
       return partition.awaitCommitted({ end, leaderEpoch, timeoutMs }).then(
         () => {
           this.acknowledged.push({ partition: index, offset: baseOffset, id });
