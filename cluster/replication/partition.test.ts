@@ -3,7 +3,8 @@ import { describe, expect, it } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { batch } from "../../proto/batch/header.ts";
-import { BrokerError } from "../../proto/errors.ts";
+import type { BrokerError } from "../../proto/errors.ts";
+import { errorOf } from "../../test/support/error-of.ts";
 import { batchId, namedBatch } from "../../test/support/replication/named-batch.ts";
 import { topicId, VirtualCluster, type VirtualNode } from "../../test/support/replication/virtual-cluster.ts";
 import type { Partition } from "./partition.ts";
@@ -39,16 +40,6 @@ function clientBatch(producerId: number, baseSequence: number, records = 2, ofTr
     baseSequence,
     ...ofTransaction,
   });
-}
-
-function errorOf(run: () => unknown): string {
-  try {
-    run();
-  } catch (error) {
-    if (error instanceof BrokerError) return error.errorName;
-    throw error;
-  }
-  return "NONE";
 }
 
 const settledError = (promise: Promise<unknown>): Promise<string> =>

@@ -1,25 +1,9 @@
-// test: the configurations that result from compose files for the images of Confluent, Bitnami and Apache,
-// and for ZooKeeper, when only the image's name is changed.
-import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { type ContainerFacts, containerEnvironment } from "./container-environment.ts";
+import { settingsOf } from "../../test/support/container-settings.ts";
+import type { ContainerFacts } from "./container-environment.ts";
 import { resolveConfig } from "./node-config.ts";
 
 type Environment = Record<string, string>;
-
-function settingsOf(environment: Environment, facts: Partial<ContainerFacts> = {}) {
-  return containerEnvironment({
-    environment,
-    file: null,
-    hostname: "c0ffee",
-    dataFolder: "/var/lib/ottla",
-    mounted: ["/", "/var/lib/ottla"],
-    isWritable: () => true,
-    isFormatted: () => false,
-    sha256: (text) => createHash("sha256").update(text).digest(),
-    ...facts,
-  });
-}
 
 function configOf(environment: Environment, facts: Partial<ContainerFacts> = {}) {
   return resolveConfig({ environment: settingsOf(environment, facts).environment });

@@ -1,31 +1,15 @@
-// test: the settings that the container image gets from its environment and from a mounted file, its
-// defaults, and the variables it ignores.
-import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { containerEnvironment } from "./container-environment.ts";
+import { settingsOf } from "../../test/support/container-settings.ts";
 import { type NodeConfig, resolveConfig } from "./node-config.ts";
 
 type Environment = Record<string, string>;
-
-function settingsOf(environment: Environment, file: string | null = null, formatted: string[] = []) {
-  return containerEnvironment({
-    environment,
-    file,
-    hostname: "c0ffee",
-    dataFolder: "/var/lib/ottla",
-    mounted: ["/", "/var/lib/ottla"],
-    isWritable: () => true,
-    isFormatted: (folder) => formatted.includes(folder),
-    sha256: (text) => createHash("sha256").update(text).digest(),
-  });
-}
 
 function configOf(
   environment: Environment,
   file: string | null = null,
   formatted: string[] = [],
 ): NodeConfig {
-  const settings = settingsOf(environment, file, formatted);
+  const settings = settingsOf(environment, { file, isFormatted: (folder) => formatted.includes(folder) });
   const mounted = file === null ? undefined : { name: "server.properties", text: file };
   return resolveConfig({ file: mounted, environment: settings.environment });
 }

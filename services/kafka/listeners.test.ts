@@ -16,6 +16,7 @@ import { defaultMessage } from "../../proto/kafka/codec.ts";
 import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import { FakeBroker, FrameClient } from "../../test/broker/fake-broker.ts";
+import { runUntil } from "../../test/support/until.ts";
 import { type KafkaListenerOptions, KafkaListeners } from "./listeners.ts";
 
 function request<Name extends ApiName>(
@@ -83,9 +84,6 @@ async function fixture(options: Partial<KafkaListenerOptions> = {}): Promise<Fix
   return { world, env, broker, listeners, connect, logs: () => JSON.stringify(world.logs.lines) };
 }
 
-const until = (world: VirtualWorld, condition: () => boolean) =>
-  world.runUntil(condition, { withinMs: 60_000 });
-
 describe("a client over its quota", () => {
   it("gets its response at once, and no request starts until the throttle time is over", async () => {
     const { world, broker, connect } = await fixture({ connectionIdleMs: 1_000 });
@@ -113,13 +111,13 @@ describe("the order of responses", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, -1), produce(2, -1), produce(3, 1));
-    await until(world, () => broker.calls.length === 3);
+    await runUntil(world, () => broker.calls.length === 3);
     broker.calls[2]!.answer.resolve(produced(0));
     broker.calls[1]!.answer.resolve(produced(0));
     await world.runFor(10);
     expect(client.frames).toHaveLength(0);
     broker.calls[0]!.answer.resolve(produced(0));
-    await until(world, () => client.frames.length === 3);
+    await runUntil(world, () => client.frames.length === 3);
     expect(client.correlationIds).toEqual([1, 2, 3]);
   });
 
@@ -142,10 +140,10 @@ describe("the order of responses", () => {
     await world.runFor(10);
     expect(broker.calls.map(({ name }) => name)).toEqual(["fetch"]);
     broker.calls[0]!.answer.resolve(defaultMessage(apis.Fetch.response));
-    await until(world, () => broker.calls.length === 2);
+    await runUntil(world, () => broker.calls.length === 2);
     expect(broker.calls[1]!.name).toBe("metadata");
     broker.calls[1]!.answer.resolve(defaultMessage(apis.Metadata.response));
-    await until(world, () => broker.calls.length === 3 && client.frames.length === 2);
+    await runUntil(world, () => broker.calls.length === 3 && client.frames.length === 2);
     expect(client.correlationIds).toEqual([1, 2]);
   });
 
@@ -154,18 +152,18 @@ describe("the order of responses", () => {
     const client = await connect();
     const commit = (correlationId: number) => request("OffsetCommit", correlationId, { version: 8 });
     client.send(commit(1), commit(2), produce(3, -1), commit(4));
-    await until(world, () => broker.calls.length === 2);
+    await runUntil(world, () => broker.calls.length === 2);
     await world.runFor(10);
     expect(broker.calls.map(({ name }) => name)).toEqual(["offsetCommit", "offsetCommit"]);
     broker.calls[1]!.answer.resolve(defaultMessage(apis.OffsetCommit.response));
     await world.runFor(10);
     expect(client.frames).toHaveLength(0);
     broker.calls[0]!.answer.resolve(defaultMessage(apis.OffsetCommit.response));
-    await until(world, () => broker.calls.length === 3);
+    await runUntil(world, () => broker.calls.length === 3);
     broker.calls[2]!.answer.resolve(produced(0));
-    await until(world, () => broker.calls.length === 4);
+    await runUntil(world, () => broker.calls.length === 4);
     broker.calls[3]!.answer.resolve(defaultMessage(apis.OffsetCommit.response));
-    await until(world, () => client.frames.length === 4);
+    await runUntil(world, () => client.frames.length === 4);
     expect(client.correlationIds).toEqual([1, 2, 3, 4]);
   });
 
@@ -173,7 +171,7 @@ describe("the order of responses", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     for (const byte of request("Fetch", 7)) client.send(Uint8Array.of(byte));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     expect(broker.calls[0]!.context).toMatchObject({
       clientId: "test",
       listenerName: "PLAINTEXT",
@@ -185,15 +183,15 @@ describe("the order of responses", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, 0), produce(2, 1));
-    await until(world, () => broker.calls.length === 2);
+    await runUntil(world, () => broker.calls.length === 2);
     broker.calls[0]!.answer.resolve(produced(0));
     broker.calls[1]!.answer.resolve(produced(0));
-    await until(world, () => client.frames.length === 1);
+    await runUntil(world, () => client.frames.length === 1);
     expect(client.correlationIds).toEqual([2]);
     client.send(produce(3, 0));
-    await until(world, () => broker.calls.length === 3);
+    await runUntil(world, () => broker.calls.length === 3);
     broker.calls[2]!.answer.resolve(produced(ErrorCode.NOT_LEADER_OR_FOLLOWER));
-    await until(world, () => client.isClosed);
+    await runUntil(world, () => client.isClosed);
     expect(client.frames).toHaveLength(1);
   });
 });
@@ -218,12 +216,12 @@ describe("an invalid request", () => {
       const bad = await connect();
       const good = await connect();
       bad.send(bytes);
-      await until(world, () => bad.isClosed);
+      await runUntil(world, () => bad.isClosed);
       expect(logs()).toContain(text);
       expect(logs()).toContain("client:");
       expect(broker.calls).toHaveLength(0);
       good.send(request("Metadata", 5));
-      await until(world, () => broker.calls.length === 1);
+      await runUntil(world, () => broker.calls.length === 1);
       expect(good.isClosed).toBe(false);
     });
   }
@@ -233,9 +231,9 @@ describe("an invalid request", () => {
     const client = await connect();
     // This is how librdkafka requests all topics in version 4.
     client.send(frame(0, 3, 0, 4, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     broker.calls[0]!.answer.resolve(defaultMessage(apis.Metadata.response));
-    await until(world, () => client.frames.length === 1);
+    await runUntil(world, () => client.frames.length === 1);
     expect(client.correlationIds).toEqual([1]);
     expect(client.isClosed).toBe(false);
   });
@@ -244,9 +242,9 @@ describe("an invalid request", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(request("Metadata", 1), frame(0x03, 0xe7, 0, 0, 0, 0, 0, 1, 0xff, 0xff));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     broker.calls[0]!.answer.resolve(defaultMessage(apis.Metadata.response));
-    await until(world, () => client.isClosed);
+    await runUntil(world, () => client.isClosed);
     expect(client.correlationIds).toEqual([1]);
   });
 
@@ -256,7 +254,7 @@ describe("an invalid request", () => {
     const bytes = Buffer.from(request("ApiVersions", 9, { version: 3 }));
     bytes.writeInt16BE(77, 6);
     client.send(bytes);
-    await until(world, () => client.frames.length === 1);
+    await runUntil(world, () => client.frames.length === 1);
     const { body, correlationId } = decodeResponse(apis.ApiVersions, 3, client.frames[0]!);
     expect(correlationId).toBe(9);
     expect(body.errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION);
@@ -267,9 +265,9 @@ describe("an invalid request", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, -1));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     broker.calls[0]!.answer.reject(new BrokerError("BROKER_NOT_AVAILABLE", "not yet"));
-    await until(world, () => client.frames.length === 1);
+    await runUntil(world, () => client.frames.length === 1);
     const { body } = decodeResponse(apis.Produce, 9, client.frames[0]!);
     expect(body.responses[0]!.partitionResponses[0]).toMatchObject({
       errorCode: ErrorCode.BROKER_NOT_AVAILABLE,
@@ -282,9 +280,9 @@ describe("an invalid request", () => {
     const { world, broker, connect, logs } = await fixture();
     const client = await connect();
     client.send(request("DescribeCluster", 1));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     broker.calls[0]!.answer.reject(new BrokerError("NETWORK_EXCEPTION", "it has just started"));
-    await until(world, () => client.isClosed);
+    await runUntil(world, () => client.isClosed);
     expect(client.frames).toEqual([]);
     expect(logs()).toContain("it has just started");
   });
@@ -293,9 +291,9 @@ describe("an invalid request", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(produce(1, 1, 3));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     broker.calls[0]!.answer.resolve(produced(ErrorCode.KAFKA_STORAGE_ERROR));
-    await until(world, () => client.frames.length === 1);
+    await runUntil(world, () => client.frames.length === 1);
     const { body } = decodeResponse(apis.Produce, 3, client.frames[0]!);
     expect(body.responses[0]!.partitionResponses[0]!.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER);
   });
@@ -304,9 +302,9 @@ describe("an invalid request", () => {
     const { world, broker, connect, logs } = await fixture();
     const client = await connect();
     client.send(request("InitProducerId", 1));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     broker.calls[0]!.answer.reject(new Error("secret path"));
-    await until(world, () => client.frames.length === 1);
+    await runUntil(world, () => client.frames.length === 1);
     const { body } = decodeResponse(apis.InitProducerId, 0, client.frames[0]!);
     expect(body.errorCode).toBe(ErrorCode.UNKNOWN_SERVER_ERROR);
     expect(logs()).toContain("secret path");
@@ -322,10 +320,10 @@ describe("back-pressure", () => {
     await world.runFor(100);
     expect(broker.calls).toHaveLength(limits.requestsInFlightPerConnectionMax);
     for (let id = 0; id < count; id++) {
-      await until(world, () => broker.calls.length > id);
+      await runUntil(world, () => broker.calls.length > id);
       broker.calls[id]!.answer.resolve(produced(0));
     }
-    await until(world, () => client.frames.length === count);
+    await runUntil(world, () => client.frames.length === count);
     expect(client.correlationIds).toEqual(Array.from({ length: count }, (_, id) => id));
   });
 
@@ -336,7 +334,7 @@ describe("back-pressure", () => {
     broker.intake.isClosed = true;
     first.send(produce(1, -1), produce(2, -1));
     second.send(request("Fetch", 3));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     await world.runFor(100);
     expect(broker.calls.map(({ name }) => name)).toEqual(["fetch"]);
     // The intake closes again after one request.
@@ -346,11 +344,11 @@ describe("back-pressure", () => {
       return produced(0);
     };
     broker.intake.open();
-    await until(world, () => first.frames.length === 1);
+    await runUntil(world, () => first.frames.length === 1);
     await world.runFor(100);
     expect(first.correlationIds).toEqual([1]);
     broker.intake.open();
-    await until(world, () => first.frames.length === 2);
+    await runUntil(world, () => first.frames.length === 2);
     expect(first.correlationIds).toEqual([1, 2]);
   });
 
@@ -360,14 +358,14 @@ describe("back-pressure", () => {
     broker.intake.isClosed = true;
     client.send(produce(1, 0), request("Metadata", 2), produce(3, -1), produce(4, 0));
     client.socket.end();
-    await until(world, () => client.isClosed);
+    await runUntil(world, () => client.isClosed);
     await world.runFor(100);
     broker.intake.open();
     await world.runFor(100);
     expect(broker.calls.map(({ name }) => name)).toEqual(["produce", "produce"]);
     const next = await connect();
     next.send(request("Metadata", 5));
-    await until(world, () => broker.calls.length === 3);
+    await runUntil(world, () => broker.calls.length === 3);
   });
 
   it.each([
@@ -382,7 +380,7 @@ describe("back-pressure", () => {
     await world.runFor(waitMs);
     const next = await connect();
     next.send(request("Metadata", 2));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     expect(world.logs.tail(10).includes("dropping records with acks=0")).toBe(acks === 0);
   });
 
@@ -400,9 +398,9 @@ describe("back-pressure", () => {
       return produced(0);
     };
     broker.intake.open();
-    await until(world, () => greedy.frames.length === 1);
+    await runUntil(world, () => greedy.frames.length === 1);
     broker.intake.open();
-    await until(world, () => modest.frames.length === 1);
+    await runUntil(world, () => modest.frames.length === 1);
     expect([greedy.correlationIds, modest.correlationIds]).toEqual([[1], [4]]);
   });
 
@@ -424,7 +422,7 @@ describe("back-pressure", () => {
     await world.runFor(5_000);
     expect(served).toBe(servedWhileBlocked);
     client.socket.resume();
-    await until(world, () => client.frames.length === count);
+    await runUntil(world, () => client.frames.length === count);
     expect(client.correlationIds).toEqual(Array.from({ length: count }, (_, id) => id));
   });
 
@@ -454,10 +452,10 @@ describe("connections", () => {
     const first = await connect();
     await connect();
     const third = await connect();
-    await until(world, () => third.isClosed);
+    await runUntil(world, () => third.isClosed);
     expect(listeners.connectionCount).toBe(2);
     first.socket.destroy();
-    await until(world, () => listeners.connectionCount === 1);
+    await runUntil(world, () => listeners.connectionCount === 1);
     const fourth = await connect();
     await world.runFor(100);
     expect(fourth.isClosed).toBe(false);
@@ -465,7 +463,7 @@ describe("connections", () => {
     const strict = await fixture({ connectionsPerAddressMax: 1 });
     await strict.connect();
     const second = await strict.connect();
-    await until(strict.world, () => second.isClosed);
+    await runUntil(strict.world, () => second.isClosed);
     expect(second.isClosed).toBe(true);
   });
 
@@ -474,11 +472,11 @@ describe("connections", () => {
     const idle = await connect();
     const busy = await connect();
     busy.send(request("Fetch", 1));
-    await until(world, () => idle.isClosed);
+    await runUntil(world, () => idle.isClosed);
     await world.runFor(5_000);
     expect(busy.isClosed).toBe(false);
     broker.calls[0]!.answer.resolve(defaultMessage(apis.Fetch.response));
-    await until(world, () => busy.isClosed);
+    await runUntil(world, () => busy.isClosed);
     expect(busy.correlationIds).toEqual([1]);
   });
 
@@ -499,12 +497,12 @@ describe("connections", () => {
     const { world, broker, connect } = await fixture();
     const client = await connect();
     client.send(request("Fetch", 1));
-    await until(world, () => broker.calls.length === 1);
+    await runUntil(world, () => broker.calls.length === 1);
     let cancelled = 0;
     const { signal } = broker.calls[0]!.context;
     signal.onCancel(() => cancelled++);
     client.socket.destroy();
-    await until(world, () => cancelled === 1);
+    await runUntil(world, () => cancelled === 1);
     expect(signal.cancelled).toBe(true);
   });
 
@@ -514,11 +512,11 @@ describe("connections", () => {
     const stuck = await connect();
     client.send(produce(1, -1));
     stuck.send(request("Fetch", 1));
-    await until(world, () => broker.calls.length === 2);
+    await runUntil(world, () => broker.calls.length === 2);
     const closing = listeners.close({ drainMs: 500 });
     await world.runFor(50);
     broker.calls[0]!.answer.resolve(produced(0));
-    await until(world, () => client.isClosed);
+    await runUntil(world, () => client.isClosed);
     expect(client.correlationIds).toEqual([1]);
     await world.run(closing, { withinMs: 1000 });
     expect(listeners.connectionCount).toBe(0);

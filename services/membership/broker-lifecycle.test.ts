@@ -5,32 +5,14 @@ import { ErrorCode, type ErrorName } from "../../proto/errors.ts";
 import type {
   PeerCaller,
   PeerStream,
-  RegisterBrokerRequest,
   RegisterBrokerResponse,
   SessionAnswer,
   SessionBeat,
 } from "../../proto/peer/peer-api.ts";
+import { bareRegistration as registration } from "../../test/support/controller/registration.ts";
+import { runUntil } from "../../test/support/until.ts";
 import { localStreamPair } from "../peer/local-stream.ts";
 import { type BrokerIdentity, BrokerLifecycle, type LifecycleOptions } from "./broker-lifecycle.ts";
-
-const registration: RegisterBrokerRequest = {
-  nodeId: 1,
-  clusterId: "c",
-  incarnationId: "i",
-  listeners: [],
-  peerHost: "n1",
-  peerPort: 1,
-  rack: null,
-  directoryIds: [],
-  uncleanDirectoryIds: [],
-  partlyDamagedDirectoryIds: [],
-  damagedLogs: [],
-  salvagedLogs: [],
-  directoryUses: [],
-  parentId: null,
-  versionMin: 1,
-  versionMax: 2,
-};
 
 function fixture(options: Partial<LifecycleOptions> = {}) {
   const { world, env } = virtualEnv({ seed: 1 });
@@ -106,10 +88,7 @@ function fixture(options: Partial<LifecycleOptions> = {}) {
     },
   });
   const hasSession = (): boolean => lastEvent === "session-opened";
-  const until = async (condition: () => boolean, withinMs = 10_000): Promise<void> => {
-    await world.runUntil(condition, { withinMs });
-    expect(condition()).toBe(true);
-  };
+  const until = (condition: () => boolean, withinMs = 10_000) => runUntil(world, condition, withinMs);
   return { world, lifecycle, broker, seen, now, controller, until, hasSession };
 }
 

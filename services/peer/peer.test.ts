@@ -8,6 +8,7 @@ import { limits } from "../../base/limits.ts";
 import { realClock } from "../../base/real/clock.ts";
 import type { PeerApi, PeerCaller, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { isRefusal } from "../../proto/peer/refusal.ts";
+import { bareRegistration } from "../../test/support/controller/registration.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import { serveCalls, withCallStreams } from "./call-stream.ts";
 import { grpcPeers } from "./caller.ts";
@@ -131,22 +132,10 @@ describe("calls between nodes", () => {
     const answer = await caller.forward(request, { timeoutMs: 5000 });
     expect([...answer.body]).toEqual([19, 1, 2]);
     const registration = {
-      nodeId: 1,
-      clusterId: "c",
-      incarnationId: "i",
+      ...bareRegistration,
       listeners: [{ name: "PLAINTEXT", host: "h", port: 1 }],
       peerHost: "h",
       peerPort: 2,
-      rack: null,
-      directoryIds: [],
-      uncleanDirectoryIds: [],
-      partlyDamagedDirectoryIds: [],
-      damagedLogs: [],
-      salvagedLogs: [],
-      directoryUses: [],
-      parentId: null,
-      versionMin: 1,
-      versionMax: 2,
     };
     const registered = await caller.registerBroker(registration, { timeoutMs: 5000 });
     expect(registered).toEqual({

@@ -10,6 +10,7 @@ import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
 import { turnMs } from "../../services/kafka/turns.ts";
 import { topicId } from "../support/replication/virtual-cluster.ts";
+import { runUntil } from "../support/until.ts";
 import {
   type BatchOptions,
   clientBatch,
@@ -60,7 +61,7 @@ async function slowFixture(change: (work: () => void, broker: BrokerApi) => Part
   const connect = async () =>
     new FrameClient(await world.run(network.connect({ host: "listener", port: 9092, timeoutMs: 1_000 })));
   const stored = async () => values(await made.run(made.leader.fetch(fetchRequest(), made.context())));
-  const until = (isDone: () => boolean) => world.runUntil(isDone, { withinMs: 60_000 });
+  const until = (isDone: () => boolean) => runUntil(world, isDone);
   return { world, connect, turns, stored, until };
 }
 

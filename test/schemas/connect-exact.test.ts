@@ -6,10 +6,9 @@ import { avroWriter } from "../../connect/data/registry/avro-mapping.ts";
 import { type Data, Decimal, type Schema } from "../../connect/data/schema.ts";
 import { ConfigError } from "../../connect/errors.ts";
 import type { Config } from "../../connect/options.ts";
-import type { SchemaText } from "../../proto/schemas/types.ts";
 import { memorySource } from "../../registry/memory-source.ts";
 import { optionalStruct } from "../connect/struct.ts";
-import { converterOn, ListedSchemas } from "./converter-cases.ts";
+import { converterOn, ListedSchemas, readPayload } from "./converter-cases.ts";
 import { protoText } from "./proto-files.ts";
 
 const text: Schema = { type: "string", optional: true };
@@ -26,12 +25,6 @@ const nested = (name: string, parts: Record<string, Data & { schema: Schema }>):
 });
 const latest = { "auto.register.schemas": "false", "use.latest.version": "true" };
 const sourceName = "io.debezium.connector.postgresql.Source";
-
-function read(className: string, schema: SchemaText, payload: Buffer, config: Config = {}): Promise<Data> {
-  const registry = new ListedSchemas();
-  registry.add("t-value", schema);
-  return converterOn(registry, className, config).read(Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]));
-}
 
 it("a value that the registered Avro schema has no field for stops a source", async () => {
   const registry = new ListedSchemas();
@@ -50,7 +43,7 @@ it("a JSON number that a double would round stops a sink", async () => {
   const through = async (number: string, config: Config = {}, more = {}): Promise<string> => {
     const schema = JSON.stringify({ type: "object", properties: { n: { type: "number", ...more } } });
     const json = { type: "JSON", text: schema, imports: [] } as const;
-    const { value } = await read("JsonSchemaConverter", json, Buffer.from(`{"n":${number}}`), config);
+    const { value } = await readPayload("JsonSchemaConverter", json, Buffer.from(`{"n":${number}}`), config);
     return jsonFormText(value).slice(5, -1);
   };
   for (const number of ["1234567890123456.78", "1.123456789012345678"]) {
@@ -108,7 +101,7 @@ it("Protobuf takes the nulls of a change event that are not a column's value", a
 it("a Protobuf decimal without a declared scale keeps the scale of each value", async () => {
   const proto = protoText(`syntax = "proto3"; import "confluent/type/decimal.proto";
     message P { confluent.type.Decimal price = 1; }`);
-  const data = await read("ProtobufConverter", proto, Buffer.of(0, 10, 6, 10, 2, 7, 207, 24, 2));
+  const data = await readPayload("ProtobufConverter", proto, Buffer.of(0, 10, 6, 10, 2, 7, 207, 24, 2));
   expect(data.value).toEqual({ price: new Decimal(1999n, 2) });
   const json = createConverter("JsonConverter", {}, "value.converter");
   const file = avroWriter(data.schema!, {
@@ -120,7 +113,7 @@ it("a Protobuf decimal without a declared scale keeps the scale of each value", 
   const avro = { type: "AVRO", text: file.text, imports: [] } as const;
   const copies = [
     json.read(json.write(data)),
-    await read("AvroConverter", avro, Buffer.from(file.encode(data.value))),
+    await readPayload("AvroConverter", avro, Buffer.from(file.encode(data.value))),
   ];
   for (const { schema, value } of copies) expect(jsonFormText(value, schema)).toBe('{"price":19.99}');
 });

@@ -4,22 +4,13 @@ import { jsonFormText } from "../../connect/data/json-form.ts";
 import { avroWriter } from "../../connect/data/registry/avro-mapping.ts";
 import type { Data } from "../../connect/data/schema.ts";
 import { DataError } from "../../connect/errors.ts";
-import type { SchemaText } from "../../proto/schemas/types.ts";
-import { converterOn, ListedSchemas } from "./converter-cases.ts";
+import { readPayload } from "./converter-cases.ts";
 import { protoText } from "./proto-files.ts";
 
-function read(className: string, schema: SchemaText, payload: ArrayLike<number>): Promise<Data> {
-  const registry = new ListedSchemas();
-  registry.add("t-value", schema);
-  return converterOn(registry, className).read(
-    Buffer.concat([Buffer.of(0, 0, 0, 0, 1), Buffer.from(payload)]),
-  );
-}
-
 const avro = (json: unknown, payload: ArrayLike<number>): Promise<Data> =>
-  read("AvroConverter", { type: "AVRO", text: JSON.stringify(json), imports: [] }, payload);
+  readPayload("AvroConverter", { type: "AVRO", text: JSON.stringify(json), imports: [] }, payload);
 const protobuf = (text: string, payload: number[]): Promise<Data> =>
-  read("ProtobufConverter", protoText(`syntax = "proto3"; ${text}`), [0, ...payload]);
+  readPayload("ProtobufConverter", protoText(`syntax = "proto3"; ${text}`), [0, ...payload]);
 const textOf = ({ schema, value }: Data): string => jsonFormText(value, schema);
 
 const clerk = {

@@ -36,6 +36,19 @@ export class ListedSchemas implements SchemaSource {
   }
 }
 
+/** Reads a payload that was written with `schema`, as a sink does. */
+export function readPayload(
+  className: string,
+  schema: SchemaText,
+  payload: ArrayLike<number>,
+  config: Config = {},
+): Promise<Data> {
+  const registry = new ListedSchemas();
+  registry.add("t-value", schema);
+  const bytes = Buffer.concat([Buffer.of(0, 0, 0, 0, 1), Buffer.from(payload)]);
+  return converterOn(registry, className, config).read(bytes);
+}
+
 /** A value converter for the topic `t`, which awaits the ready calls as a task does. */
 export function converterOn(registry: SchemaSource, className: string, config: Config = {}) {
   const converter: Converter = createConverter(className, config, "value.converter");

@@ -6,8 +6,7 @@ import type { Schema } from "../../connect/data/schema.ts";
 import { ConfigError } from "../../connect/errors.ts";
 import type { Config } from "../../connect/options.ts";
 import { RecordPath } from "../../connect/task/record-path.ts";
-import type { SchemaText } from "../../proto/schemas/types.ts";
-import { converterOn, ListedSchemas } from "./converter-cases.ts";
+import { converterOn, ListedSchemas, readPayload } from "./converter-cases.ts";
 import { protoText } from "./proto-files.ts";
 
 const prefixed = (config: Config): Config =>
@@ -43,17 +42,8 @@ it("a source drops a copied id header, which would override the id that it write
   expect(path.write(record).headers?.map(({ key }) => key)).toEqual(["__key_schema_id"]);
 });
 
-async function sinkValue(
-  className: string,
-  schema: SchemaText,
-  payload: Uint8Array,
-  config: Config = {},
-): Promise<unknown> {
-  const registry = new ListedSchemas();
-  registry.add("t-value", schema);
-  const bytes = Buffer.concat([Buffer.of(0, 0, 0, 0, 1), payload]);
-  return (await converterOn(registry, className, config).read(bytes)).value;
-}
+const sinkValue = async (...args: Parameters<typeof readPayload>): Promise<unknown> =>
+  (await readPayload(...args)).value;
 
 it("a sink gets JSON's null, and the default only for an absent property", async () => {
   const property = { oneOf: [{ type: "null" }, { type: "integer", default: 7 }] };

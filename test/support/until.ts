@@ -1,6 +1,7 @@
-// test: waits for a condition in real time. It does not import vitest, so scripts can use it too.
+// test: waits for a condition in real or virtual time. It does not import vitest, so scripts can use it.
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect, isDeepStrictEqual } from "node:util";
+import type { VirtualWorld } from "../../base/virtual/world.ts";
 
 export interface UntilOptions {
   /** Default: 60 s. */
@@ -51,4 +52,14 @@ export async function untilEqual<T>(read: () => T | Promise<T>, expected: T): Pr
       state: () => `it is ${inspect(last)}`,
     },
   );
+}
+
+/** Runs a virtual world until `condition` holds. Throws if the world goes idle or `withinMs` passes first. */
+export async function runUntil(
+  world: VirtualWorld,
+  condition: () => boolean,
+  withinMs = 60_000,
+): Promise<void> {
+  const result = await world.runUntil(condition, { withinMs });
+  if (!condition()) throw new Error(`not within ${withinMs} ms of virtual time (${result}): ${condition}`);
 }

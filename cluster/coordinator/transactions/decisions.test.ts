@@ -1,7 +1,7 @@
 // test: what a transaction coordinator decides: Kafka's rules for InitProducerId, AddPartitionsToTxn and
 // EndTxn in both protocol versions, repeated and late requests, and producer ids whose epochs are used up.
 import { describe, expect, it } from "vitest";
-import { BrokerError, type ErrorName } from "../../../proto/errors.ts";
+import { errorOf } from "../../../test/support/error-of.ts";
 import {
   abortKeepingProducer,
   complete,
@@ -81,16 +81,6 @@ class Id {
   complete(): void {
     expect(isEnding(this.current!.state)).toBe(true);
     this.current = complete(this.current!, ++this.nowMs);
-  }
-}
-
-function errorOf(call: () => unknown): ErrorName | "NONE" {
-  try {
-    call();
-    return "NONE";
-  } catch (error) {
-    if (error instanceof BrokerError) return error.errorName;
-    throw error;
   }
 }
 

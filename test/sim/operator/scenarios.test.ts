@@ -5,6 +5,7 @@ import { AdminClient } from "../../../client/admin/admin.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
 import { findTopic } from "../../../cluster/metadata/image.ts";
+import { runUntil } from "../../support/until.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { SimCluster } from "../sim-cluster.ts";
 import { dataPath, type SimNode, secondPath } from "../sim-node.ts";
@@ -39,8 +40,7 @@ async function fixture(replicas: number[], change: Partial<Plan> = {}) {
   });
   const { world, nodes, bootstrap } = cluster;
   const env = world.addNode("client").start();
-  const until = async (holds: () => boolean): Promise<void> =>
-    expect(await world.runUntil(holds, within)).toBe("done");
+  const until = (holds: () => boolean) => runUntil(world, holds, within.withinMs);
   const start = async (...some: SimNode[]): Promise<void> => {
     for (const node of some) node.start();
     await world.runFor(4_000);

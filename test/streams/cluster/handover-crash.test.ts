@@ -4,6 +4,7 @@ import { watchRejections } from "../../../base/virtual/ambient.ts";
 import { createVirtualWorld } from "../../../base/virtual/world.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { topic } from "../../../client/topics/topic.ts";
+import { runUntil } from "../../support/until.ts";
 import { Brokers } from "../generated/cluster/brokers.ts";
 import { Machine } from "../generated/cluster/machine.ts";
 
@@ -13,10 +14,9 @@ describe("a task that is being handed over", () => {
     const onError = (error: unknown): void => void errors.push(error);
     onTestFinished(watchRejections(onError));
     const world = createVirtualWorld({ seed: "handover", logLevel: "error" });
-    const until = (condition: () => boolean) => world.runUntil(condition, { withinMs: 60_000 });
     const brokers = new Brokers(world, 1, onError);
     const { bootstrap } = brokers;
-    await until(() => brokers.areReady);
+    await runUntil(world, () => brokers.areReady);
     const admin = new AdminClient(world.addNode("test").start(), { bootstrap });
     await world.run(admin.createTopics([{ name: "input", partitions: 2 }]));
     let crashes = 0;
@@ -44,10 +44,10 @@ describe("a task that is being handed over", () => {
     };
     const tasksOf = ({ running }: Machine): number => running?.tasks().length ?? 0;
     const first = machineOf("first");
-    expect(await until(() => tasksOf(first) === 2)).toBe("done");
+    await runUntil(world, () => tasksOf(first) === 2);
     const second = machineOf("second");
-    expect(await until(() => crashes > 0)).toBe("done");
-    expect(await until(() => tasksOf(first) === 1 && tasksOf(second) === 1)).toBe("done");
+    await runUntil(world, () => crashes > 0);
+    await runUntil(world, () => tasksOf(first) === 1 && tasksOf(second) === 1);
     expect(errors).toEqual([]);
   });
 });

@@ -33,8 +33,6 @@ type AnyTable = Table<Any, Any>;
 export type GeneratedTopic = Topic<Key, Value, Key, Value>;
 
 export interface DefineOptions {
-  /** Precedes the names of source and output topics. */
-  readonly topicPrefix?: string;
   /** Refused values have this size, instead of a field that JSON cannot hold. */
   readonly oversizedBytes?: number;
   /** What async functions wait for. By default, a few turns of the microtask queue. */
@@ -68,7 +66,7 @@ const policies: Record<Policy, () => FailurePolicy> = {
 };
 
 export function define(program: Program, app: StreamsDefinition, options: DefineOptions = {}): Defined {
-  const { topicPrefix = "", oversizedBytes } = options;
+  const { oversizedBytes } = options;
   let isCorrected = options.isCorrected ?? false;
   const failed = new Set<string>();
   const functions = new UserFunctions({
@@ -83,7 +81,7 @@ export function define(program: Program, app: StreamsDefinition, options: Define
   for (const node of program.nodes) builder.add(node);
   return {
     onError: policies[program.policy](),
-    sources: program.topics.map(({ name }) => topicPrefix + name),
+    sources: program.topics.map(({ name }) => name),
     outputs: builder.outputs,
     tables: builder.tables,
     correct: () => {
@@ -153,7 +151,7 @@ class Builder {
       const plain = hasOwnCodecs && !this.#options.codecs ? nullable(json<Value>()) : this.#codecs.value;
       const value = hasSchema ? (nullable(json(schema)) as Codec<Value>) : plain;
       const key = hasOwnCodecs && !this.#options.codecs ? nullable(string()) : this.#codecs.key;
-      this.#sources.set(name, topic((options.topicPrefix ?? "") + name, { key, value }));
+      this.#sources.set(name, topic(name, { key, value }));
     }
   }
 
@@ -252,7 +250,7 @@ class Builder {
         return keyed(table.toStream().selectKey((_value, key) => keyText(key)));
       case "to": {
         const name = outputOf(node);
-        const output = topic((this.#options.topicPrefix ?? "") + name, {
+        const output = topic(name, {
           key: this.#codecs.key,
           value: this.#codecs.value,
         });

@@ -22,16 +22,12 @@ import {
 } from "./program.ts";
 import { smaller } from "./shrink.ts";
 
+const nodesMax = 8;
+const inputsMax = 40;
+const largeBytes = 1_010_000;
+
 export interface GeneratorOptions {
   readonly freedom: Freedom;
-  /** By default all; "stop" needs the freedom "timing". */
-  readonly policies?: readonly Policy[];
-  /** Without sources and sinks. By default 8. */
-  readonly nodesMax?: number;
-  /** By default 40. */
-  readonly inputsMax?: number;
-  /** The padding of the rare large record. By default 1,010,000; 0: none. */
-  readonly largeBytes?: number;
 }
 
 export function programs(options: GeneratorOptions): fc.Arbitrary<Program> {
@@ -84,7 +80,7 @@ class Generator {
   constructor(random: fc.Random, options: GeneratorOptions) {
     this.#random = random;
     this.#options = options;
-    const all = options.policies ?? (["skip", "deadLetter", "deadLetter", "retry", "stop"] as const);
+    const all = ["skip", "deadLetter", "deadLetter", "retry", "stop"] as const;
     this.#policy = this.#pick(all.filter((policy) => policy !== "stop" || allows(options, "timing")));
     this.#faultOdds = this.#pick([0, 0.15, 0.4]);
   }
@@ -102,7 +98,7 @@ class Generator {
   }
 
   generate(): Program {
-    const { freedom, nodesMax = 8 } = this.#options;
+    const { freedom } = this.#options;
     const closeIdleAfterMs =
       !allows({ freedom }, "timing") && this.#chance(0.15) ? this.#pick([1, 20, 600]) : null;
     for (let count = this.#int(1, 4); count > 0; count--) this.#addSource();
@@ -164,17 +160,16 @@ class Generator {
   }
 
   #inputs(): Input[] {
-    const { inputsMax = 40, largeBytes = 1_010_000 } = this.#options;
     const lateOdds = this.#pick([0, 0.1, 0.3]);
     const oddOdds = this.#pick([0, 0.05, 0.15]);
     const events = { none: ["restart"], commits: ["restart", "commit", "commit"] } as const;
     const kinds = events[this.#options.freedom as "none"] ?? ["restart", "commit", "commit", "crash"];
-    const hasLarge = largeBytes > 0 && this.#chance(0.005);
+    const hasLarge = this.#chance(0.005);
     const global: Input[] = [];
     const preloaded: Input[] = [];
     const inputs: Input[] = [];
     let nowMs = this.#pick([1, 30]);
-    for (let count = this.#int(Math.min(5, inputsMax), inputsMax); count > 0; count--) {
+    for (let count = this.#int(5, inputsMax); count > 0; count--) {
       if (this.#chance(0.12)) inputs.push({ kind: this.#pick(kinds) });
       if (this.#chance(0.08)) inputs.push({ kind: "advance", ms: this.#pick([1, 7, 25, 600]) });
       nowMs += this.#pick([0, 0, 1, 1, 2, 3, 5, 14]);

@@ -28,6 +28,7 @@ import { decodeRecord, encodeRecord, type NewRecord } from "../../../cluster/met
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { CreateTopicsResponse } from "../../../proto/kafka/generated/messages.ts";
 import type { RegisterBrokerRequest, SessionBeat } from "../../../proto/peer/peer-api.ts";
+import { bareRegistration } from "./registration.ts";
 
 export const uuid = (n: number): string =>
   uuidFromBytes(Buffer.from((n + 1).toString(16).padStart(32, "0"), "hex"));
@@ -121,20 +122,14 @@ export class DecisionHarness {
 
   registration(id: number, change: Partial<RegisterBrokerRequest> = {}): RegisterBrokerRequest {
     return {
+      ...bareRegistration,
       nodeId: id,
       clusterId: this.settings.clusterId,
       incarnationId: uuid(1_000 + this.#lastId++),
       listeners: [{ name: "PLAINTEXT", host: "localhost", port: 9_000 + id }],
       peerHost: "localhost",
       peerPort: 9_100 + id,
-      rack: null,
-      parentId: null,
       directoryIds: [uuid(100 + id)],
-      uncleanDirectoryIds: [],
-      partlyDamagedDirectoryIds: [],
-      damagedLogs: [],
-      salvagedLogs: [],
-      directoryUses: [],
       versionMin: knownVersions.min,
       versionMax: knownVersions.max,
       ...change,

@@ -5,6 +5,7 @@ import type { ConsumerOptions } from "../../../client/consumer/consumer-options.
 import type { ClientEvent } from "../../../client/events.ts";
 import type { RawTopic } from "../../../client/topics/topic.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
+import { runUntil } from "../until.ts";
 import { FakeCluster, type FakeOptions } from "./fake-cluster.ts";
 
 export type Protocol = "classic" | "consumer";
@@ -110,10 +111,8 @@ export class GroupFixture {
   }
 
   /** Runs the virtual time until `condition` holds. */
-  async until(condition: () => boolean, withinMs = 30_000): Promise<void> {
-    const result = await this.world.runUntil(condition, { withinMs });
-    if (!condition())
-      throw new Error(`not reached within ${withinMs} ms of virtual time: ${String(result)} ${condition}`);
+  until(condition: () => boolean, withinMs = 30_000): Promise<void> {
+    return runUntil(this.world, condition, withinMs);
   }
 
   /** Whether each partition of the topic is read by exactly one of these consumers. */

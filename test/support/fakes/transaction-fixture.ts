@@ -6,6 +6,7 @@ import type { ProducerOptions } from "../../../client/producer/producer-options.
 import type { RawTopic } from "../../../client/topics/topic.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import type { ApiName } from "../../../proto/kafka/apis.ts";
+import { runUntil } from "../until.ts";
 import { FakeCluster, type FakeOptions } from "./fake-cluster.ts";
 import { FakeTransactions } from "./fake-transactions.ts";
 import { type Protocol, versionsFor } from "./group-fixture.ts";
@@ -91,8 +92,7 @@ export class TransactionFixture {
     return this.cluster.topics.get(topic)!.logs.some((log) => log.lastStableOffset < log.endOffset);
   }
 
-  async until(condition: () => boolean, withinMs = 60_000): Promise<void> {
-    const result = await this.world.runUntil(condition, { withinMs });
-    if (!condition()) throw new Error(`not reached within ${withinMs} ms: ${String(result)} ${condition}`);
+  until(condition: () => boolean, withinMs = 60_000): Promise<void> {
+    return runUntil(this.world, condition, withinMs);
   }
 }
