@@ -103,14 +103,10 @@ export class MemorySource implements SchemaSource {
 
   #call(method: string, subject: string, path: string, body?: unknown): Placed {
     const target = `/subjects/${encodeURIComponent(subject.toWellFormed())}${path}`;
-    type Answer = Placed & { error_code: number; message: string };
-    const { status, answer } = this.registry.call<Answer>(method, target, body);
-    if (status === 200) return answer;
-    throw new RegistryError(
-      `cannot write with ${JSON.stringify(subject)}`,
-      answer.error_code,
-      answer.message,
-    );
+    type ResponseBody = Placed & { error_code: number; message: string };
+    const { status, json } = this.registry.call<ResponseBody>(method, target, body);
+    if (status === 200) return json;
+    throw new RegistryError(`cannot write with ${JSON.stringify(subject)}`, json.error_code, json.message);
   }
 }
 

@@ -284,7 +284,7 @@ class Writing<In> {
   }
 
   encode(value: In): Uint8Array {
-    const { schema, write } = this.#need();
+    const { schema, write } = this.#requireChosen();
     const bytes = write(value);
     writeIdPrefix(bytes, schema.id);
     return bytes;
@@ -294,7 +294,7 @@ class Writing<In> {
     const draft = this.#writeOwn(value);
     const snapshot = "schema" in this.#request ? null : snapshotOf(value);
     const finish = (): Uint8Array => {
-      const { schema, write } = this.#need();
+      const { schema, write } = this.#requireChosen();
       const bytes = write === this.#writeOwn ? draft : write(this.#unchanged(snapshot as In, draft));
       writeIdPrefix(bytes, schema.id);
       return bytes;
@@ -321,7 +321,7 @@ class Writing<In> {
     }
   }
 
-  #need(): Chosen<In> {
+  #requireChosen(): Chosen<In> {
     if (this.#chosen !== null) return this.#chosen;
     throw new ClientError(
       "REGISTRY_UNAVAILABLE",

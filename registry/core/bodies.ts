@@ -3,7 +3,7 @@
 import { limits } from "../../base/limits.ts";
 import { isObject } from "../../base/objects.ts";
 import type { RegistryRequest } from "./exchange.ts";
-import { ask } from "./job-steps.ts";
+import { runJob } from "./job-steps.ts";
 import { canonicalFields, jsonOfFields } from "./kept-json.ts";
 import { checkSize } from "./records.ts";
 import { bareMediaType, mediaTypes, quoted, Refusal, requestBytesMax } from "./responses.ts";
@@ -77,7 +77,7 @@ export function* readBody<Kind extends keyof Bodies>({ request }: Call, kind: Ki
     throw new Refusal("tooLarge", `The request is larger than the limit of ${requestBytesMax} bytes.`);
   }
   if (body.length <= smallBodyMax) return accepted(readBodyText(kind, body));
-  const read = largeBodies.get(request) ?? (yield* ask("read", { as: kind, body }));
+  const read = largeBodies.get(request) ?? (yield* runJob("read", { as: kind, body }));
   largeBodies.set(request, read);
   return accepted(read as Bodies[Kind] | Refused);
 }

@@ -3,7 +3,7 @@ import { limits } from "../../base/limits.ts";
 import type { SchemaReference, SchemaText } from "../../proto/schemas/types.ts";
 import { SchemaError } from "../formats/schema-error.ts";
 import { accepted } from "./bodies.ts";
-import { ask, batchOf, withImports } from "./job-steps.ts";
+import { batchOf, runJob, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import type { RouteContext } from "./route-context.ts";
 import { flag } from "./routes.ts";
@@ -135,10 +135,10 @@ export class Candidate {
     if (holders.length === 0) return undefined;
     const { state, keyHashes } = this.#route;
     const search = { candidate: this.source(), by, normalizes: this.#normalizes };
-    const wanted = yield* ask("hash", search);
+    const wanted = yield* runJob("hash", search);
     const open = holders.filter(({ schema }) => (keyHashes[by].get(schema) ?? wanted) === wanted);
     for (let at = 0; at < open.length; ) {
-      for (const result of yield* ask("search", { ...search, olds: batchOf(state, open, at) })) {
+      for (const result of yield* runJob("search", { ...search, olds: batchOf(state, open, at) })) {
         const holder = open[at++]!;
         if ("invalid" in result) continue;
         keyHashes[by].set(holder.schema, result.hash);
@@ -157,7 +157,7 @@ export class Candidate {
 
   *#examine(): Steps<JobResult<"examine">> {
     if (this.#isVerbatim()) return { text: this.source().text, flaw: null };
-    this.#examined ??= yield* ask("examine", { candidate: this.source(), normalizes: this.#normalizes });
+    this.#examined ??= yield* runJob("examine", { candidate: this.source(), normalizes: this.#normalizes });
     return this.#examined;
   }
 

@@ -2,7 +2,7 @@
 import type { Incompatibility } from "../formats/format.ts";
 import { readBody } from "./bodies.ts";
 import { Candidate } from "./candidate.ts";
-import { ask, batchOf } from "./job-steps.ts";
+import { batchOf, runJob } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import { chosenVersion, type Outcome, type RouteContext } from "./route-context.ts";
 import { flag } from "./routes.ts";
@@ -68,7 +68,7 @@ export function* conflicts(
   const isLenient = effectiveConfig(state, call.subject).compatibilityPolicy === "LENIENT";
   const job = { candidate: candidate.source(), level, isLenient };
   for (let at = 0; at < olds.length; ) {
-    for (const comparison of yield* ask("compare", { ...job, olds: batchOf(state, olds, at) })) {
+    for (const comparison of yield* runJob("compare", { ...job, olds: batchOf(state, olds, at) })) {
       const found = conflictsIn(comparison, olds[at++]!);
       if (found.length > 0) return found;
     }
@@ -98,6 +98,6 @@ export function* checkCompatibility(route: RouteContext): Steps<Outcome> {
       `{errorType:'${errorType}', description:'${description.replaceAll("'", "’")}'}`,
   );
   return {
-    answer: { is_compatible: found.length === 0, messages: flag(call, "verbose") ? messages : undefined },
+    json: { is_compatible: found.length === 0, messages: flag(call, "verbose") ? messages : undefined },
   };
 }

@@ -81,7 +81,7 @@ export function deleteSubject(route: RouteContext): Outcome {
       throw new Refusal("subjectNotSoftDeleted", `${what} must be deleted without permanent=true first.`);
     }
     const records = permanently(state, versions, settingsTombstones(route));
-    return { answer: versions.map(({ version }) => version), records };
+    return { json: versions.map(({ version }) => version), records };
   }
   if (live.length === 0) {
     throw new Refusal(
@@ -91,7 +91,7 @@ export function deleteSubject(route: RouteContext): Outcome {
   }
   // Compaction drops the subject's previous record of this type, so this one covers its versions too.
   const record = scopeRecord("DELETE_SUBJECT", call.subject, { version: versions.at(-1)!.version });
-  return { answer: live.map(({ version }) => version), records: softly(state, live, record) };
+  return { json: live.map(({ version }) => version), records: softly(state, live, record) };
 }
 
 export function deleteVersion(route: RouteContext): Outcome {
@@ -106,7 +106,7 @@ export function deleteVersion(route: RouteContext): Outcome {
       throw new Refusal("versionNotSoftDeleted", `${what} must be deleted without permanent=true first.`);
     }
     const settings = versions.length === 1 ? settingsTombstones(route) : [];
-    return { answer: target.version, records: permanently(state, [target], settings) };
+    return { json: target.version, records: permanently(state, [target], settings) };
   }
   if (target.isDeleted) {
     throw new Refusal(
@@ -115,5 +115,5 @@ export function deleteVersion(route: RouteContext): Outcome {
     );
   }
   const record = schemaRecord({ ...target, isDeleted: true });
-  return { answer: target.version, records: softly(state, [target], record) };
+  return { json: target.version, records: softly(state, [target], record) };
 }

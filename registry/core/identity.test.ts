@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { md5 } from "../memory-source.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
 
-interface Answer {
+interface ResponseBody {
   id?: number;
   guid?: string;
   schema?: string;
@@ -17,8 +17,8 @@ function takenOver(schemaType: string, ...texts: string[]) {
     value: json({ subject: "old", version: at + 1, id: 7 + at, schemaType, schema }),
   }));
   const registry = new MemoryRegistry(md5, records);
-  const post = (path: string, schema: string, more: object = {}): Answer =>
-    registry.call<Answer>("POST", `/subjects/${path}`, { schemaType, schema, ...more }).answer;
+  const post = (path: string, schema: string, more: object = {}): ResponseBody =>
+    registry.call<ResponseBody>("POST", `/subjects/${path}`, { schemaType, schema, ...more }).json;
   return { registry, post };
 }
 
@@ -66,7 +66,7 @@ describe("a Protobuf file", () => {
     expect(post("old", file(other))).toMatchObject({ id: 7, schema: file(one) });
     expect(post("old/versions", file(other)).id).toBe(7);
     if (one.includes("undefined")) return;
-    const descriptor = registry.call<Answer>("GET", "/schemas/ids/7?format=serialized").answer.schema!;
+    const descriptor = registry.call<ResponseBody>("GET", "/schemas/ids/7?format=serialized").json.schema!;
     expect(post("old", descriptor).id).toBe(7);
   });
 
@@ -122,7 +122,7 @@ describe.each([
 ])("a %s schema that another registry has printed", (type, theirs, sent) => {
   it("keeps its id, guid and text in every subject, and after a soft delete", () => {
     const { registry, post } = takenOver(type, theirs);
-    const { guid } = registry.call<Answer>("GET", "/schemas/ids/7").answer;
+    const { guid } = registry.call<ResponseBody>("GET", "/schemas/ids/7").json;
     const same = { id: 7, guid, schema: theirs };
     expect(post("old/versions", sent)).toMatchObject(same);
     registry.call("DELETE", "/subjects/old");

@@ -42,7 +42,7 @@ export function withImports(state: RegistryState, content: SchemaContent, contex
 }
 
 /** Throws SchemaError. */
-export function* ask<Kind extends JobKind>(kind: Kind, input: JobInput<Kind>): Steps<JobResult<Kind>> {
+export function* runJob<Kind extends JobKind>(kind: Kind, input: JobInput<Kind>): Steps<JobResult<Kind>> {
   const outcome = yield { kind, ...input } as SchemaJob;
   if ("invalid" in outcome) throw new SchemaError(outcome.invalid);
   return outcome.result as JobResult<Kind>;

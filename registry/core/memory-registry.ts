@@ -48,8 +48,12 @@ export class MemoryRegistry {
   }
 
   /** For routes that answer with JSON. */
-  call<Answer = unknown>(method: string, target: string, body?: unknown): { status: number; answer: Answer } {
+  call<ResponseBody = unknown>(
+    method: string,
+    target: string,
+    body?: unknown,
+  ): { status: number; json: ResponseBody } {
     const response = this.handle(jsonRequest(method, target, body));
-    return { status: response.status, answer: JSON.parse(response.body) as Answer };
+    return { status: response.status, json: JSON.parse(response.body) as ResponseBody };
   }
 }

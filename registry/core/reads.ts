@@ -1,6 +1,6 @@
 // core: the routes that read schemas, subjects and versions.
 import { compareText } from "../../base/text.ts";
-import { ask, withImports } from "./job-steps.ts";
+import { runJob, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
 import {
   chosenVersion,
@@ -22,7 +22,7 @@ function* textOf({ state, call }: RouteContext, schema: StoredSchema): Steps<str
   const format = call.query.get("format")?.toLowerCase();
   if (!format) return schema.text;
   return (
-    (yield* ask("format", { schema: withImports(state, schema, schema.context), format })) ?? schema.text
+    (yield* runJob("format", { schema: withImports(state, schema, schema.context), format })) ?? schema.text
   );
 }
 
@@ -44,13 +44,13 @@ function withGuid({ state, call }: RouteContext): StoredSchema[] {
   return schemas.toSorted((one, other) => compareText(one.context, other.context) || one.id - other.id);
 }
 
-function* schemaAnswer(route: RouteContext, schema: StoredSchema): Steps<Outcome> {
+function* schemaOutcome(route: RouteContext, schema: StoredSchema): Steps<Outcome> {
   const text = yield* textOf(route, schema);
-  return { answer: { guid: schema.guid, ...contentFields(schema), schema: text } };
+  return { json: { guid: schema.guid, ...contentFields(schema), schema: text } };
 }
 
 export function schemaById(route: RouteContext): Steps<Outcome> {
-  return schemaAnswer(route, idEntry(route).schema);
+  return schemaOutcome(route, idEntry(route).schema);
 }
 
 export function* textById(route: RouteContext): Steps<Outcome> {
@@ -58,11 +58,11 @@ export function* textById(route: RouteContext): Steps<Outcome> {
 }
 
 export function schemaByGuid(route: RouteContext): Steps<Outcome> {
-  return schemaAnswer(route, withGuid(route)[0]!);
+  return schemaOutcome(route, withGuid(route)[0]!);
 }
 
 export function idsOfGuid(route: RouteContext): Outcome {
-  return { answer: withGuid(route).map(({ context, id }) => ({ context, id })) };
+  return { json: withGuid(route).map(({ context, id }) => ({ context, id })) };
 }
 
 function usesOfId(route: RouteContext): IdEntry["uses"] {
@@ -118,18 +118,18 @@ export function listSchemas(route: RouteContext): Outcome {
 export function listContexts({ state, call }: RouteContext): Outcome {
   if (flag(call, "highestIds")) {
     const ids = [...state.highestIds].sort(([one], [other]) => (one < other ? -1 : 1));
-    return { answer: Object.fromEntries(ids) };
+    return { json: Object.fromEntries(ids) };
   }
   const contexts = new Set([defaultContext, ...state.contexts]);
   for (const [subject] of state.subjects.entries()) contexts.add(contextOf(subject));
-  return { answer: page(call, [...contexts].sort()) };
+  return { json: page(call, [...contexts].sort()) };
 }
 
 export function listVersions(route: RouteContext): Outcome {
   const isDeletedOnly = flag(route.call, "deletedOnly");
   const versions = existingVersions(route, isDeletedOnly || flag(route.call, "deleted"));
   const numbers = versions.filter((each) => each.isDeleted || !isDeletedOnly).map((each) => each.version);
-  return { answer: page(route.call, numbers) };
+  return { json: page(route.call, numbers) };
 }
 
 function versionInPath(route: RouteContext): Version {
@@ -139,7 +139,7 @@ function versionInPath(route: RouteContext): Version {
 export function* showVersion(route: RouteContext): Steps<Outcome> {
   const version = versionInPath(route);
   const text = yield* textOf(route, version.schema);
-  return { answer: { ...versionFields(version), schema: text } };
+  return { json: { ...versionFields(version), schema: text } };
 }
 
 export function* textOfVersion(route: RouteContext): Steps<Outcome> {
@@ -150,5 +150,5 @@ export function referencedBy(route: RouteContext): Outcome {
   const target = chosenVersion(route.call, existingVersions(route, route.call.version !== "latest"));
   const live = referrersOf(route.state, [target]).filter(({ isDeleted }) => !isDeleted);
   const ids = [...new Set(live.map(({ schema }) => schema.id))].sort((one, other) => one - other);
-  return { answer: page(route.call, ids) };
+  return { json: page(route.call, ids) };
 }

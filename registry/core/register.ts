@@ -40,7 +40,7 @@ export function* lookUp(route: RouteContext): Steps<Outcome> {
   const body = yield* readBody(route.call, "schema");
   const versions = existingVersions(route, flag(route.call, "deleted"));
   const found = yield* new Candidate(route, body).findIn(versions);
-  if (found !== undefined) return { answer: versionFields(found) };
+  if (found !== undefined) return { json: versionFields(found) };
   throw new Refusal("noSchema", `Schema not found in subject ${quoted(route.call.subject)}.`);
 }
 
@@ -82,7 +82,7 @@ export function* register(route: RouteContext): Steps<Outcome> {
       (each) => (id ?? each.schema.id) === each.schema.id && (version ?? each.version) === each.version,
     ),
   );
-  if (existing !== undefined) return { answer: versionFields(existing) };
+  if (existing !== undefined) return { json: versionFields(existing) };
   checkName(subject);
   if (splitSubject(subject).name === "") {
     throw new Refusal("invalidSubject", `${quoted(subject)} is not valid: the subject's name is empty.`);
@@ -176,7 +176,7 @@ function stored(
   const occupant = versionAt(state, subject, version);
   const entry = { subject, version, schema, isDeleted: false, keys: occupant?.keys ?? [] };
   return {
-    answer: versionFields(entry),
+    json: versionFields(entry),
     records: [
       ...leftoverRecords(state, occupant === undefined ? replaced : [occupant, ...replaced]),
       ...(isNewContext ? [contextRecord(context)] : []),

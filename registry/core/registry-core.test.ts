@@ -11,7 +11,7 @@ import { replay } from "./replay.ts";
 import { classify } from "./routes.ts";
 import { emptyState } from "./state.ts";
 
-interface Answer {
+interface ResponseBody {
   id: number;
   version: number;
   error_code: number;
@@ -19,10 +19,15 @@ interface Answer {
 }
 
 const order = (...fields: object[]): string => JSON.stringify({ type: "record", name: "Order", fields });
-const register = (registry: MemoryRegistry, subject: string, schema: string, more: object = {}): Answer =>
-  registry.call<Answer>("POST", `/subjects/${subject}/versions`, { schema, ...more }).answer;
+const register = (
+  registry: MemoryRegistry,
+  subject: string,
+  schema: string,
+  more: object = {},
+): ResponseBody =>
+  registry.call<ResponseBody>("POST", `/subjects/${subject}/versions`, { schema, ...more }).json;
 const codeOf = (registry: MemoryRegistry, method: string, target: string, body?: unknown): number =>
-  registry.call<Answer>(method, target, body).answer.error_code ?? 200;
+  registry.call<ResponseBody>(method, target, body).json.error_code ?? 200;
 const texts = (records: readonly RegistryRecord[]): (string | null)[][] =>
   records.map(({ key, value }) => [key, value].map((bytes) => bytes && Buffer.from(bytes).toString()));
 const record = (key: object, value: object | null): RegistryRecord => ({
@@ -72,14 +77,14 @@ describe("a log of another registry", () => {
     ]);
     registry.call("DELETE", "/subjects/a/versions/1");
     registry.call("DELETE", "/subjects/a/versions/1?permanent=true");
-    expect(compacted(registry.records).call("GET", "/subjects?deleted=true").answer).toEqual([]);
+    expect(compacted(registry.records).call("GET", "/subjects?deleted=true").json).toEqual([]);
   });
 
   it("lets the first of two schemas keep their id, also after a delete and compaction", () => {
     const registry = new MemoryRegistry(md5, [stored("a", 1, 1, '"int"'), stored("b", 1, 1, '"long"')]);
     expect(registry.state.skipped).toBe(1);
     registry.call("DELETE", "/subjects/a/versions/1");
-    expect(compacted(registry.records).call("GET", "/schemas/ids/1/schema").answer).toBe("int");
+    expect(compacted(registry.records).call("GET", "/schemas/ids/1/schema").json).toBe("int");
   });
 
   it("does not bring back versions that CLEAR_SUBJECT removed", () => {
@@ -91,7 +96,7 @@ describe("a log of another registry", () => {
     ]);
     expect(register(registry, "a", '"string"')).toMatchObject({ id: 3, version: 1 });
     registry.call("DELETE", "/subjects/a");
-    expect(compacted(registry.records).call("GET", "/subjects/a/versions?deleted=true").answer).toEqual([1]);
+    expect(compacted(registry.records).call("GET", "/subjects/a/versions?deleted=true").json).toEqual([1]);
   });
 
   it("keeps an id's schema through compaction when a record that hid another is replaced", () => {
@@ -99,7 +104,7 @@ describe("a log of another registry", () => {
     const first = stored("a", 1, 5, '"int"');
     const second = stored("b", 1, 5, '"long"');
     const schemaOf = ({ records }: MemoryRegistry) =>
-      compacted(records).call("GET", "/schemas/ids/5/schema").answer;
+      compacted(records).call("GET", "/schemas/ids/5/schema").json;
     const cleared = new MemoryRegistry(md5, [
       first,
       scoped("DELETE_SUBJECT"),
@@ -118,7 +123,7 @@ describe("a log of another registry", () => {
 
   it("serves a schema that does not parse, and says so when it has to be compared", () => {
     const registry = new MemoryRegistry(md5, [stored("a", 1, 1, '"nothing"')]);
-    expect(registry.call("GET", "/schemas/ids/1/schema").answer).toBe("nothing");
+    expect(registry.call("GET", "/schemas/ids/1/schema").json).toBe("nothing");
     expect(register(registry, "a", '"int"').message).toContain("cannot be compared with version 1");
   });
 
@@ -234,7 +239,7 @@ describe("the registry", () => {
     registry.call("PUT", "/config/:.eu:", { compatibility: "NONE" });
     expect(register(registry, ":.eu:a", '"string"').version).toBe(2);
     expect(register(registry, ":.:b", '"string"').error_code).toBe(40901);
-    expect(registry.call("GET", "/contexts").answer).toEqual([".", ".eu"]);
+    expect(registry.call("GET", "/contexts").json).toEqual([".", ".eu"]);
   });
 
   it("refuses what is too large or too deep", () => {

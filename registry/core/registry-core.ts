@@ -19,15 +19,15 @@ import type { RegistryState } from "./state.ts";
 
 function describeCluster({ deps }: RouteContext): Outcome {
   const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
-  return { answer: { scope: { path: [], clusters }, id: deps.clusterId() } };
+  return { json: { scope: { path: [], clusters }, id: deps.clusterId() } };
 }
 
 const handlers: Readonly<Record<Route, (routeContext: RouteContext) => Outcome | Steps<Outcome>>> = {
-  "GET /": () => ({ answer: {} }),
-  "POST /": () => ({ answer: {} }),
-  "GET /schemas/types": () => ({ answer: Object.keys(schemaFormats) }),
+  "GET /": () => ({ json: {} }),
+  "POST /": () => ({ json: {} }),
+  "GET /schemas/types": () => ({ json: Object.keys(schemaFormats) }),
   "GET /v1/metadata/id": describeCluster,
-  "GET /associations/resources/K/K": () => ({ answer: [] }),
+  "GET /associations/resources/K/K": () => ({ json: [] }),
   "GET /contexts": reads.listContexts,
   "GET /schemas": reads.listSchemas,
   "GET /schemas/ids/K": reads.schemaById,
@@ -94,10 +94,10 @@ export class RegistryCore {
       const outcome = "next" in begun ? yield* begun : begun;
       if ("text" in outcome) return { records: [], response: textResponse(200, outcome.text, request) };
       if ("items" in outcome) return { records: [], response: listResponse(outcome.items, request) };
-      const { answer, records = [] } = outcome;
+      const { json, records = [] } = outcome;
       return {
         records: records.length === 0 ? [] : [...takeOverRecords(state), ...records],
-        response: textResponse(200, jsonOf(answer), request),
+        response: textResponse(200, jsonOf(json), request),
       };
     } catch (error) {
       if (error instanceof Refusal) {

@@ -23,9 +23,9 @@ export interface RouteContext {
   readonly deps: RegistryDeps;
 }
 
-/** `answer` is sent as JSON, `items` as a JSON array that may be very long, and `text` as it is. */
+/** `json` is sent as JSON, `items` as a JSON array that may be very long, and `text` as it is. */
 export type Outcome =
-  | { readonly answer: unknown; readonly records?: readonly NewRecord[] }
+  | { readonly json: unknown; readonly records?: readonly NewRecord[] }
   | { readonly items: Iterable<unknown> }
   | { readonly text: string };
 

@@ -125,7 +125,7 @@ export class SchemaParser {
       const compare = (old: ParsedSchema): Comparison => compared(parsed, old, job);
       const isConflict = (one: Comparison | Invalid): boolean =>
         "invalid" in one || one.backward.length + one.forward.length > 0;
-      return this.#inTurn(job.olds, compare, (result) => isConflict(result) || isTimeUp());
+      return this.#eachUntil(job.olds, compare, (result) => isConflict(result) || isTimeUp());
     }
     const wanted = candidateKey(candidate, job.by, job.normalizes);
     if (job.kind === "hash") return this.#hash(wanted);
@@ -134,10 +134,10 @@ export class SchemaParser {
         const key = keyOf(old, job.by);
         return { hash: this.#hash(key), isEquivalent: key === wanted };
       });
-    return this.#inTurn(job.olds, match, (one) => (!("invalid" in one) && one.isEquivalent) || isTimeUp());
+    return this.#eachUntil(job.olds, match, (one) => (!("invalid" in one) && one.isEquivalent) || isTimeUp());
   }
 
-  #inTurn<Result>(
+  #eachUntil<Result>(
     olds: readonly OldSchema[],
     work: (old: ParsedSchema) => Result,
     isLast: (result: Result | Invalid) => boolean,

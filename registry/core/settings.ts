@@ -28,11 +28,10 @@ function oneOf(
 export function getConfig({ state, call }: RouteContext): Outcome {
   const { subject } = call;
   const effective = effectiveConfig(state, subject);
-  if (subject === "" || flag(call, "defaultToGlobal")) return { answer: effective };
+  if (subject === "" || flag(call, "defaultToGlobal")) return { json: effective };
   const own = state.configs.get(subject);
-  if (own !== undefined && flag(call, "stored")) return { answer: own.fields };
-  if (own !== undefined)
-    return { answer: { compatibilityLevel: effective.compatibilityLevel, ...own.fields } };
+  if (own !== undefined && flag(call, "stored")) return { json: own.fields };
+  if (own !== undefined) return { json: { compatibilityLevel: effective.compatibilityLevel, ...own.fields } };
   throw new Refusal("noConfig", `${scopeName(subject)} has no config of its own.`);
 }
 
@@ -67,7 +66,7 @@ export function* putConfig({ state, call }: RouteContext): Steps<Outcome> {
   const old = state.configs.get(subject);
   const config = { ...old?.fields, ...fields, ...(level === null ? {} : { compatibilityLevel: level }) };
   return {
-    answer: { ...fields, compatibility: level ?? undefined },
+    json: { ...fields, compatibility: level ?? undefined },
     records: [scopeRecord("CONFIG", subject, config, old?.keys)],
   };
 }
@@ -80,15 +79,15 @@ export function deleteConfig({ state, call }: RouteContext): Outcome {
   }
   checkWritable(state, subject);
   const { compatibilityLevel } = effectiveConfig(state, subject);
-  return { answer: { compatibilityLevel, ...old?.fields }, records: tombstones([old]) };
+  return { json: { compatibilityLevel, ...old?.fields }, records: tombstones([old]) };
 }
 
 export function getMode({ state, call }: RouteContext): Outcome {
   const { subject } = call;
   const own = state.modes.get(subject);
-  if (own !== undefined && flag(call, "stored")) return { answer: { mode: own.fields.mode } };
+  if (own !== undefined && flag(call, "stored")) return { json: { mode: own.fields.mode } };
   if (subject === "" || flag(call, "defaultToGlobal") || own !== undefined) {
-    return { answer: { mode: effectiveMode(state, subject) } };
+    return { json: { mode: effectiveMode(state, subject) } };
   }
   throw new Refusal("noMode", `${scopeName(subject)} has no mode of its own.`);
 }
@@ -123,7 +122,7 @@ export function* putMode(route: RouteContext): Steps<Outcome> {
   checkName(subject);
   const clears = mode === "IMPORT" && effectiveMode(state, subject) !== "IMPORT" && !flag(call, "force");
   const record = scopeRecord("MODE", subject, { mode }, state.modes.get(subject)?.keys);
-  return { answer: { mode }, records: [...(clears ? clearForImport(route) : []), record] };
+  return { json: { mode }, records: [...(clears ? clearForImport(route) : []), record] };
 }
 
 export function deleteMode({ state, call }: RouteContext): Outcome {
@@ -132,5 +131,5 @@ export function deleteMode({ state, call }: RouteContext): Outcome {
   if (old === undefined && subject !== "") {
     throw new Refusal("noSubject", `${scopeName(subject)} has no mode of its own.`);
   }
-  return { answer: { mode: old?.fields.mode ?? "READWRITE" }, records: tombstones([old]) };
+  return { json: { mode: old?.fields.mode ?? "READWRITE" }, records: tombstones([old]) };
 }

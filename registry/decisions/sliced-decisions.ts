@@ -47,7 +47,7 @@ export class SlicedDecisions {
    */
   async run<Result>(begin: () => Steps<Result>, deadlineMs: number): Promise<Result> {
     const owed = new Set<JobKind>(["hash", "search", "compare"]);
-    const { steps, first } = await this.inTurn(() => {
+    const { steps, first } = await this.enqueue(() => {
       this.#check(deadlineMs);
       const all = begin();
       return { steps: all, first: all.next() };
@@ -56,13 +56,13 @@ export class SlicedDecisions {
     while (!step.done) {
       const job = step.value;
       const outcome = await this.#runJob(job, deadlineMs, owed.delete(job.kind));
-      step = await this.inTurn(() => steps.next(outcome));
+      step = await this.enqueue(() => steps.next(outcome));
     }
     return step.value;
   }
 
   /** Runs other work of the registry as a step. If that has parts, it should stop once its time is up. */
-  inTurn<Result>(work: (isTimeUp: () => boolean) => Result): Promise<Result> {
+  enqueue<Result>(work: (isTimeUp: () => boolean) => Result): Promise<Result> {
     const clock = this.#clock;
     let startMs = 0;
     const step = this.#lastStep.then(() => {
@@ -93,7 +93,7 @@ export class SlicedDecisions {
     try {
       if (!isOwed) this.#check(deadlineMs);
       if (parser instanceof ParserThread) return await parser.run(job);
-      return await this.inTurn((isTimeUp) => parser.run(job, isTimeUp));
+      return await this.enqueue((isTimeUp) => parser.run(job, isTimeUp));
     } finally {
       const next = this.#waiting.shift();
       this.#isParsing = next !== undefined;

@@ -104,8 +104,8 @@ export function listenRegistry(options: RegistryServerOptions): Promise<HttpList
         bytes += more;
         held.bytes += more;
       });
-      const answer = await admitted(plainRequest(request, body));
-      const size = answer.body.length + (answer.rest === undefined ? 0 : listBytes);
+      const result = await admitted(plainRequest(request, body));
+      const size = result.body.length + (result.rest === undefined ? 0 : listBytes);
       // The sender of a change has to learn its outcome. Repeating a POST is safe.
       const mayRefuse = request.method === "GET" || request.method === "POST";
       if (size > smallResponseBytes && !request.socket.destroyed) {
@@ -115,8 +115,8 @@ export function listenRegistry(options: RegistryServerOptions): Promise<HttpList
           held.unsentBytes -= size;
         });
       }
-      if (answer.rest === undefined) send(response, answer);
-      else await sendList(response, answer, answer.rest);
+      if (result.rest === undefined) send(response, result);
+      else await sendList(response, result, result.rest);
     } catch (error) {
       if (error instanceof HttpRefusal) return refuse(error, response);
       if (request.socket.destroyed) return;

@@ -48,14 +48,14 @@ async function hasPlainKeys(log: TopicLog): Promise<boolean> {
   let hasKeys = false;
   for (const isNewest of [false, true]) {
     // The last offset may be that of a transaction's marker.
-    const asks = spans.map(({ partition, start, end }) => ({
+    const requests = spans.map(({ partition, start, end }) => ({
       partition,
       offset: isNewest ? Math.max(start, end - 2) : start,
       bytes: 64 * 1024,
     }));
-    for (const answer of (await log.fetch(asks)).values()) {
-      for (let count = 0; count < 2 && answer.kind === "batches"; count++) {
-        for (const { key, headers } of answer.batches.take(0, null)?.records ?? []) {
+    for (const response of (await log.fetch(requests)).values()) {
+      for (let count = 0; count < 2 && response.kind === "batches"; count++) {
+        for (const { key, headers } of response.batches.take(0, null)?.records ?? []) {
           if (schemaKeyOf(key, "key", headers)) return false;
           hasKeys ||= key !== null;
         }

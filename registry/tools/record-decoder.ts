@@ -41,7 +41,7 @@ export class RecordDecoder {
   /** Null if the registry does not list all its schemas. */
   #listed: Promise<Set<SchemaKey> | null> | undefined;
   #highestId = 0;
-  #mayAskForSubjects = true;
+  #mayListSubjects = true;
   readonly #budget = new DecodingBudget();
   #turn: Promise<void> | null = null;
 
@@ -120,7 +120,7 @@ export class RecordDecoder {
   async #subjectsBySibling(record: RecordContent, part: PartName): Promise<string[]> {
     const other = part === "key" ? "value" : "key";
     const id = schemaKeyOf(record[other], other, record.headers);
-    if (typeof id !== "number" || id === 0 || !this.#mayAskForSubjects) return [];
+    if (typeof id !== "number" || id === 0 || !this.#mayListSubjects) return [];
     let subjects = this.#subjects.get(id);
     if (subjects === undefined) {
       if (this.#subjects.size >= unknownIdsMax) return [];
@@ -134,12 +134,12 @@ export class RecordDecoder {
 
   async #isUnder(subjects: readonly string[], schema: RegisteredSchema): Promise<boolean> {
     try {
-      for (const subject of this.#mayAskForSubjects ? subjects : [])
+      for (const subject of this.#mayListSubjects ? subjects : [])
         if ((await this.#source.versionIn(subject, schema)) !== null) return true;
     } catch (error) {
       // A login may be allowed to read schemas, but not their subjects.
       if (!hasClientCode(error, "REGISTRY_UNAVAILABLE")) throw error;
-      this.#mayAskForSubjects = false;
+      this.#mayListSubjects = false;
     }
     return false;
   }

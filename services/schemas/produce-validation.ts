@@ -108,7 +108,7 @@ export class ProduceValidation implements ValidationPort {
     const steps = this.#check(request, checked);
     const decisions = this.#schemas.loaded?.decisions;
     if (decisions === undefined) advance(steps, () => false);
-    else while (!(await decisions.inTurn((isTimeUp) => advance(steps, isTimeUp))));
+    else while (!(await decisions.enqueue((isTimeUp) => advance(steps, isTimeUp))));
     return checked;
   }
 

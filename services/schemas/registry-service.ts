@@ -93,7 +93,7 @@ export class RegistryService {
     const denied = (reason: string) => errorResponse(forbidden, `${reason}.`, request);
     /** Checking rights can take as long as a decision, since it goes through a schema's subjects. */
     const checked = async <Result>(check: (rights: SubjectRights) => Result): Promise<Result | null> =>
-      rights === null ? null : await sliced.inTurn(() => check(rights));
+      rights === null ? null : await sliced.enqueue(() => check(rights));
     const decide = (state: RegistryState) =>
       sliced.decide(() => rights?.visible(state) ?? state, request, deadlineMs);
     const denial =

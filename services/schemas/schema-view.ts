@@ -34,7 +34,7 @@ const nothingRead: Progress = {
 };
 
 interface ViewDeps extends SchemaDeps {
-  readonly decisions: Pick<SlicedDecisions, "inTurn">;
+  readonly decisions: Pick<SlicedDecisions, "enqueue">;
 }
 
 export class SchemaView {
@@ -134,7 +134,7 @@ export class SchemaView {
     }
     let state = base;
     while (at < records.length)
-      state = await decisions.inTurn((isTimeUp) => replay(state, slice(isTimeUp), md5));
+      state = await decisions.enqueue((isTimeUp) => replay(state, slice(isTimeUp), md5));
     return state;
   }
 

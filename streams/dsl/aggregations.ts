@@ -70,7 +70,7 @@ export function aggregateStreams(
     view,
     stores: [aggregation.store],
     isVersioned: false,
-    need: () => {},
+    materialize: () => {},
   };
 }
 
@@ -138,6 +138,6 @@ export function aggregateTable(
     keyOf: (entry) => entry.key,
     stores: [store],
     isVersioned: false,
-    need: () => {},
+    materialize: () => {},
   };
 }

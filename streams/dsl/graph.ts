@@ -37,7 +37,7 @@ export interface TableNode {
   /** Only for a table that derives from windowed aggregations. */
   readonly windowed?: WindowOrigin | undefined;
   /** Materializes the table, because an operator reads it. */
-  need(): void;
+  materialize(): void;
   /** Makes the buffers upstream keep the timestamps of entries, because a function reads them. */
   readonly requireTimestamps?: () => void;
 }

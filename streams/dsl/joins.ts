@@ -2,11 +2,11 @@
 // partitioned differently goes through a repartition topic first.
 import { parseJson } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
-import { answerCodec, subscriberKeyCodec, subscriptionCodec } from "../operators/foreign-key-codecs.ts";
+import { responseCodec, subscriberKeyCodec, subscriptionCodec } from "../operators/foreign-key-codecs.ts";
 import {
-  answeredOperator,
-  answerOperator,
   type ForeignKeyJoin,
+  responseReceiveOperator,
+  responseSendOperator,
   subscribedOperator,
   subscribeOperator,
 } from "../operators/foreign-key-join.ts";
@@ -152,7 +152,7 @@ export function joinStreamWithTable(
   table: TableNode,
   { name, graceMs, keepsUnmatched, combine }: LookupSettings,
 ): StreamNode {
-  table.need();
+  table.materialize();
   const stream = copartitionWithTable(graph, given, table, { name, keepsUnmatched });
   const label = name ?? `join ${stream.operator.origin} with ${table.operator.origin}`;
   const key = codecFor(stream.key, "key", label);
@@ -217,8 +217,8 @@ export function joinTables(
   right: TableNode,
   combine: Combine,
 ): TableNode {
-  left.need();
-  right.need();
+  left.materialize();
+  right.materialize();
   const label = `join ${left.operator.origin} with ${right.operator.origin}`;
   const key = codecFor(left.key, "key", label);
   const sides = [keyed(left, label), keyed(right, label)] as const;
@@ -244,7 +244,7 @@ export function joinTables(
     keyOf: (entry) => entry.key,
     stores: [...left.stores, ...right.stores],
     isVersioned: false,
-    need: () => {},
+    materialize: () => {},
     requireTimestamps: () => {
       left.requireTimestamps?.();
       right.requireTimestamps?.();
@@ -263,8 +263,8 @@ export function joinByForeignKey(
 ): TableNode {
   const { name, value, ...rest } = settings;
   const { topology } = graph;
-  left.need();
-  right.need();
+  left.materialize();
+  right.materialize();
   topology.claimName(name, "the store");
   const sideOf = (table: TableNode) => ({
     operator: table.operator,
@@ -283,7 +283,7 @@ export function joinByForeignKey(
     left: leftSide,
     right: rightSide,
     subscriptions: { name: `${name}-subscriptions`, partitions: null },
-    answers: { name: `${name}-answers`, partitions: null },
+    responses: { name: `${name}-answers`, partitions: null },
     subscribers: {
       ...store,
       name: `${name}-subscribers`,
@@ -298,16 +298,16 @@ export function joinByForeignKey(
   );
   const responses = topology.add(
     repartitionSource({
-      topic: join.answers,
+      topic: join.responses,
       key: leftSide.key,
-      value: answerCodec(rightSide.value),
+      value: responseCodec(rightSide.value),
       carriesUpdates: true,
     }),
   );
   const subscribe = topology.add(subscribeOperator(join));
   topology.add(subscribedOperator(subscriptions, join));
-  topology.add(answerOperator(join));
-  const results = topology.add(answeredOperator(responses, join));
+  topology.add(responseSendOperator(join));
+  const results = topology.add(responseReceiveOperator(responses, join));
   const operator = topology.add({ ...mergeOperator([subscribe, results]), label: name });
   // Responses are addressed to the partition of the left entry, whatever the bytes of its key.
   setPartitionedLike(operator, left.operator);
@@ -319,6 +319,6 @@ export function joinByForeignKey(
     keyOf: (entry) => entry.key,
     stores: [join.results],
     isVersioned: false,
-    need: () => {},
+    materialize: () => {},
   };
 }

@@ -40,12 +40,12 @@ export class TableMethods implements Methods {
   #follow(added: ReturnType<typeof tableFilterOperator>, run: OverRecord<unknown>, value: NodeCodec): object {
     const input = this.#node;
     if (mayReadRecord(run)) input.requireTimestamps?.();
-    const need = (): void => {
-      added.need();
-      input.need();
+    const materialize = (): void => {
+      added.materialize();
+      input.materialize();
     };
     const operator = this.#graph.topology.add(added.definition);
-    return this.#table({ ...input, operator, view: added.view, value, need });
+    return this.#table({ ...input, operator, view: added.view, value, materialize });
   }
 
   filter(accept: OverRecord<boolean>): object {
@@ -88,7 +88,7 @@ export class TableMethods implements Methods {
     requireFunction("groupBy", select, "the second argument");
     const key = readCodec("groupBy", codec);
     const { topology } = this.#graph;
-    this.#node.need();
+    this.#node.materialize();
     topology.claimName(`${name}-repartition`, "the internal topic");
     const value = codecFor(this.#node.value, "value", name);
     const settings = { topic: { name, partitions: null }, key, value };

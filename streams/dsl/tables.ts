@@ -33,12 +33,12 @@ export function addTable(graph: Graph, input: StreamNode, settings: TableSetting
   }
   const stores: StoreSpec[] = [];
   const entries: TableEntries = { spec, historyMs: isVersioned ? historyMs : null, isNeeded: false };
-  const need = (): void => {
+  const materialize = (): void => {
     if (entries.isNeeded) return;
     entries.isNeeded = true;
     stores.push(spec);
   };
-  if (isKept) need();
+  if (isKept) materialize();
   const label = topic ?? name;
   const operator = graph.topology.add(
     tableOperator({ label, inputs: [input.operator], source: null, entries, stores }),
@@ -51,7 +51,7 @@ export function addTable(graph: Graph, input: StreamNode, settings: TableSetting
     keyOf: (entry) => entry.key,
     stores,
     isVersioned,
-    need,
+    materialize,
   };
 }
 

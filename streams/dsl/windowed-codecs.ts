@@ -18,7 +18,7 @@ function withTimes(key: Uint8Array | null, times: readonly number[]): Uint8Array
 }
 
 /** Lets producers and consumers use a windowed key that has a schema. `timeBytes` follow the inner key. */
-function passingBind<Key>(
+function withInnerBind<Key>(
   codec: Codec<Windowed<Key>>,
   key: AnyCodec,
   wrap: (inner: AnyCodec) => AnyCodec,
@@ -69,7 +69,7 @@ export function timeWindowed<Key>(key: Codec<Key>, sizeMs: number): Codec<Window
     },
   };
   const wrap = (inner: AnyCodec): AnyCodec => timeWindowed(inner, sizeMs);
-  return withRecipe(passingBind(codec, key, wrap, 8), {
+  return withRecipe(withInnerBind(codec, key, wrap, 8), {
     kind: "wrapper",
     id: `windows of ${sizeMs} ms`,
     inner: key,
@@ -96,7 +96,7 @@ export function sessionWindowed<Key>(key: Codec<Key>): Codec<Windowed<Key>> {
       return { key: key.decode(bytes.subarray(0, at)), start: Number(bytes.readBigInt64BE(at + 8)), end };
     },
   };
-  return withRecipe(passingBind(codec, key, sessionWindowed, 16), {
+  return withRecipe(withInnerBind(codec, key, sessionWindowed, 16), {
     kind: "wrapper",
     id: "sessions",
     inner: key,

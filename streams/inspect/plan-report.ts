@@ -66,8 +66,8 @@ export async function planReport(access: ClusterAccess, app: StreamsDefinition):
     access.admin,
     topics.flatMap(({ name, exists }) => (exists ? [name] : [])),
   );
-  const { losses, doubts } =
-    plan === null ? { losses: [], doubts: [] } : await findLosses(access, plan, check);
+  const { losses, possibleLosses } =
+    plan === null ? { losses: [], possibleLosses: [] } : await findLosses(access, plan, check);
   const defaults = { offsetReset: "earliest", guarantee: "atLeastOnce" } as const;
   const isStartable = plan !== null && check.problems.length === 0;
   const starts = isStartable ? await checkPositions(access, plan, check, defaults) : null;
@@ -81,7 +81,7 @@ export async function planReport(access: ClusterAccess, app: StreamsDefinition):
         ? []
         : [
             ...warningsFor(app, plan, configs),
-            ...doubts,
+            ...possibleLosses,
             ...(starts?.warnings ?? []),
             ...(starts?.notices ?? []),
           ],
@@ -107,21 +107,21 @@ async function findLosses(
   access: ClusterAccess,
   plan: Plan,
   check: TopicCheck,
-): Promise<{ readonly losses: string[]; readonly doubts: string[] }> {
+): Promise<{ readonly losses: string[]; readonly possibleLosses: string[] }> {
   const { applicationId, internalTopics } = plan;
   const { topics, traces } = check;
   const losses: string[] = [];
-  const doubts: string[] = [];
-  if (!hasRun(check)) return { losses, doubts };
+  const possibleLosses: string[] = [];
+  if (!hasRun(check)) return { losses, possibleLosses };
   for (const { topic, isOwn, others } of await findOwnership(access, traces, topics)) {
     if (topic.name === positionsName(applicationId) || internalTopics.some(({ name }) => name === topic.name))
       continue;
     const text = `no operator uses ${topic.name}`;
     if (isOwn) losses.push(`${text}: its contents are lost unless you restore the operator's old name`);
     else if (others.length === 0 && isUnrecorded(traces))
-      doubts.push(`${text}: if it belongs to ${applicationId}, its contents are lost`);
+      possibleLosses.push(`${text}: if it belongs to ${applicationId}, its contents are lost`);
   }
-  return { losses: [...losses, ...storeLosses(plan, check)], doubts };
+  return { losses: [...losses, ...storeLosses(plan, check)], possibleLosses };
 }
 
 function format(app: StreamsDefinition, report: Omit<PlanReport, "text">): string {

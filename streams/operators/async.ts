@@ -39,7 +39,7 @@ export function asyncOperator(
           concurrency,
           timeoutMs,
           timestamp,
-          lane: order === "key" ? laneOf(key) : null,
+          orderKey: order === "key" ? orderKeyOf(key) : null,
           start: () => (run as Call<Promise<unknown>>)(copyValue(value), copyValue(key), record),
           resume: (result) => {
             if (kind === "mapValuesAsync") next(copyValue(key), copyValue(result), timestamp);
@@ -55,7 +55,7 @@ export function asyncOperator(
 }
 
 /** Equal keys must share a lane. If different keys do, that only costs concurrency. */
-function laneOf(key: unknown): unknown {
+function orderKeyOf(key: unknown): unknown {
   if (typeof key !== "object" || key === null) return key;
   if (key instanceof Uint8Array) return textOf(key);
   return JSON.stringify(key, (_name, value: unknown) => (typeof value === "bigint" ? String(value) : value));

@@ -13,7 +13,7 @@ export interface ForeignKeySubscription {
 }
 
 /** The right entry, for a left entry of this version. */
-export interface Answer {
+export interface ForeignKeyResponse {
   readonly version: bigint;
   readonly right: unknown;
 }
@@ -57,11 +57,11 @@ export const subscriptionCodec: AnyCodec = {
 };
 
 /** int64 version | the right entry, if there is one */
-export function answerCodec(values: AnyCodec): AnyCodec {
+export function responseCodec(values: AnyCodec): AnyCodec {
   const codec: AnyCodec = {
     name: `an answer with ${values.name}`,
     encode: (given) => {
-      const { version, right } = given as Answer;
+      const { version, right } = given as ForeignKeyResponse;
       const value = right === null ? null : values.encode(right);
       const bytes = Buffer.alloc(9 + (value?.length ?? 0));
       bytes.writeBigUInt64BE(version);
@@ -76,7 +76,7 @@ export function answerCodec(values: AnyCodec): AnyCodec {
       return { version: bytes.readBigUInt64BE(0), right };
     },
   };
-  return asWrapper(codec, answerCodec, values);
+  return asWrapper(codec, responseCodec, values);
 }
 
 /** The key of a right entry, and of a left entry that subscribes to it. */

@@ -18,9 +18,9 @@ import {
 } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import {
-  type Answer,
-  answerCodec,
+  type ForeignKeyResponse,
   type ForeignKeySubscription,
+  responseCodec,
   type SubscriberKey,
   subscriptionCodec,
   versionOf,
@@ -49,7 +49,7 @@ export interface ForeignKeyJoin {
   readonly combine: (left: never, right: never, key: never) => unknown;
   /** From the left table to the right one, and back. */
   readonly subscriptions: RepartitionSpec;
-  readonly answers: RepartitionSpec;
+  readonly responses: RepartitionSpec;
   readonly subscribers: StoreSpec;
   readonly results: StoreSpec;
 }
@@ -142,7 +142,7 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
 }
 
 /** Receives the answers of the right table. */
-export function answeredOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
+export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
   const { left } = join;
   return {
     kind: "foreign key join",
@@ -155,7 +155,7 @@ export function answeredOperator(input: Operator, join: ForeignKeyJoin): Operato
       const read = left.view(task, "emitted");
       const versionFor = versionerOf(task, join);
       return (key, given, timestamp) => {
-        const { version, right } = given as Answer;
+        const { version, right } = given as ForeignKeyResponse;
         const entry = read(key, Number.POSITIVE_INFINITY);
         if (entry === null) return;
         const time = Math.max(timestamp, entry.timestamp);
@@ -215,16 +215,16 @@ function subscribersOf(task: TaskContext, { subscribers }: ForeignKeyJoin): Subs
   return task.shared(subscribers, () => new Subscribers(task, task.entryStore(subscribers)));
 }
 
-type WriteAnswer = (to: ForeignKeySubscription, right: unknown, timestamp: number) => void;
+type WriteResponse = (to: ForeignKeySubscription, right: unknown, timestamp: number) => void;
 
 /** Writes to the partition of the left entry. A right value that cannot be sent counts as absent. */
-function answerWriter(task: TaskContext, join: ForeignKeyJoin, age: "new" | "earlier"): WriteAnswer {
-  const write = task.writer(outputOf(join.answers));
-  const encode = internalEncoderOf(task, join.label, join.left.key, answerCodec(join.right.value));
+function responseWriter(task: TaskContext, join: ForeignKeyJoin, age: "new" | "earlier"): WriteResponse {
+  const write = task.writer(outputOf(join.responses));
+  const encode = internalEncoderOf(task, join.label, join.left.key, responseCodec(join.right.value));
   return ({ leftKey, leftPartition, version }, right, timestamp) => {
     const send = (value: unknown): true => {
-      const answer: Answer = { version: version!, right: value };
-      const encoded = encode(null, answer, timestamp, task.record).value;
+      const response: ForeignKeyResponse = { version: version!, right: value };
+      const encoded = encode(null, response, timestamp, task.record).value;
       write({ key: leftKey, value: encoded, timestamp, partition: leftPartition });
       return true;
     };
@@ -234,16 +234,16 @@ function answerWriter(task: TaskContext, join: ForeignKeyJoin, age: "new" | "ear
 
 /** Receives the subscriptions, in the task of the right table. */
 export function subscribedOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
-  const { right, answers, label } = join;
+  const { right, responses, label } = join;
   return {
     kind: "subscriptions",
     label,
     inputs: [input],
     stores: [...right.stores, join.subscribers],
-    sink: { name: topicNameOf(answers), repartition: answers },
+    sink: { name: topicNameOf(responses), repartition: responses },
     start: (task) => {
       const subscribers = subscribersOf(task, join);
-      const answer = answerWriter(task, join, "earlier");
+      const respond = responseWriter(task, join, "earlier");
       const read = right.view(task, "emitted");
       const rightKey = task.codecs.internal(right.key, "key");
       return (key, given, timestamp) => {
@@ -252,29 +252,29 @@ export function subscribedOperator(input: Operator, join: ForeignKeyJoin): Opera
         subscribers.set({ foreignKey, leftKey: subscription.leftKey }, subscription, timestamp);
         if (subscription.version === null) return;
         const entry = read(key, Number.POSITIVE_INFINITY);
-        answer(subscription, entry?.value ?? null, Math.max(timestamp, entry?.timestamp ?? -1));
+        respond(subscription, entry?.value ?? null, Math.max(timestamp, entry?.timestamp ?? -1));
       };
     },
   };
 }
 
 /** Receives the updates of the right table. */
-export function answerOperator(join: ForeignKeyJoin): OperatorDefinition {
-  const { right, answers, label } = join;
+export function responseSendOperator(join: ForeignKeyJoin): OperatorDefinition {
+  const { right, responses, label } = join;
   return {
     kind: "answers",
     label,
     inputs: [right.operator],
     stores: [join.subscribers],
-    sink: { name: topicNameOf(answers), repartition: answers },
+    sink: { name: topicNameOf(responses), repartition: responses },
     start: (task) => {
       const subscribers = subscribersOf(task, join);
-      const answer = answerWriter(task, join, "new");
+      const respond = responseWriter(task, join, "new");
       const rightKey = task.codecs.internal(right.key, "key");
       return (key, value, timestamp, old) => {
         if (old === outOfOrder) return;
         for (const subscription of subscribers.of(rightKey.encode(key)!))
-          answer(subscription, value, timestamp);
+          respond(subscription, value, timestamp);
       };
     },
   };

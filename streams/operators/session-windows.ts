@@ -30,8 +30,8 @@ export function sessionView({ store }: Aggregation, windows: SessionWindows): Op
   return (task, of) => {
     const sessions = sessionsOf(task, store);
     const read = sessions.view(of);
-    const parts = { store: sessions.store, windows };
-    return windowView(task, of, parts, ({ key, start, end }) => read(key, start, end));
+    const source = { store: sessions.store, windows };
+    return windowView(task, of, source, ({ key, start, end }) => read(key, start, end));
   };
 }
 

@@ -117,9 +117,9 @@ export function flatMapValuesOperator(
   });
 }
 
-export function peekOperator(input: Operator, look: OverRecord<void>, kind = "peek"): OperatorDefinition {
+export function peekOperator(input: Operator, action: OverRecord<void>, kind = "peek"): OperatorDefinition {
   return define(kind, input, (label, next, record) => {
-    const call = userFunction(label, look as Call<void>);
+    const call = userFunction(label, action as Call<void>);
     return (key, value, timestamp) => {
       call(value, key, record);
       next(key, value, timestamp);

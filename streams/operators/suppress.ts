@@ -190,7 +190,7 @@ class SuppressBuffer {
     const before = entry.value as Waiting | null;
     const oldMs = before === null ? times.old : this.#times.get(entry).old;
     // Before a crash, the buffer may have released the key at another point.
-    const mayBeSent = this.#task.isReplaying || (this.#task.doubtsBuffers && this.#restored.has(entry));
+    const mayBeSent = this.#task.isReplaying || (this.#task.mayHaveSentBuffered && this.#restored.has(entry));
     const isDoubted = mayBeSent || times.isDoubted === true || before?.isDoubted === true;
     this.#store.set(entry, { old, sinceMs: timestamp, ...before, value, isDoubted }, timestamp);
     this.#times.set(entry, { value: times.value, old: oldMs });

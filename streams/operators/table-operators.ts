@@ -133,7 +133,7 @@ interface EntryOperator {
   readonly definition: OperatorDefinition;
   readonly view: OpenView;
   /** Call this if a later operator looks up its entries or retracts their old values. */
-  need(): void;
+  materialize(): void;
 }
 
 /**
@@ -204,11 +204,11 @@ function entryOperator(
       return value === null ? null : { value, timestamp: entry.timestamp };
     };
   };
-  const need = (): void => {
+  const materialize = (): void => {
     isNeeded = true;
   };
   const definition = { kind, label, origin: input.origin, inputs: [input], tableFunctions: [run], start };
-  return { definition, view, need };
+  return { definition, view, materialize };
 }
 
 export function tableFilterOperator(

@@ -65,12 +65,12 @@ async function startGroup(define: (app: Streams) => object) {
   const disk = await memoryDisks().open("state");
   const partitions = [0, 1, 2].map((partition) => new Partition(target, partition, disk));
   const handlers = new Map<string, QueryHandler>();
-  const ports: QueryDeps = {
+  const transport: QueryDeps = {
     serve: () => Promise.reject(new Error("not used")),
-    ask: (address, request) =>
+    send: (address, request) =>
       handlers.get(address)?.(request, signal) ?? Promise.reject(unavailable(`${address} is down`)),
   };
-  const orders = { endpoints: { "0_0": "a", "0_1": "b", "0_2": "c" } };
+  const assignmentInfo = { endpoints: { "0_0": "a", "0_1": "b", "0_2": "c" } };
   const slotOf = (partition: number, isRestoring = false) => ({
     name: `0_${partition}`,
     subTopology,
@@ -80,19 +80,19 @@ async function startGroup(define: (app: Streams) => object) {
   });
   const [a, b, c] = ["a", "b", "c"].map((ownAddress, partition) => {
     const plan = { subTopologies: [subTopology] };
-    const state = { tasks: [slotOf(partition)], plan, orders, disk, isAssigned: true };
+    const state = { tasks: [slotOf(partition)], plan, assignmentInfo, disk, isAssigned: true };
     const instance = state as unknown as QueriedInstance;
     const local = new LocalQueries(clock, instance);
     local.start();
     const responder = new QueryResponder(app.graph, "hash", local);
     handlers.set(ownAddress, (request) => responder.respond(request, signal));
-    const cluster = new ClusterQueries({ clock, instance, local, ports, ownAddress, topology: "hash" });
+    const cluster = new ClusterQueries({ clock, instance, local, transport, ownAddress, topology: "hash" });
     const revoke = (): void => {
       for (const slot of state.tasks.splice(0)) slot.isClosed = true;
     };
     return { state, local, cluster, revoke };
   });
-  return { target, partitions, handlers, orders, slotOf, a: a!, b: b!, c: c! };
+  return { target, partitions, handlers, assignmentInfo, slotOf, a: a!, b: b!, c: c! };
 }
 
 const tableOf = (key: unknown) => (app: Streams) =>
@@ -101,11 +101,11 @@ const isUnavailable = { code: "STORE_UNAVAILABLE" };
 
 describe("find", () => {
   it("does not take an instance that has given up a task for one without the key", async () => {
-    const { target, partitions, orders, slotOf, a, b, c } = await startGroup(tableOf(string()));
+    const { target, partitions, assignmentInfo, slotOf, a, b, c } = await startGroup(tableOf(string()));
     partitions[1]!.set("moving", 1);
     b.revoke();
     await expect(a.cluster.find(target, "moving", 0)).rejects.toMatchObject(isUnavailable);
-    orders.endpoints["0_1"] = "c";
+    assignmentInfo.endpoints["0_1"] = "c";
     c.state.tasks.push(slotOf(1, true));
     await expect(a.cluster.find(target, "moving", 0)).rejects.toMatchObject(isUnavailable);
     const found = a.cluster.find(target, "moving", 10_000);
@@ -157,12 +157,12 @@ describe("find", () => {
   it("answers an instance of version 0.1, with a miss only when it is ready", async () => {
     const { target, partitions, handlers, b } = await startGroup(tableOf(string()));
     partitions[1]!.set("key", 7);
-    const ask = (key: string) =>
+    const send = (key: string) =>
       handlers.get("b")!({ path: `/rows/${target.id}?topology=hash`, body: Buffer.from(key) }, signal);
-    expect(await ask("key")).toEqual({ status: 200, body: int64().encode(7) });
-    expect((await ask("missing")).status).toBe(204);
+    expect(await send("key")).toEqual({ status: 200, body: int64().encode(7) });
+    expect((await send("missing")).status).toBe(204);
     b.state.isAssigned = false;
-    expect((await ask("missing")).status).toBe(503);
+    expect((await send("missing")).status).toBe(503);
   });
 
   it("caches neither hits nor misses", async () => {
@@ -254,7 +254,7 @@ describe("a range over all instances", () => {
   );
 
   it("continues without gaps or repeats when a task moves", async () => {
-    const { target, partitions, orders, slotOf, a, b } = await startGroup(tableOf(int32()));
+    const { target, partitions, assignmentInfo, slotOf, a, b } = await startGroup(tableOf(int32()));
     const keys = Array.from({ length: 2_500 }, (_, at) => at - 1_200);
     for (const key of keys) partitions[0]!.set(key, 1);
     await partitions[0]!.commit()();
@@ -263,7 +263,7 @@ describe("a range over all instances", () => {
       if (found.push(key) !== 1_100) continue;
       a.revoke();
       b.state.tasks.push(slotOf(0));
-      orders.endpoints["0_0"] = "b";
+      assignmentInfo.endpoints["0_0"] = "b";
     }
     expect(found).toEqual(keys);
   });

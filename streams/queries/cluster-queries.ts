@@ -25,10 +25,10 @@ import { mergeScans, type ScannedEntry } from "./task-scan.ts";
 
 export interface ClusterQueriesDeps {
   readonly clock: Clock;
-  readonly instance: Pick<QueriedInstance, "orders" | "isAssigned" | "isOtherVersionActive">;
+  readonly instance: Pick<QueriedInstance, "assignmentInfo" | "isAssigned" | "isOtherVersionActive">;
   readonly local: LocalQueries;
   /** Null: other instances cannot be reached. */
-  readonly ports: QueryDeps | null;
+  readonly transport: QueryDeps | null;
   readonly ownAddress: string | null;
   readonly topology: string;
 }
@@ -78,10 +78,10 @@ export class ClusterQueries {
     const requests = [...owners].map(async ([address, partitions]) => {
       if (address === null) return;
       try {
-        const answer = await this.#lookUpAt(address, target, key, partitions, deadline);
+        const result = await this.#lookUpAt(address, target, key, partitions, deadline);
         // A slow or dead instance must not delay the result if another one has the key.
-        if (answer.value !== null) found.resolve(answer.value);
-        for (const partition of answer.covered) covered.add(partition);
+        if (result.value !== null) found.resolve(result.value);
+        for (const partition of result.covered) covered.add(partition);
       } catch (error) {
         for (const partition of partitions) failures.set(partition, error);
       }
@@ -103,9 +103,9 @@ export class ClusterQueries {
     const bytes = encodeKey("find", target.label, target.key, key);
     const request = writeMessage({ kind: "lookup", target: target.id, key: toBase64(bytes) });
     const until = Math.min(deadline, this.#deps.clock.monotonicMs() + lookupMaxMs);
-    const response = await this.#ask(address, "/query", request, until);
+    const response = await this.#send(address, "/query", request, until);
     if (response.status === 404 && typeof target.id === "number")
-      return this.#lookUpRow(address, target, bytes, partitions, until);
+      return this.#lookUpLegacy(address, target, bytes, partitions, until);
     const { value, covered } = readResponse(address, response, readLookupResponse);
     return { value: value === null ? null : decodeValue(target, value), covered };
   }
@@ -114,7 +114,7 @@ export class ClusterQueries {
    * Asks an instance of version 0.1, which also reports a miss for tasks that it has not received yet or has
    * just given up. So a miss counts only if it is repeated later, under the same assignment.
    */
-  async #lookUpRow(
+  async #lookUpLegacy(
     address: string,
     target: QueryTarget,
     key: Uint8Array,
@@ -122,15 +122,15 @@ export class ClusterQueries {
     deadline: number,
   ): Promise<Lookup> {
     const { instance, local } = this.#deps;
-    const { endpoints } = instance.orders!;
+    const { endpoints } = instance.assignmentInfo!;
     for (const delayMs of [0, settleMs]) {
       if (delayMs > 0) await local.pause(delayMs);
-      const response = await this.#ask(address, `/rows/${target.id}`, key, deadline);
+      const response = await this.#send(address, `/rows/${target.id}`, key, deadline);
       if (response.status === 204) continue;
       const codec = codecFor(target.value, "value", target.label);
       return { value: readResponse(address, response, (body) => codec.decode(body)), covered: [] };
     }
-    const isSettled = instance.isAssigned && instance.orders?.endpoints === endpoints;
+    const isSettled = instance.isAssigned && instance.assignmentInfo?.endpoints === endpoints;
     const covered = partitions.filter((each) => isSettled && this.#addressOf(target, each) === address);
     return { value: null, covered };
   }
@@ -187,7 +187,7 @@ export class ClusterQueries {
       key: onlyKey === null ? null : toBase64(onlyKey),
       after: after === null ? null : [toBase64(after.bytes), after.start, after.end],
     });
-    const response = await this.#ask(address, "/query", request, deadline);
+    const response = await this.#send(address, "/query", request, deadline);
     const { entries, isLast } = readResponse(address, response, readScanResponse);
     const codec = target.plainKey;
     const decoded = entries.map(([[key, start, end], value]) => ({
@@ -209,11 +209,11 @@ export class ClusterQueries {
 
   /** Null if no other instance is known to answer for the task. */
   #addressOf(target: QueryTarget, partition: number): string | null {
-    const { instance, ports, ownAddress } = this.#deps;
+    const { instance, transport, ownAddress } = this.#deps;
     // The task names of another topology mean other tasks.
     if (instance.isOtherVersionActive) return null;
-    const address = instance.orders?.endpoints[this.#taskOf(target, partition)] ?? null;
-    return ports === null || address === ownAddress ? null : address;
+    const address = instance.assignmentInfo?.endpoints[this.#taskOf(target, partition)] ?? null;
+    return transport === null || address === ownAddress ? null : address;
   }
 
   /** Explains why no instance has answered for a task. */
@@ -225,16 +225,16 @@ export class ClusterQueries {
     if (instance.isOtherVersionActive)
       return unavailable(`${otherVersionText}; query one of those instances`);
     if (!instance.isAssigned) return unavailable("the instance is waiting for its task assignment");
-    if (instance.orders?.endpoints[task] !== undefined)
+    if (instance.assignmentInfo?.endpoints[task] !== undefined)
       return unavailable(`${subject} is moving between instances or restoring its state`);
     const remedy = "give all instances the option queryAddress";
     return unavailable(`${subject} belongs to an instance that does not answer queries; ${remedy}`);
   }
 
-  #ask(address: string, route: string, body: Uint8Array, deadline: number): Promise<QueryResponse> {
-    const { clock, ports, topology } = this.#deps;
+  #send(address: string, route: string, body: Uint8Array, deadline: number): Promise<QueryResponse> {
+    const { clock, transport, topology } = this.#deps;
     const timeoutMs = Math.max(requestMinMs, Math.min(2 ** 31 - 1, deadline - clock.monotonicMs()));
-    return ports!.ask(address, { path: `${route}?topology=${topology}`, body }, timeoutMs);
+    return transport!.send(address, { path: `${route}?topology=${topology}`, body }, timeoutMs);
   }
 
   async #pauseOrThrow(error: unknown, deadline: number, timeoutMs: number): Promise<void> {

@@ -14,7 +14,7 @@ import { mergeScans, type ScannedEntry, scanTask } from "./task-scan.ts";
 
 export type QueriedInstance = Pick<
   StreamsInstance,
-  "tasks" | "plan" | "orders" | "globals" | "disk" | "isAssigned" | "isOtherVersionActive"
+  "tasks" | "plan" | "assignmentInfo" | "globals" | "disk" | "isAssigned" | "isOtherVersionActive"
 >;
 
 export interface Lookup {

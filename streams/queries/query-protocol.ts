@@ -29,7 +29,7 @@ export interface QueryDeps {
   /** Resolves once it listens, with a function that stops it. */
   serve(address: string, handler: QueryHandler): Promise<() => Promise<void>>;
   /** Rejects with `StreamsError` STORE_UNAVAILABLE if there is no response in time. */
-  ask(address: string, request: QueryRequest, timeoutMs: number): Promise<QueryResponse>;
+  send(address: string, request: QueryRequest, timeoutMs: number): Promise<QueryResponse>;
 }
 
 export const keyBytesMax = 1024 * 1024;

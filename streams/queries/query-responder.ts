@@ -51,7 +51,7 @@ export class QueryResponder {
     if (new URLSearchParams(route[2]).get("topology") !== this.#topology)
       return refusal(409, "it runs another version of the application");
     try {
-      if (route[1] !== undefined) return this.#row(Number(route[1]), body);
+      if (route[1] !== undefined) return this.#legacyLookup(Number(route[1]), body);
       const request = readRequest(body);
       if (request === null) return refusal(400, "the request is malformed");
       return request.kind === "lookup" ? this.#lookUp(request) : await this.#scan(request, signal);
@@ -67,7 +67,7 @@ export class QueryResponder {
   }
 
   /** The caller assumes that a 204 covers every task of this instance, so `get` must have read them all. */
-  #row(operator: number, key: Uint8Array): QueryResponse {
+  #legacyLookup(operator: number, key: Uint8Array): QueryResponse {
     if (key.length > keyBytesMax) return refusal(413, `a key may have at most ${keyBytesMax} bytes`);
     const target = this.#target(operator);
     const value = this.#local.get(

@@ -26,7 +26,7 @@ interface Lookup {
 export class InputEnds {
   readonly #deps: InputEndsDeps;
   readonly #lookups = new WeakMap<InputQueue, Lookup>();
-  readonly #asking = new WeakSet<InputQueue>();
+  readonly #inFlight = new WeakSet<InputQueue>();
   /** These hold for one turn of the tasks. */
   readonly #times = new Map<InputQueue, number>();
   #unstable: ReadonlyMap<string, UnstableRange> | null = null;
@@ -35,7 +35,7 @@ export class InputEnds {
     this.#deps = deps;
   }
 
-  beginTurn(): void {
+  beginSlice(): void {
     if (this.#times.size > 0) this.#times.clear();
     this.#unstable = null;
   }
@@ -69,18 +69,18 @@ export class InputEnds {
   }
 
   #lookUp(queue: InputQueue, wantedMs: number): void {
-    if (this.#asking.has(queue) || (this.#lookups.get(queue)?.sentMs ?? never) >= wantedMs) return;
+    if (this.#inFlight.has(queue) || (this.#lookups.get(queue)?.sentMs ?? never) >= wantedMs) return;
     const { clock, wake } = this.#deps;
     const sentMs = clock.monotonicMs();
-    this.#asking.add(queue);
+    this.#inFlight.add(queue);
     this.#endOf(queue).then(
       (end) => {
-        this.#asking.delete(queue);
+        this.#inFlight.delete(queue);
         this.#lookups.set(queue, { sentMs, end });
         wake();
       },
       // The consumer reports a partition that cannot be read.
-      () => this.#asking.delete(queue),
+      () => this.#inFlight.delete(queue),
     );
   }
 

@@ -33,13 +33,13 @@ import { AppSchemas } from "../schemas/app-schemas.ts";
 import type { StateDisk, StateDisks } from "../state/state-disk.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import { DropLog } from "./drop-log.ts";
-import type { MemberOrders } from "./group/member-data.ts";
+import type { AssignmentInfo } from "./group/member-data.ts";
 import type { TaskSlot } from "./group/task-slot.ts";
 import { Reporter } from "./reporter.ts";
 import type { ReaderDeps } from "./restore/changelog-reader.ts";
 import { GlobalTables } from "./restore/global-tables.ts";
 import { StateFolder } from "./restore/state-folder.ts";
-import { keepUpState } from "./restore/state-upkeep.ts";
+import { maintainState } from "./restore/state-upkeep.ts";
 import type { StoreReplica } from "./restore/task-state.ts";
 import { connectionOf, isolationOf, type StreamsSettings } from "./run-options.ts";
 import { Session } from "./session.ts";
@@ -141,8 +141,8 @@ export class StreamsInstance {
     return this.#session?.membership.isOtherVersionActive ?? false;
   }
 
-  get orders(): MemberOrders | null {
-    return this.#session?.membership.orders ?? null;
+  get assignmentInfo(): AssignmentInfo | null {
+    return this.#session?.membership.assignmentInfo ?? null;
   }
 
   get plan(): Plan {
@@ -231,7 +231,7 @@ export class StreamsInstance {
   async #runSession({ session, topics }: StartedSession): Promise<void> {
     const watching = new AbortController();
     const group = {
-      onAnswer: () => this.#stalls.answered(),
+      onResponse: () => this.#stalls.responded(),
       isOtherVersionActive: () => session.membership.isOtherVersionActive,
     };
     watchTopics({ ...this.#topicDeps, ...group }, topics, watching.signal).then(
@@ -242,7 +242,7 @@ export class StreamsInstance {
     const inUse = (): StoreReplica[] | null =>
       session.isAssigned && !session.membership.isOtherVersionActive ? session.tasks.replicas : null;
     const { folder, plan } = session;
-    void keepUpState({ reader: this.#reader, folder, plan, inUse }, watching.signal);
+    void maintainState({ reader: this.#reader, folder, plan, inUse }, watching.signal);
     this.#isSessionRunning = true;
     try {
       await session.run();

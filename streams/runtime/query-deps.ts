@@ -7,7 +7,7 @@ import { serverTlsOf } from "../../base/real/http-server.ts";
 import { asError, ClientError } from "../../client/core.ts";
 import { clientTlsOf } from "../../client/shells.ts";
 import type { QueryDeps } from "../queries/query-protocol.ts";
-import { askInstance, serveQueries } from "./query-server.ts";
+import { sendQuery, serveQueries } from "./query-server.ts";
 import type { StreamsSettings } from "./run-options.ts";
 
 function warn(message: string): void {
@@ -51,6 +51,6 @@ export function queryDeps(env: ClientEnv, settings: StreamsSettings): QueryDeps 
   };
   return {
     serve: (address, handler) => serveQueries(address, handler, options),
-    ask: (address, request, timeoutMs) => askInstance(address, request, timeoutMs, access),
+    send: (address, request, timeoutMs) => sendQuery(address, request, timeoutMs, access),
   };
 }

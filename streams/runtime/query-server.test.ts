@@ -3,7 +3,7 @@ import { type IncomingMessage, request } from "node:http";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
 import type { QueryHandler } from "../queries/query-protocol.ts";
-import { askInstance, serveQueries } from "./query-server.ts";
+import { sendQuery, serveQueries } from "./query-server.ts";
 
 const measure: QueryHandler = async ({ body }) => ({ status: 200, body: Buffer.from(String(body.length)) });
 const mebibyte = 1024 * 1024;
@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => stop());
 
-const ask = (bytes: number) => askInstance(address, { path: "/query", body: Buffer.alloc(bytes) }, 20_000);
+const ask = (bytes: number) => sendQuery(address, { path: "/query", body: Buffer.alloc(bytes) }, 20_000);
 
 it("responds to a query that is too large, and frees the buffer of each query", async () => {
   expect((await ask(4 * mebibyte + 1)).status).toBe(413);

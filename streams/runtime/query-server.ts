@@ -110,7 +110,7 @@ async function respond(
  * Rejects with `StreamsError` STORE_UNAVAILABLE if there is no response in time, and with INVALID_OPTION if
  * the TLS settings of the two instances do not match.
  */
-export async function askInstance(
+export async function sendQuery(
   address: string,
   { path, body }: QueryRequest,
   timeoutMs: number,

@@ -11,9 +11,9 @@ const bufferedBytesMax = 16 * 1024 * 1024;
  * How long reading may block the event loop. Fetched batches arrive without any I/O in between, so results
  * and heartbeats would otherwise wait until a whole response has been checked.
  */
-const turnMs = 10;
+const blockingMaxMs = 10;
 /** It reads at least this many records between two yields, so that small responses are rarely split. */
-const turnRecordsMin = 1_000;
+const recordsBetweenYieldsMin = 1_000;
 /** How long reading waits for slow tasks to make room, before it pauses their partitions instead. */
 const roomWaitMaxMs = 1_000;
 
@@ -67,7 +67,7 @@ export class RecordIntake {
         await this.#room.wait();
       }
       count += records.length;
-      if (count < turnRecordsMin || clock.monotonicMs() - yieldedAtMs < turnMs) continue;
+      if (count < recordsBetweenYieldsMin || clock.monotonicMs() - yieldedAtMs < blockingMaxMs) continue;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       yieldedAtMs = clock.monotonicMs();
       count = 0;
@@ -85,7 +85,7 @@ export class RecordIntake {
   }
 
   /** Called after a turn of the tasks. */
-  afterTurn(hasWorked: boolean): void {
+  afterSlice(hasWorked: boolean): void {
     if (this.#room.isAwaited) this.#makeRoom(hasWorked);
     for (const queue of this.#paused) {
       if (queue.bytes > this.#shareBytes / 4) continue;

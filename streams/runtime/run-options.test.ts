@@ -10,3 +10,7 @@ it("accepts standbyReplicas under its old name too", () => {
     "give only standbyReplicas",
   );
 });
+
+it("accepts cacheEntries under its old name too", () => {
+  expect(readStreamsOptions("run", { bootstrap: "broker:9092", cacheRows: 7 }).cacheEntries).toBe(7);
+});

@@ -118,7 +118,7 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    * Number of table entries that are cached in memory. The others are read from disk.
    * @default 500_000
    */
-  readonly cacheRows: number;
+  readonly cacheEntries: number;
   /**
    * The group reassigns the tasks of an instance that has sent no heartbeat for this time, in ms
    * (`session.timeout.ms`).
@@ -185,6 +185,8 @@ export type StreamsOptions = Partial<Omit<StreamsSettings, "bootstrap">> &
     readonly signal?: AbortSignal;
     /** @deprecated Use `standbyReplicas`. */
     readonly copies?: number;
+    /** @deprecated Use `cacheEntries`. */
+    readonly cacheRows?: number;
   };
 
 const intMax = 2_147_483_647;
@@ -257,7 +259,7 @@ function rulesFor(call: "run" | "start"): OptionRules<StreamsSettings> {
     maxRecordBytes: nullOr(whole(1_024, producerRecordBytesMax, 0)),
     changelogConfigs: topicConfigs,
     repartitionConfigs: topicConfigs,
-    cacheRows: whole(0, Number.MAX_SAFE_INTEGER, 500_000),
+    cacheEntries: { ...whole(0, Number.MAX_SAFE_INTEGER, 500_000), oldName: "cacheRows" },
     sessionTimeoutMs: whole(10, 86_400_000, 10_000),
     keepsTasks: flag(false),
     queryAddress: nullOr(address),

@@ -91,7 +91,7 @@ export class RunningStreams implements AsyncDisposable {
     disks: StateDisks,
     app: StreamsDefinition,
     settings: StreamsSettings,
-    ports: QueryDeps | null = null,
+    transport: QueryDeps | null = null,
   ) {
     const { clock } = env;
     const { queryAddress: ownAddress } = settings;
@@ -102,10 +102,10 @@ export class RunningStreams implements AsyncDisposable {
     this.#app = app;
     this.#instance = instance;
     this.#local = local;
-    this.#cluster = new ClusterQueries({ clock, instance, local, ports, ownAddress, topology });
+    this.#cluster = new ClusterQueries({ clock, instance, local, transport, ownAddress, topology });
     this.#rates = new TopicRates(clock);
     this.ended = this.#run(
-      ports,
+      transport,
       ownAddress,
       new QueryResponder(app.graph, topology, local, instance.schemas),
     );
@@ -113,11 +113,11 @@ export class RunningStreams implements AsyncDisposable {
     this.#started.promise.catch(() => {});
   }
 
-  async #run(ports: QueryDeps | null, address: string | null, responder: QueryResponder): Promise<void> {
+  async #run(transport: QueryDeps | null, address: string | null, responder: QueryResponder): Promise<void> {
     let stopServing: (() => Promise<void>) | null = null;
     try {
-      if (ports !== null && address !== null)
-        stopServing = await ports.serve(address, (request, signal) => responder.respond(request, signal));
+      if (transport !== null && address !== null)
+        stopServing = await transport.serve(address, (request, signal) => responder.respond(request, signal));
       await this.#instance.run(() => {
         this.#local.start();
         this.#started.resolve();

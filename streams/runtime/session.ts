@@ -159,7 +159,8 @@ export class Session {
   /** Runs until `stop` or `replan`, commits, and closes. Rejects with an error that is not transient. */
   async run(): Promise<void> {
     try {
-      while (this.#ending === null) await this.#turn().catch((error: unknown) => this.fail(asError(error)));
+      while (this.#ending === null)
+        await this.#iterate().catch((error: unknown) => this.fail(asError(error)));
       await this.#commitLast();
     } finally {
       await this.#close();
@@ -201,23 +202,23 @@ export class Session {
     this.membership.checkOwnership();
   }
 
-  async #turn(): Promise<void> {
+  async #iterate(): Promise<void> {
     if (this.#failure !== null) return await this.#restart(this.#failure);
     await this.#applyChanges();
     this.#check();
-    const { turns } = this.tasks;
+    const { scheduler } = this.tasks;
     // The requests of a commit or a rebalance would time out between the calls of a very slow function.
-    const givesWay = turns.restMs > 0 && (this.#committer.isInFlight || !this.membership.isSettled);
+    const shouldYield = scheduler.restMs > 0 && (this.#committer.isInFlight || !this.membership.isSettled);
     let hasWorked = false;
     try {
-      if (givesWay || this.#outbox.isFull) this.tasks.holdInput();
+      if (shouldYield || this.#outbox.isFull) this.tasks.holdInput();
       else hasWorked = this.tasks.process();
     } catch (error) {
       if (error instanceof StreamsError && error.code === "STEP_FAILED") await this.#commitBefore(error);
       throw error;
     }
-    if (givesWay) return await this.#wait(waitMaxMs);
-    if (turns.restMs > 0) await this.#rest();
+    if (shouldYield) return await this.#wait(waitMaxMs);
+    if (scheduler.restMs > 0) await this.#rest();
     await this.#committer.afterProcessing(hasWorked ? 1 : 0);
     const { clock } = this.#deps.env;
     if (hasWorked) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
@@ -225,7 +226,7 @@ export class Session {
   }
 
   #rest(): Promise<void> {
-    return new Promise((resolve) => this.#deps.env.clock.after(this.tasks.turns.restMs, resolve));
+    return new Promise((resolve) => this.#deps.env.clock.after(this.tasks.scheduler.restMs, resolve));
   }
 
   get #dueInMs(): number {
@@ -241,8 +242,8 @@ export class Session {
     const closingMs = this.#ending === null ? 0 : this.#deps.env.clock.monotonicMs() - this.#ending.sinceMs;
     if (closingMs >= closeRetryMs && this.tasks.isRetrying)
       throw new ClientError("TIMED_OUT", "a record is still being retried", { retriable: true });
-    const { turns } = this.tasks;
-    if (turns.pace.isOver) return turns.restMs > 0 ? await this.#rest() : undefined;
+    const { scheduler } = this.tasks;
+    if (scheduler.timeSlice.isOver) return scheduler.restMs > 0 ? await this.#rest() : undefined;
     this.tasks.holdInput();
     await this.#wait(this.tasks.flushDueMs - this.#deps.env.clock.monotonicMs());
   }
@@ -263,7 +264,7 @@ export class Session {
 
   /** Discards the work since the last commit. The next turn opens the tasks again from the state on disk. */
   async #restart(error: Error): Promise<void> {
-    const explained = this.tasks.turns.explain(error);
+    const explained = this.tasks.scheduler.explain(error);
     this.#deps.reporter.restarted(explained);
     this.#deps.stalls.restarted(explained);
     await this.#committer.reset();

@@ -37,7 +37,7 @@ export class StallWatch {
   /** The last commit that showed the instance to be working. */
   #committedMs = 0;
   #restoredMs = Number.NEGATIVE_INFINITY;
-  #answeredMs = 0;
+  #respondedMs = 0;
   /** Since `#committedMs`. */
   #restarts: { readonly count: number; readonly last: Error } | null = null;
   #reported: { readonly sinceMs: number; readonly atMs: number } | null = null;
@@ -52,7 +52,7 @@ export class StallWatch {
 
   /** `current` returns the running session, or the last one. */
   start(current: () => Session): void {
-    this.#committedMs = this.#answeredMs = this.#clock.monotonicMs();
+    this.#committedMs = this.#respondedMs = this.#clock.monotonicMs();
     const check = (): void => {
       this.#timer = this.#clock.after(checkMs, check);
       this.#report(this.#findStall(current()));
@@ -65,8 +65,8 @@ export class StallWatch {
   }
 
   /** A broker has answered a request. */
-  answered(): void {
-    this.#answeredMs = this.#clock.monotonicMs();
+  responded(): void {
+    this.#respondedMs = this.#clock.monotonicMs();
   }
 
   /** A restore has made progress. */
@@ -86,7 +86,7 @@ export class StallWatch {
       hasAdvanced ||= each.offset !== this.#offsets.get(key);
       this.#offsets.set(key, each.offset);
     }
-    if (hasAdvanced) this.answered();
+    if (hasAdvanced) this.responded();
     else if (!session.isAssigned || session.membership.isOtherVersionActive) return;
     else if (this.#restarts !== null && !isIdle(session)) return;
     this.#committedMs = this.#clock.monotonicMs();
@@ -100,11 +100,11 @@ export class StallWatch {
       .map((slot) => ({ slot, sinceMs: this.#advancedMs(slot, nowMs) }))
       .filter(({ sinceMs }) => isLongAgo(sinceMs));
     // It may have input without knowing it. A request can take a while to fail, hence the half.
-    const isCutOff = nowMs - this.#answeredMs >= this.#stallMs / 2;
+    const isCutOff = nowMs - this.#respondedMs >= this.#stallMs / 2;
     const isLooping = (this.#restarts?.count ?? 0) > 1;
     const hasStopped = isLongAgo(this.#committedMs) && (isLooping || isLongAgo(this.#restoredMs));
-    if (!hasStopped && stuck.length === 0 && !isLongAgo(this.#answeredMs)) return null;
-    const sinceMs = Math.min(this.#committedMs, this.#answeredMs, ...stuck.map((each) => each.sinceMs));
+    if (!hasStopped && stuck.length === 0 && !isLongAgo(this.#respondedMs)) return null;
+    const sinceMs = Math.min(this.#committedMs, this.#respondedMs, ...stuck.map((each) => each.sinceMs));
     if (isCutOff) return { sinceMs, reason: "the brokers do not answer; check the cluster and the network" };
     return { sinceMs, reason: (hasStopped ? this.#whyNoCommit(session) : null) ?? whyStuck(stuck[0]?.slot) };
   }

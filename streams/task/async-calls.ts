@@ -109,9 +109,9 @@ export class AsyncCalls<Origin> {
         }
         if (queued.state === "waiting" && nowMs >= queued.dueMs) this.#start(queued);
         const hasEnded = queued.state === "done" || queued.state === "failed";
-        if (hasEnded && !blocked.has(queued.call.lane)) ended.push(queued);
+        if (hasEnded && !blocked.has(queued.call.orderKey)) ended.push(queued);
         else {
-          blocked.add(queued.call.lane);
+          blocked.add(queued.call.orderKey);
           kept.push(queued);
         }
       }

@@ -16,8 +16,8 @@ import type { UndoLog } from "../state/undo-log.ts";
 import type { AsyncCall, DerivedResult, DropReason } from "../topology/operator.ts";
 import { AsyncCalls, type QueuedCall } from "./async-calls.ts";
 import type { RawRecord } from "./input-queue.ts";
-import type { Pace } from "./pace.ts";
 import { RecordView } from "./record-view.ts";
+import type { TimeSlice } from "./time-slice.ts";
 
 /** A record that has failed permanently, for the dead-letter topic. */
 export interface FailedRecord {
@@ -37,7 +37,7 @@ export interface ExecutorDeps {
   readonly partition: number;
   readonly onError: FailureChain;
   readonly undo: UndoLog;
-  readonly pace: Pace;
+  readonly timeSlice: TimeSlice;
   /** Null if the application has no schema codecs. */
   readonly gate: SchemaGate | null;
   monotonicMs(): number;
@@ -94,7 +94,7 @@ export class Executor {
   unitCount = 0;
   readonly #deps: ExecutorDeps;
   readonly #undo: UndoLog;
-  readonly #pace: Pace;
+  readonly #timeSlice: TimeSlice;
   readonly #calls: AsyncCalls<Origin>;
   /** Derived results that could not run where they arose. They come before everything else. */
   readonly #backlog = new UnitQueue();
@@ -111,7 +111,7 @@ export class Executor {
   constructor(deps: ExecutorDeps) {
     this.#deps = deps;
     this.#undo = deps.undo;
-    this.#pace = deps.pace;
+    this.#timeSlice = deps.timeSlice;
     this.#calls = new AsyncCalls({
       monotonicMs: () => deps.monotonicMs(),
       retryDelayMs: (attempts) => {
@@ -132,7 +132,7 @@ export class Executor {
 
   /** True if `emit` would not run a result where it arises. */
   get hasBacklog(): boolean {
-    return !this.#backlog.isEmpty || this.#pace.isOverdue;
+    return !this.#backlog.isEmpty || this.#timeSlice.isOverdue;
   }
 
   /** When `runPending` can make progress without an async call ending; infinity: never. */
@@ -195,7 +195,7 @@ export class Executor {
     record.copyFrom(outer.record);
     this.#cause = outer.cause;
     this.#tolerance = outer.tolerance;
-    this.#pace.step();
+    this.#timeSlice.step();
   }
 
   /** Starts the call once the current unit has succeeded. */
@@ -301,10 +301,10 @@ export class Executor {
   #tryToFinish(unit: Unit): boolean {
     for (;;) {
       if (unit.failure === null) {
-        if (this.#pace.isOver || (unit.retryAtMs > 0 && this.#deps.monotonicMs() < unit.retryAtMs))
+        if (this.#timeSlice.isOver || (unit.retryAtMs > 0 && this.#deps.monotonicMs() < unit.retryAtMs))
           return false;
         unit.failure = this.#attempt(unit);
-        this.#pace.step();
+        this.#timeSlice.step();
       }
       const { failure } = unit;
       if (failure === null) return true;
@@ -358,13 +358,13 @@ export class Executor {
 
   #giveUp(unit: Unit, { error, reason }: Failure, isDeadLetter: boolean): void {
     const { record, cause, attempts } = unit;
-    if (isDeadLetter) this.#deps.deadLetter({ ...this.#letterOf(unit), attempts, error });
+    if (isDeadLetter) this.#deps.deadLetter({ ...this.#deadLetterOf(unit), attempts, error });
     const place = isDerived(cause) ? cause.name : `read ${record.topic}`;
     this.#deps.onDropped(error instanceof StepError ? error.step : place, reason, record, error);
     this.unitCount++;
   }
 
-  #letterOf({ record, cause }: Origin): Omit<FailedRecord, "attempts" | "error"> {
+  #deadLetterOf({ record, cause }: Origin): Omit<FailedRecord, "attempts" | "error"> {
     if (!isDerived(cause))
       return { topic: record.topic, partition: record.partition, raw: cause, isDerived: false };
     const { applicationId, partition } = this.#deps;

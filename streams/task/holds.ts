@@ -72,7 +72,7 @@ export class Holds {
   readonly waitsForItself: boolean;
   readonly #operators: readonly Operator[];
   readonly #flow: Flow;
-  readonly #ports: HoldsDeps;
+  readonly #deps: HoldsDeps;
   /** Only those that limit something. */
   readonly #holds = new Map<Operator | SourceSpec, Hold>();
   readonly #limits = new Map<string, readonly HeldLimit[]>();
@@ -88,11 +88,11 @@ export class Holds {
     operators: readonly Operator[],
     flow: Flow,
     committed: ReadonlyMap<string, number>,
-    ports: HoldsDeps,
+    deps: HoldsDeps,
   ) {
     this.#operators = operators;
     this.#flow = flow;
-    this.#ports = ports;
+    this.#deps = deps;
     this.waitsForItself = flow.waitsFor(sourcesOf(operators), operators);
     this.#version = Math.max(0, committed.get(versionName) ?? 0);
     this.lagMs = Math.max(0, committed.get(lagName) ?? 0);
@@ -157,7 +157,7 @@ export class Holds {
   #ofSource(source: SourceSpec): Hold {
     if (!this.#holds.has(source)) {
       const hold = new Hold([source]);
-      hold.watch(() => this.#ports.oldestOf(source));
+      hold.watch(() => this.#deps.oldestOf(source));
       // The task has no queues yet.
       hold.add(-1);
       this.#holds.set(source, hold);
@@ -257,8 +257,7 @@ export class Holds {
   #release({ value, time, sources, earlier }: Releasable, wanted: number): Advance | null {
     if (time === null || value >= wanted || time.highest >= wanted) return null;
     let timestamp = Math.min(wanted, ...earlier.map((hold) => hold.value));
-    for (const source of sources)
-      timestamp = Math.min(timestamp, this.#ports.progressOf(source) - this.lagMs);
+    for (const source of sources) timestamp = Math.min(timestamp, this.#deps.progressOf(source) - this.lagMs);
     return timestamp > time.highest ? { time, timestamp } : null;
   }
 

@@ -57,7 +57,7 @@ export class InputChoice {
   readonly #queues: readonly InputQueue[];
   readonly #flow: Flow;
   readonly #settings: IdleSettings & { readonly hasState: boolean };
-  readonly #ports: InputDeps;
+  readonly #deps: InputDeps;
   readonly #transactionWaits = new Map<InputQueue, TransactionWait>();
   #hasBegun = false;
   readonly #skippedWaits = new Set<SourceSpec>();
@@ -69,12 +69,12 @@ export class InputChoice {
     queues: readonly InputQueue[],
     flow: Flow,
     settings: IdleSettings & { readonly hasState: boolean },
-    ports: InputDeps,
+    deps: InputDeps,
   ) {
     this.#queues = queues;
     this.#flow = flow;
     this.#settings = settings;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   /** Null if no record can be processed now. */
@@ -111,9 +111,9 @@ export class InputChoice {
 
   #isDrained(queue: InputQueue, nowMs: number, forMs: number): boolean {
     if (queue.size > 0) return false;
-    if (forMs === 0) return this.#ports.caughtUpMs(queue) > -never;
+    if (forMs === 0) return this.#deps.caughtUpMs(queue) > -never;
     const untilMs = (queue.emptySinceMs ?? nowMs) + forMs;
-    return nowMs >= untilMs && this.#ports.caughtUpMs(queue, untilMs) >= untilMs;
+    return nowMs >= untilMs && this.#deps.caughtUpMs(queue, untilMs) >= untilMs;
   }
 
   #waitsForTable(stream: InputQueue): boolean {
@@ -135,7 +135,7 @@ export class InputChoice {
     if (this.#flow.sinksOf(source).length === 0) return "received";
     const isOrderly = this.#flow.inOrder.has(source) && !this.#flow.collapsing.has(source);
     const isPassed = isOrderly && (size > 0 || time > stream.head!.timestamp);
-    return isPassed ? "received" : this.#ports.progressOfLink(stream, table);
+    return isPassed ? "received" : this.#deps.progressOfLink(stream, table);
   }
 
   /** Warns once if a table has got past a record only because one of them came through a link. */
@@ -156,7 +156,7 @@ export class InputChoice {
       lookups.delete(table);
       const text = `${label} can see table updates that are newer than its record, because of a repartition`;
       const advice = "for the value at the record's time, use a table with historyMs that gets every update";
-      this.#ports.warn(`${text}; ${advice}`);
+      this.#deps.warn(`${text}; ${advice}`);
     }
   }
 
@@ -168,7 +168,7 @@ export class InputChoice {
     const stream = waiting.at(-1)!;
     const { awaited, overtaking, collapsing } = this.#flow;
     let next: InputQueue | null = null;
-    let inTheWay: InputQueue | null = null;
+    let blocking: InputQueue | null = null;
     for (const queue of this.#queues) {
       if (queue.head === null) continue;
       const hidesOlder =
@@ -180,14 +180,14 @@ export class InputChoice {
       const isLoading = stream.isLoading && this.#flow.needsOf(stream.source).has(queue.source);
       let first = this.#firstInGroup(queue, hidesOlder ? waiting : [], isLoading);
       if (first !== null && waiting.includes(first)) {
-        if (first !== queue && this.#flow.needsOf(first.source).has(queue.source)) inTheWay ??= first;
+        if (first !== queue && this.#flow.needsOf(first.source).has(queue.source)) blocking ??= first;
         continue;
       }
       if (first !== null && this.#waitsForTable(first)) first = this.#neededBy([...waiting, first]);
       if (first !== null && (next === null || this.#precedes(first, next))) next = first;
     }
-    if (next === null && inTheWay !== null) this.#warnOfSkippedWait(inTheWay);
-    return next ?? inTheWay;
+    if (next === null && blocking !== null) this.#warnOfSkippedWait(blocking);
+    return next ?? blocking;
   }
 
   /** True if a newer update of the record's key is queued, which may have replaced an older one. */
@@ -205,7 +205,7 @@ export class InputChoice {
     const reason = "waiting for them would have let newer records overtake the stream";
     const advice = "if that matters, join two tables instead, whose result is corrected by later updates";
     for (const { label } of this.#flow.waitingLookups(source))
-      this.#ports.warn(`${label} can miss recent updates of its table, because ${reason}; ${advice}`);
+      this.#deps.warn(`${label} can miss recent updates of its table, because ${reason}; ${advice}`);
   }
 
   #firstInGroup(
@@ -227,7 +227,7 @@ export class InputChoice {
     if (empty.source.isInternal || empty.time > next.head!.timestamp) return false;
     const { headArrivedMs } = next;
     return (
-      this.#ports.caughtUpMs(empty, headArrivedMs) < headArrivedMs || this.#waitsForTransaction(next, empty)
+      this.#deps.caughtUpMs(empty, headArrivedMs) < headArrivedMs || this.#waitsForTransaction(next, empty)
     );
   }
 
@@ -236,7 +236,7 @@ export class InputChoice {
    * has one open.
    */
   #waitsForTransaction(next: InputQueue, empty: InputQueue): boolean {
-    const range = this.#ports.unstableRange(empty);
+    const range = this.#deps.unstableRange(empty);
     if (range === null) {
       if (this.#transactionWaits.size > 0) this.#transactionWaits.delete(empty);
       return false;
@@ -251,17 +251,17 @@ export class InputChoice {
 
   /** True if nothing has arrived for `forMs`, and nothing is known to be on its way. */
   #isIdle(queue: InputQueue, forMs: number): boolean {
-    const nowMs = this.#ports.monotonicMs();
+    const nowMs = this.#deps.monotonicMs();
     // A leader that does not answer may have records.
-    if (!this.#isDrained(queue, nowMs, forMs) || nowMs - this.#ports.caughtUpMs(queue) > silenceMinMs)
+    if (!this.#isDrained(queue, nowMs, forMs) || nowMs - this.#deps.caughtUpMs(queue) > silenceMinMs)
       return false;
-    return queue.source.isInternal || this.#ports.unstableRange(queue) === null;
+    return queue.source.isInternal || this.#deps.unstableRange(queue) === null;
   }
 
   /** The time up to which all queues are known to have been idle; see `InputDeps.caughtUpMs`. */
   idleUntilMs(wantedMs?: number): number {
     if (!this.#queues.every((queue) => this.#isIdle(queue, 0))) return -never;
-    return Math.min(...this.#queues.map((queue) => this.#ports.caughtUpMs(queue, wantedMs)));
+    return Math.min(...this.#queues.map((queue) => this.#deps.caughtUpMs(queue, wantedMs)));
   }
 
   /** The oldest timestamp that the source can still deliver, if it is capped or can be overtaken. */
@@ -290,7 +290,7 @@ export class InputChoice {
   get idleWaitEndMs(): number {
     const { idleWaitMs } = this.#settings;
     if (idleWaitMs === 0 || this.#queues.every(({ size }) => size === 0)) return never;
-    const nowMs = this.#ports.monotonicMs();
+    const nowMs = this.#deps.monotonicMs();
     return this.#queues.reduce((next, { emptySinceMs }) => {
       const endMs = (emptySinceMs ?? never) + idleWaitMs;
       return endMs > nowMs ? Math.min(next, endMs) : next;

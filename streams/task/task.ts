@@ -31,9 +31,9 @@ import { type Advance, type Hold, Holds } from "./holds.ts";
 import { IdleClock } from "./idle-clock.ts";
 import { type IdleSettings, InputChoice, type InputDeps } from "./input-choice.ts";
 import { describe, type HeadRecord, InputQueue } from "./input-queue.ts";
-import type { Pace } from "./pace.ts";
 import { RecordView } from "./record-view.ts";
 import { type StreamTime, StreamTimes, taskTime } from "./stream-time.ts";
+import type { TimeSlice } from "./time-slice.ts";
 import { Timers } from "./timers.ts";
 import { type WiredSource, wireOperators } from "./wiring.ts";
 
@@ -58,7 +58,7 @@ export interface TaskDeps extends InputDeps {
   /** Null if the application has no schema codecs. */
   readonly schemas: AppSchemas | null;
   /** `process`, `tick` and `flush` return early when its slice of time is over. */
-  readonly pace: Pace;
+  readonly timeSlice: TimeSlice;
   /** For timestamps. Waits use the monotonic clock, so that a step of this one does not change them. */
   wallMs(): number;
   /** Uniform in [0, 1). */
@@ -120,9 +120,9 @@ export class Task implements TaskContext {
   /** The number of input records processed. */
   count = 0;
   isReplaying = false;
-  doubtsBuffers = false;
+  mayHaveSentBuffered = false;
   readonly #settings: TaskSettings;
-  readonly #ports: TaskDeps;
+  readonly #deps: TaskDeps;
   readonly #undo = new UndoLog();
   readonly #timers = new Timers(this.#undo);
   readonly #executor: Executor;
@@ -146,32 +146,32 @@ export class Task implements TaskContext {
   #starting: Operator | null = null;
 
   /** Its stores must have been restored. */
-  constructor(settings: TaskSettings, ports: TaskDeps) {
+  constructor(settings: TaskSettings, deps: TaskDeps) {
     const { applicationId, id, onError } = settings;
     this.#settings = settings;
-    this.#ports = ports;
-    this.warn = ports.warn;
+    this.#deps = deps;
+    this.warn = deps.warn;
     this.partition = id.partition;
     this.fromMs = settings.fromMs ?? new Map();
     this.cachesUpdates = settings.cachesUpdates;
-    this.codecs = ports.schemas ?? plainCodecs;
+    this.codecs = deps.schemas ?? plainCodecs;
     this.#executor = new Executor({
       applicationId,
       partition: id.partition,
       onError,
       undo: this.#undo,
-      pace: ports.pace,
-      gate: ports.schemas?.gate ?? null,
-      monotonicMs: () => ports.monotonicMs(),
-      random: () => ports.random(),
-      deadLetter: (failed) => ports.deadLetter(failed),
+      timeSlice: deps.timeSlice,
+      gate: deps.schemas?.gate ?? null,
+      monotonicMs: () => deps.monotonicMs(),
+      random: () => deps.random(),
+      deadLetter: (failed) => deps.deadLetter(failed),
       onDropped: (step, reason, record, error) => this.#onDropped(step, reason, record, error),
-      wake: () => ports.wake(),
+      wake: () => deps.wake(),
     });
     this.record = this.#executor.record;
     const { operators, flow, times, closeIdleAfterMs: idleMs } = settings;
     const hasState = operators.some(({ stores }) => stores.length > 0);
-    this.#inputs = new InputChoice(this.queues, flow, { ...settings, hasState }, ports);
+    this.#inputs = new InputChoice(this.queues, flow, { ...settings, hasState }, deps);
     this.#idleClock = idleMs === null ? null : new IdleClock(this.queues, this.#inputs, idleMs);
     this.holds = new Holds(operators, flow, times, this.#inputs);
     this.#settlesEachRecord = this.holds.dependsOnRecords;
@@ -208,7 +208,7 @@ export class Task implements TaskContext {
   // ---- For operators: see TaskContext ----
 
   isTooFarAhead(timestamp: number): boolean {
-    return timestamp > Math.min(this.#ports.wallMs() + this.#settings.aheadMaxMs, Number.MAX_SAFE_INTEGER);
+    return timestamp > Math.min(this.#deps.wallMs() + this.#settings.aheadMaxMs, Number.MAX_SAFE_INTEGER);
   }
 
   get sourceBytes(): Uint8Array | null {
@@ -216,24 +216,24 @@ export class Task implements TaskContext {
   }
 
   tableStore(spec: StoreSpec): TableStore {
-    return this.#open(spec, () => this.#ports.tableStore(spec, this.#undo));
+    return this.#open(spec, () => this.#deps.tableStore(spec, this.#undo));
   }
 
   entryStore(spec: StoreSpec): EntryStore {
-    return this.#open(spec, () => this.#ports.entryStore(spec, this.#undo));
+    return this.#open(spec, () => this.#deps.entryStore(spec, this.#undo));
   }
 
   #open<T extends Store>(spec: StoreSpec, open: () => T): T {
     const known = this.stores.find((store) => store.spec.name === spec.name);
     if (known !== undefined) return known as T;
     const store = open();
-    store.entryBytesMax = this.#ports.changelogBytesMax(spec);
+    store.entryBytesMax = this.#deps.changelogBytesMax(spec);
     this.stores.push(store);
     return store;
   }
 
   globalStore(spec: StoreSpec): TableStore {
-    return this.#ports.globalStore(spec);
+    return this.#deps.globalStore(spec);
   }
 
   shared<T>(owner: object, make: () => T): T {
@@ -273,7 +273,7 @@ export class Task implements TaskContext {
     const { value } = this.#streamTime;
     // Before a restart it has fired for all times up to the committed one.
     const streamDueMs = this.#starting !== null ? (Math.floor(value / everyMs) + 1) * everyMs : 0;
-    const dueMs = clock === "stream" ? streamDueMs : this.#ports.monotonicMs() + everyMs;
+    const dueMs = clock === "stream" ? streamDueMs : this.#deps.monotonicMs() + everyMs;
     return this.#timers.add(clock, { name, everyMs, run, dueMs });
   }
 
@@ -282,7 +282,7 @@ export class Task implements TaskContext {
   }
 
   writer(to: OutputTopic): (record: OutputRecord) => void {
-    return this.#ports.writer(to, this.#undo);
+    return this.#deps.writer(to, this.#undo);
   }
 
   emit(result: DerivedResult): void {
@@ -291,7 +291,7 @@ export class Task implements TaskContext {
 
   /** A join asks before each match, which therefore counts as a step. */
   get hasBacklog(): boolean {
-    this.#ports.pace.step();
+    this.#deps.timeSlice.step();
     return this.#executor.hasBacklog;
   }
 
@@ -326,14 +326,14 @@ export class Task implements TaskContext {
       topic,
       partition,
       position,
-      schemas: this.#ports.schemas?.input(source, topic, this.#settings.isPartitioned === true) ?? null,
+      schemas: this.#deps.schemas?.input(source, topic, this.#settings.isPartitioned === true) ?? null,
       tracksOldest: this.#settings.flow.isAwaitedLink(source),
       skipsValues: this.#sources.get(source)!.skipsValues,
-      wallMs: () => this.#ports.wallMs(),
+      wallMs: () => this.#deps.wallMs(),
       aheadMaxMs: this.#settings.aheadMaxMs,
     });
     queue.time = time;
-    queue.emptySinceMs = this.#ports.monotonicMs();
+    queue.emptySinceMs = this.#deps.monotonicMs();
     this.queues.push(queue);
     return queue;
   }
@@ -403,7 +403,7 @@ export class Task implements TaskContext {
   /** When `tick` or `process` has something to do without further records; infinity: never. */
   get nextDueMs(): number {
     if (this.#executor.hasQueuedUnits) return this.flushDueMs;
-    const idleMs = this.#usableIdleClock?.checkAtMs(this.#ports.monotonicMs()) ?? never;
+    const idleMs = this.#usableIdleClock?.checkAtMs(this.#deps.monotonicMs()) ?? never;
     const dueMs = Math.min(this.flushDueMs, this.#timers.nextWallMs, idleMs);
     if (this.#executor.calls.isFull || (this.#failed !== null && this.#waitsForCalls(this.#failed.queue)))
       return dueMs;
@@ -415,12 +415,12 @@ export class Task implements TaskContext {
    * `cachedMax` updates are cached. Throws StreamsError to stop.
    */
   process(recordsMax: number, cachedMax = never): number {
-    const { pace } = this.#ports;
+    const { timeSlice } = this.#deps;
     const executor = this.#executor;
-    const nowMs = this.#ports.monotonicMs();
+    const nowMs = this.#deps.monotonicMs();
     let count = 0;
     let canContinue = this.#runPending();
-    while (canContinue && count < recordsMax && !pace.isOver && !executor.calls.isFull) {
+    while (canContinue && count < recordsMax && !timeSlice.isOver && !executor.calls.isFull) {
       const queue = this.#failed?.queue ?? this.#inputs.next(nowMs);
       const head = queue?.head ?? null;
       if (queue === null || head === null || this.#waitsForCalls(queue)) break;
@@ -432,7 +432,7 @@ export class Task implements TaskContext {
       queue.shift(nowMs);
       count++;
       this.count++;
-      pace.step();
+      timeSlice.step();
       if (this.#timers.has("stream")) this.#scheduleStreamTimers();
       if (this.#settlesEachRecord || executor.hasQueuedUnits) canContinue = this.#runPending();
       if (count % 16 === 0 && this.cachedUpdates >= cachedMax) break;
@@ -506,8 +506,8 @@ export class Task implements TaskContext {
   #onDropped(step: string, reason: DropReason, record: RecordView, error: Error | null): void {
     this.dropped.add(step, reason, record, error);
     const { topic, partition, offset } = record;
-    if (error === null) this.#ports.onDropped(step, reason, record);
-    else this.#ports.onFailed({ step, reason, topic, partition, offset, error });
+    if (error === null) this.#deps.onDropped(step, reason, record);
+    else this.#deps.onFailed({ step, reason, topic, partition, offset, error });
   }
 
   /**
@@ -535,8 +535,8 @@ export class Task implements TaskContext {
   /** Runs the work that is due by the wall clock. Throws StreamsError to stop. */
   tick(): void {
     if (!this.#runPending()) return;
-    const nowMs = this.#ports.monotonicMs();
-    if (this.#timers.has("wall")) this.#scheduleTimers("wall", nowMs, this.#ports.wallMs());
+    const nowMs = this.#deps.monotonicMs();
+    if (this.#timers.has("wall")) this.#scheduleTimers("wall", nowMs, this.#deps.wallMs());
     const idleClock = this.#usableIdleClock;
     // Updates that are still cached would be late once time has advanced.
     if (idleClock?.isDue(nowMs) === true && this.flush()) this.#followClock(idleClock.step());

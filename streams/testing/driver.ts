@@ -28,9 +28,9 @@ import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
 import type { DroppedRecords } from "../task/dropped-records.ts";
 import type { RawRecord } from "../task/input-queue.ts";
-import { Pace } from "../task/pace.ts";
 import type { RecordHeader } from "../task/record-view.ts";
 import { type FailedRecord, Task, type TaskDeps } from "../task/task.ts";
+import { TimeSlice } from "../task/time-slice.ts";
 import type { AnyCodec, OutputRecord, OutputTopic, SourceSpec } from "../topology/operator.ts";
 import { DriverProgress } from "./driver-progress.ts";
 import { DriverRegistry } from "./driver-registry.ts";
@@ -133,7 +133,7 @@ export class StreamsDriver {
   readonly #globalTables = new Map<string, TableStore>();
   readonly #deadLetters: FailedRecord[] = [];
   readonly #warnings = new Set<string>();
-  #committedLetters = 0;
+  #committedDeadLetters = 0;
   /** A commit was requested, and waits for pending work. */
   #isCommitDue = false;
   #onWake: () => void = () => {};
@@ -183,7 +183,7 @@ export class StreamsDriver {
           aheadMaxMs: Number.POSITIVE_INFINITY,
           times: this.#taskTimes.get(`${number}_0`) ?? new Map(),
         },
-        this.#ports(),
+        this.#deps(),
       );
       for (const source of sources)
         for (const topic of this.#matches.get(source) ?? source.topics) this.#addQueue(task, source, topic);
@@ -196,11 +196,11 @@ export class StreamsDriver {
     task.addQueue(source, topic, 0, position, this.#topicTimes.get(topic)).add(records, end);
   }
 
-  #ports(): TaskDeps {
+  #deps(): TaskDeps {
     const limits = { recordBytesMax: this.#options.maxRecordBytes, needsKey: false };
     return {
       schemas: this.#schemas,
-      pace: Pace.unlimited(),
+      timeSlice: TimeSlice.unlimited(),
       wallMs: () => this.#nowMs,
       random: () => 0.5,
       tableStore: (spec, undo) => this.#restore(new TableStore(this.#bound(spec), undo, null)),
@@ -347,7 +347,7 @@ export class StreamsDriver {
       }
     }
     this.#topics.commit(positions);
-    this.#committedLetters = this.#deadLetters.length;
+    this.#committedDeadLetters = this.#deadLetters.length;
   }
 
   #save(store: Store): void {
@@ -413,7 +413,7 @@ export class StreamsDriver {
    */
   restart(): void {
     this.#outputs.length = 0;
-    this.#deadLetters.length = this.#committedLetters;
+    this.#deadLetters.length = this.#committedDeadLetters;
     this.#isCommitDue = false;
     this.#topics.abort();
     this.#start();

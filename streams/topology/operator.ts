@@ -72,7 +72,7 @@ export interface TaskContext {
    */
   readonly isReplaying: boolean;
   /** True if results that the wall clock released may have been sent without a commit. */
-  readonly doubtsBuffers: boolean;
+  readonly mayHaveSentBuffered: boolean;
   /** True if derived results are put off: one has failed, or the unit has run for too long. */
   readonly hasBacklog: boolean;
   /** False between units of work. */
@@ -163,7 +163,7 @@ export interface AsyncCall {
   /** The maximum number of calls in flight. The task takes no input while the operator is at this limit. */
   readonly concurrency: number;
   /** Calls with the same lane resume in the order in which they were made. */
-  readonly lane: unknown;
+  readonly orderKey: unknown;
   readonly timeoutMs: number;
   /** Of its result. */
   readonly timestamp: number;

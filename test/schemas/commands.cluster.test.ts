@@ -140,7 +140,7 @@ it("takes schemas in several files, and exports and imports them", slow, async (
 
 it("stops writing when its schema is deleted permanently", slow, async () => {
   const registry = emptyRegistry();
-  const { id } = registry.call<{ id: number }>("POST", "/subjects/s/versions", { schema: '"int"' }).answer;
+  const { id } = registry.call<{ id: number }>("POST", "/subjects/s/versions", { schema: '"int"' }).json;
   await cluster.createTopic("lost", { partitions: 1 });
   await using producer = cluster.producer();
   using cache = new SchemaCache(realClientEnv(), memoryClient(registry), null);

@@ -88,7 +88,7 @@ describe("protobuf()", () => {
     const byRecord = "value.subject.name.strategy" in input.config;
     const source = memorySource();
     const codec = await bound(type, source, { subjectStrategy: byRecord ? "topicRecord" : "topic" });
-    expect(source.registry.call("GET", "/subjects").answer).toEqual([expected.subject]);
+    expect(source.registry.call("GET", "/subjects").json).toEqual([expected.subject]);
     const header = expected.headers.__value_schema_id;
     if (header === undefined) expect(hex(codec.encode({ ...input.value }))).toBe(expected.hex);
     else expect(header).toContain(createHash("md5").update(expected.schema).digest("hex"));
@@ -110,7 +110,7 @@ describe("protobuf()", () => {
     const text = 'import "x/b.proto"; import "google/type/date.proto"; message M { B b = 1; }';
     const source = memorySource();
     const codec = await bound(parse(proto3(text), imports).message("p.M"), source);
-    expect(source.registry.call("GET", "/subjects").answer).toEqual([
+    expect(source.registry.call("GET", "/subjects").json).toEqual([
       "parcels-value",
       "x/a.proto",
       "x/b.proto",

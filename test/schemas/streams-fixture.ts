@@ -98,7 +98,7 @@ export class StreamsFixture implements AsyncDisposable {
   }
 
   get subjects(): string[] {
-    return this.registry.call<string[]>("GET", "/subjects").answer;
+    return this.registry.call<string[]>("GET", "/subjects").json;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

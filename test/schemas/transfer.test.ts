@@ -119,7 +119,7 @@ it("copies any registry exactly, however often it is cut off", { timeout: 60_000
     expect([await imported(target, text), target.records.length]).toEqual([[], length]);
     for (const subject of ["new", ":.eu:new"]) {
       target.call("PUT", `/mode/${path(subject)}`, { mode: "READWRITE" });
-      const { id } = add(target, subject, fixed(99)).answer;
+      const { id } = add(target, subject, fixed(99)).json;
       expect(id).toBeGreaterThan(source.state.highestIds.get(contextOf(subject)) ?? 0);
     }
   });
@@ -187,7 +187,7 @@ it("does not give a permanently deleted id to a new schema", async () => {
       await imported(to, text, choices);
       expect(await imported(to, text, choices)).toEqual([]);
       expect(target.call("GET", "/schemas/ids/2").status).toBe(isForeign ? 200 : 404);
-      expect(add(target, "new", fixed(9)).answer.id).toBe(3);
+      expect(add(target, "new", fixed(9)).json.id).toBe(3);
     }
   }
 });
@@ -204,14 +204,12 @@ it.each([1, 2, 9])("restores deleted ids after a producer has registered schema 
   await imported(registry, text, choices);
   expect(await imported(registry, text, choices)).toEqual([]);
   for (const id of [1, 2]) {
-    const { schema } = registry.call<{ schema: string }>("GET", `/schemas/ids/${id}`).answer;
+    const { schema } = registry.call<{ schema: string }>("GET", `/schemas/ids/${id}`).json;
     expect(JSON.parse(schema).size).toBe(id);
   }
-  expect(registry.call("GET", "/schemas/ids/2/subjects?deleted=true").answer).toEqual([
-    "ottla-restored-ids:a",
-  ]);
-  expect(registry.call("GET", "/subjects").answer).toEqual(["a"]);
-  expect(registry.call("GET", "/subjects/a/versions/latest").answer).toMatchObject({ id: 3 });
+  expect(registry.call("GET", "/schemas/ids/2/subjects?deleted=true").json).toEqual(["ottla-restored-ids:a"]);
+  expect(registry.call("GET", "/subjects").json).toEqual(["a"]);
+  expect(registry.call("GET", "/subjects/a/versions/latest").json).toMatchObject({ id: 3 });
 });
 
 it("marks an export from which the ACLs hide something", async () => {

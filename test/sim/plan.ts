@@ -483,7 +483,7 @@ export interface StreamsPlan {
   readonly copies: number;
   readonly commitIntervalMs: number;
   /** With 0, entries are read from disk every time. */
-  readonly cacheRows: number;
+  readonly cacheEntries: number;
   /** Broker settings. */
   readonly settings: Readonly<Record<string, string>>;
 }
@@ -498,7 +498,7 @@ function streamsPlanOf(seed: string): StreamsPlan | null {
     instances: 1 + random.below(3),
     copies: random.pick([0, 0, 1]),
     commitIntervalMs: random.pick([20, 100, 400]),
-    cacheRows: random.pick([0, 10, 100_000]),
+    cacheEntries: random.pick([0, 10, 100_000]),
     settings: {
       "transaction.state.log.num.partitions": String(1 + random.below(3)),
       "offsets.topic.num.partitions": String(1 + random.below(3)),

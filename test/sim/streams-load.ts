@@ -96,7 +96,7 @@ export class StreamsLoad {
       guarantee: "exactlyOnce",
       commitIntervalMs: plan.commitIntervalMs,
       copies: plan.copies,
-      cacheRows: plan.cacheRows,
+      cacheEntries: plan.cacheEntries,
       sessionTimeoutMs: 2_000,
       requestTimeoutMs: 2_000,
     });

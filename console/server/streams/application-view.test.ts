@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { GroupDescription, PartitionLag } from "../../../client/index.ts";
-import { readSteps, type Step } from "../../../streams/plan/published-steps.ts";
+import { type PublishedNode, readPublishedTopology } from "../../../streams/plan/published-topology.ts";
 import { memberMark } from "../../../streams/runtime/commit/task-note.ts";
 import { applicationView, libraryOfOffsets } from "./application-view.ts";
 import { graphOf } from "./graph.ts";
@@ -41,7 +41,7 @@ it("accepts any member data", () => {
   );
 });
 
-it.for<[string, Step[]]>([
+it.for<[string, PublishedNode[]]>([
   [
     "a cycle",
     [
@@ -61,7 +61,7 @@ it("places each step to the right of its inputs, and none on another", () => {
   fc.assert(
     fc.property(fc.array(fc.array(fc.nat(), { maxLength: 3 }), { maxLength: 40 }), (all) => {
       const steps = all.map((inputs, at) => ["map", "", at === 0 ? [] : inputs.map((one) => one % at), []]);
-      const graph = graphOf(readSteps({ subTopologies: [steps], globals: [] })!);
+      const graph = graphOf(readPublishedTopology({ subTopologies: [steps], globals: [] })!);
       const { nodes } = graph.subTopologies[0]!;
       for (const node of nodes) {
         for (const input of node.inputs) expect(nodes[input]!.x + graph.nodeWidth).toBeLessThan(node.x);

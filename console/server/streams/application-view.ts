@@ -3,9 +3,9 @@
 import { topicPartitionKey } from "../../../client/core.ts";
 import type { GroupDescription, GroupLag, GroupOffset, PartitionLag } from "../../../client/index.ts";
 import { partitionsByTask, type TaskPartitions } from "../../../streams/inspect/application.ts";
-import { readSteps } from "../../../streams/plan/published-steps.ts";
+import { readPublishedTopology } from "../../../streams/plan/published-topology.ts";
 import { memberMark, noteOf, type TaskNote } from "../../../streams/runtime/commit/task-note.ts";
-import { decodeInfo, decodeOrders, type MemberInfo } from "../../../streams/runtime/group/member-data.ts";
+import { decodeAssignment, decodeInfo, type MemberInfo } from "../../../streams/runtime/group/member-data.ts";
 import { assignorName } from "../../../streams/runtime/group/tasks-assignor.ts";
 import { commitMetadataOf } from "../../../streams/runtime/topics/topic-owners.ts";
 import { type Graph, graphOf } from "./graph.ts";
@@ -142,7 +142,7 @@ export function applicationView(facts: GroupFacts, flowOf: FlowOf): ApplicationV
   const members = new Map(
     (group?.members ?? []).map(({ memberId, host }) => {
       const info = decodeInfo(facts.infos.get(memberId) ?? null);
-      const orders = decodeOrders(facts.orders.get(memberId) ?? null);
+      const orders = decodeAssignment(facts.orders.get(memberId) ?? null);
       const isOtherVersion = info !== null && orders.topology !== "" && orders.topology !== info.topology;
       return [memberId, { host, info, orders, isOtherVersion }];
     }),
@@ -150,7 +150,7 @@ export function applicationView(facts: GroupFacts, flowOf: FlowOf): ApplicationV
   const working = [...members.values()].flatMap((one) => (one.isOtherVersion ? [] : (one.info ?? [])));
   const steps = members
     .values()
-    .map(({ orders }) => readSteps(orders.steps))
+    .map(({ orders }) => readPublishedTopology(orders.steps))
     .find((one) => one !== null);
   const committed = new Map(facts.offsets.map((one) => [topicPartitionKey(one), one.metadata]));
   const metadataOf: MetadataOf = (partition) => committed.get(topicPartitionKey(partition));

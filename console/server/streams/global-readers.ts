@@ -2,8 +2,8 @@
 // the topology that the group's leader publishes tells.
 import type { Admin } from "../../../client/index.ts";
 import type { SurveyedGroup } from "../../../operations/survey/survey.ts";
-import { readSteps } from "../../../streams/plan/published-steps.ts";
-import { decodeOrders } from "../../../streams/runtime/group/member-data.ts";
+import { readPublishedTopology } from "../../../streams/plan/published-topology.ts";
+import { decodeAssignment } from "../../../streams/runtime/group/member-data.ts";
 import { assignorName } from "../../../streams/runtime/group/tasks-assignor.ts";
 
 interface Published {
@@ -34,7 +34,9 @@ export class GlobalReaders {
       const members = JSON.stringify(group.members.map(({ memberId }) => memberId));
       if (this.#known.get(groupId)?.members === members) return;
       const orders = [...(await this.#admin.assignorData(groupId, { of: "assignment" })).values()];
-      const topics = orders.flatMap((one) => readSteps(decodeOrders(one).steps)?.globals ?? []);
+      const topics = orders.flatMap(
+        (one) => readPublishedTopology(decodeAssignment(one).steps)?.globals ?? [],
+      );
       if (orders.length > 0) this.#known.set(groupId, { members, topics });
     });
     return (await Promise.allSettled(asked)).every(({ status }) => status === "fulfilled");

@@ -1,7 +1,11 @@
 // core: lays out the steps that a member has published. Each sub-topology is a drawing of its own, from left
 // to right, so a repartition topic ends one and begins another.
 import { place } from "../../../streams/plan/picture-svg.ts";
-import { type PublishedSteps, type Step, topicKinds } from "../../../streams/plan/published-steps.ts";
+import {
+  type PublishedNode,
+  type PublishedTopology,
+  topicKinds,
+} from "../../../streams/plan/published-topology.ts";
 
 export interface GraphNode {
   readonly kind: string;
@@ -31,8 +35,8 @@ export interface Graph {
 
 const sizes = { width: 184, height: 64, gapX: 34, gapY: 20, margin: 12 } as const;
 
-/** `steps` must come from `readSteps`. */
-export function graphOf({ subTopologies, globals }: PublishedSteps): Graph {
+/** `steps` must come from `readPublishedTopology`. */
+export function graphOf({ subTopologies, globals }: PublishedTopology): Graph {
   const operators = new Set<string>();
   return {
     nodeWidth: sizes.width,
@@ -42,7 +46,7 @@ export function graphOf({ subTopologies, globals }: PublishedSteps): Graph {
   };
 }
 
-function layOut(steps: readonly Step[], seen: Set<string>): SubTopologyGraph {
+function layOut(steps: readonly PublishedNode[], seen: Set<string>): SubTopologyGraph {
   const boxes = steps.map(([kind, text], at) => ({
     id: `${at}`,
     text,

@@ -11,7 +11,7 @@ import { type AvroRecord, type AvroType, type AvroUnion, decimalOf, isDate } fro
 export type Fields = Record<string, unknown>;
 
 /** With more rivals, a value is always marked, because asking each would take too long. */
-const askedRivalsMax = 32;
+const testedRivalsMax = 32;
 
 export function isInt(value: unknown): value is number {
   return typeof value === "number" && (value | 0) === value;
@@ -78,7 +78,7 @@ export function hasAllKeys(record: AvroRecord, value: Fields): boolean {
 /** False only if the encoder would certainly refuse the value. */
 function mayTake(type: AvroType, value: unknown): boolean {
   if (type.kind !== "union") return holds(type, value) || resembles(type, value);
-  return type.branches.length > askedRivalsMax || type.branches.some((branch) => mayTake(branch, value));
+  return type.branches.length > testedRivalsMax || type.branches.some((branch) => mayTake(branch, value));
 }
 
 function mayTakeObject(type: AvroType, value: Fields): boolean {
@@ -118,7 +118,7 @@ export function ambiguityTest(union: AvroUnion, type: AvroType): ((value: unknow
   if (type.kind === "record" && hasTags)
     return type.fields.some(({ name }) => name === "$type") ? () => true : null;
   const place = alike.indexOf(type);
-  if (place > askedRivalsMax) return () => true;
+  if (place > testedRivalsMax) return () => true;
   const rivals = alike.slice(0, place);
   if (classOf(type) !== "record")
     return place === 0 ? null : (value) => rivals.some((rival) => holds(rival, value));

@@ -19,7 +19,7 @@ import {
 /** Names and the zeros of decimals are not in the payload, so a few bytes can stand for a lot of text. */
 const jsonLengthMax = 64 << 20;
 /** In a wider union, a scalar always names its branch, because asking each branch would take too long. */
-const askedBranchesMax = 32;
+const testedBranchesMax = 32;
 
 const reader = new JsonEncoder(new AvroOutput(), "plain");
 const objectCounts = new WeakMap<AvroUnion, number>();
@@ -50,7 +50,7 @@ function scalarOf(type: AvroType, value: unknown): Json {
 function isScalarReadAs(union: AvroUnion, branch: number, value: unknown): boolean {
   const { branches } = union;
   if (value === null || (branches.length === 2 && branches.some(({ kind }) => kind === "null"))) return true;
-  if (branches.length > askedBranchesMax) return false;
+  if (branches.length > testedBranchesMax) return false;
   const type = branches[branch]!;
   const candidates = reader.candidates(union, scalarOf(type, value));
   // A decimal with too many digits is refused by its own branch, and must not slip into the next.

@@ -151,7 +151,7 @@ export class Committer {
     await round.save(disk);
     keepDrops();
     // Lookups fill the cache of a store that never changes, too.
-    const entriesMax = Math.ceil(settings.cacheRows / Math.max(1, tasks.all.length));
+    const entriesMax = Math.ceil(settings.cacheEntries / Math.max(1, tasks.all.length));
     for (const { state } of tasks.running) for (const store of state.stores) store.trim(entriesMax);
     onCommitted(round);
   }

@@ -61,13 +61,13 @@ export class DeadLetters {
       const topic = this.#topics.deadLetterTopic(failed.topic)!;
       const limits = this.#limits.get(topic) ?? (await this.#prepare(topic, failed));
       if (!outputs.has(topic)) outputs.set(topic, []);
-      outputs.get(topic)!.push(this.#letterOf(failed, topic, limits));
+      outputs.get(topic)!.push(this.#deadLetterOf(failed, topic, limits));
     }
     this.#waiting = [];
     return [...outputs].map(([topic, records]) => ({ topic, records }));
   }
 
-  #letterOf(failed: FailedRecord, to: string, limits: TopicLimits): OutputRecord {
+  #deadLetterOf(failed: FailedRecord, to: string, limits: TopicLimits): OutputRecord {
     const { topic, partition, raw, attempts, error } = failed;
     const { offset, timestamp, key, value, headers } = raw;
     const facts = { origin: { topic, partition, offset, timestamp }, attempts };

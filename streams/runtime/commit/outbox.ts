@@ -33,7 +33,7 @@ interface OutboxDeps {
   waitsForCommit(topic: string): boolean;
 }
 
-interface Pile {
+interface OutputQueue {
   readonly outputs: TopicOutput[];
   bytes: number;
 }
@@ -42,15 +42,15 @@ export class Outbox {
   readonly dynamic: DynamicTopics;
   readonly #buffer: OutputBuffer;
   readonly #limits: ReadonlyMap<string, TopicLimits>;
-  readonly #letters: DeadLetters;
+  readonly #deadLetters: DeadLetters;
   readonly #waitsForCommit: (topic: string) => boolean;
-  readonly #early: Pile = { outputs: [], bytes: 0 };
-  readonly #forCommit: Pile = { outputs: [], bytes: 0 };
+  readonly #early: OutputQueue = { outputs: [], bytes: 0 };
+  readonly #forCommit: OutputQueue = { outputs: [], bytes: 0 };
 
   constructor({ env, admin, app, settings, plan, limits, waitsForCommit }: OutboxDeps) {
     this.#waitsForCommit = waitsForCommit;
     this.#limits = limits;
-    this.#letters = new DeadLetters({ clock: env.clock, admin, settings });
+    this.#deadLetters = new DeadLetters({ clock: env.clock, admin, settings });
     this.dynamic = new DynamicTopics(
       env.clock,
       admin,
@@ -85,13 +85,13 @@ export class Outbox {
   }
 
   deadLetter(failed: FailedRecord): void {
-    this.#letters.add(failed);
+    this.#deadLetters.add(failed);
   }
 
   /** True if nothing that needs `prepare` has been written since its last call. */
   get isReady(): boolean {
     this.#collect();
-    return this.#letters.isEmpty && this.dynamic.isReady;
+    return this.#deadLetters.isEmpty && this.dynamic.isReady;
   }
 
   get isEmpty(): boolean {
@@ -109,7 +109,7 @@ export class Outbox {
   async prepare(): Promise<void> {
     this.#collect();
     await this.dynamic.verify(this.#early.outputs.concat(this.#forCommit.outputs));
-    if (!this.#letters.isEmpty) for (const output of await this.#letters.take()) this.#add(output);
+    if (!this.#deadLetters.isEmpty) for (const output of await this.#deadLetters.take()) this.#add(output);
   }
 
   #collect(): void {
@@ -117,15 +117,15 @@ export class Outbox {
   }
 
   #add(output: TopicOutput): void {
-    const pile = this.#waitsForCommit(output.topic) ? this.#forCommit : this.#early;
-    pile.outputs.push(output);
+    const queue = this.#waitsForCommit(output.topic) ? this.#forCommit : this.#early;
+    queue.outputs.push(output);
     let bytes = 0;
     for (const { key, value, headers } of output.records) {
       bytes += recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
       if (headers === undefined || headers.length === 0) continue;
       for (const header of headers) bytes += header.value?.length ?? 0;
     }
-    pile.bytes += bytes;
+    queue.bytes += bytes;
   }
 
   /** `isReady` must be true. */
@@ -140,12 +140,12 @@ export class Outbox {
 
   clear(): void {
     this.#buffer.clear();
-    this.#letters.clear();
+    this.#deadLetters.clear();
     this.take();
   }
 }
 
-function takeFrom(pile: Pile): TopicOutput[] {
-  pile.bytes = 0;
-  return pile.outputs.splice(0);
+function takeFrom(queue: OutputQueue): TopicOutput[] {
+  queue.bytes = 0;
+  return queue.outputs.splice(0);
 }

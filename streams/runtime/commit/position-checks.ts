@@ -35,7 +35,7 @@ interface Evidence {
   readonly offsets: ReadonlyMap<string, GroupOffset>;
 }
 
-interface Doubt extends TopicPartition {
+interface UnknownStart extends TopicPartition {
   readonly text: string;
 }
 
@@ -96,12 +96,12 @@ export async function checkPositions(
     else throw start.reason;
   }
   const unknown = partitions.filter((each) => !offsets.has(topicPartitionKey(each)));
-  const doubt = await findUnknownStart(evidence, unknown, isOutdated, settings);
-  if (doubt !== null && !(await hasCommittedSince(evidence))) {
+  const unknownStart = await findUnknownStart(evidence, unknown, isOutdated, settings);
+  if (unknownStart !== null && !(await hasCommittedSince(evidence))) {
     const mayBeFirstRun = !isOutdated && settings.guarantee !== "exactlyOnce" && (await hasGroup(evidence));
     // Without transactions, a first run leaves such state until it commits. Its records may be repeated.
-    if (mayBeFirstRun) warnings.push(`${doubt.text}; those records are processed again`);
-    else problems.push(unknownStartError(plan.applicationId, doubt));
+    if (mayBeFirstRun) warnings.push(`${unknownStart.text}; those records are processed again`);
+    else problems.push(unknownStartError(plan.applicationId, unknownStart));
   }
   const backfilled = starts
     .flatMap((start) => (start.status === "fulfilled" ? (start.value?.backfilled ?? []) : []))
@@ -159,7 +159,7 @@ async function findUnknownStart(
   partitions: readonly TopicPartition[],
   isOutdated: boolean,
   { offsetReset }: CheckSettings,
-): Promise<Doubt | null> {
+): Promise<UnknownStart | null> {
   // While other commits are known, a partition without any is new, or its task has not committed yet.
   const areCommitsKnown = positions.size > 0 || [...offsets.values()].some(isOwnOffset);
   if (areCommitsKnown && !isOutdated) return null;
@@ -207,7 +207,7 @@ async function findLeftover(
   return null;
 }
 
-function unknownStartError(application: string, { topic, partition, text }: Doubt): StreamsError {
+function unknownStartError(application: string, { topic, partition, text }: UnknownStart): StreamsError {
   const reset = `reprocess the input with: ottla streams reset ${application} --execute`;
   const seek = `ottla group seek ${application} ${topic}:${partition} OFFSET --execute`;
   const resume = `if you know where it stopped, set each missing offset with: ${seek}`;

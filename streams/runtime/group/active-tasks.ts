@@ -21,7 +21,7 @@ import type { StateFolder } from "../restore/state-folder.ts";
 import type { StoreReplica } from "../restore/task-state.ts";
 import { isolationOf, type StreamsSettings } from "../run-options.ts";
 import type { StallWatch } from "../stall-watch.ts";
-import { TaskTurns } from "../task-turns.ts";
+import { TaskScheduler } from "../task-scheduler.ts";
 import { WatermarkPoller } from "../watermark-poller.ts";
 import { StandbyReplicas } from "./standby-replicas.ts";
 import { openTasks, TaskSlot } from "./task-slot.ts";
@@ -52,7 +52,7 @@ interface ActiveTasksDeps {
 export type RunningSlot = TaskSlot & { readonly task: Task };
 
 export class ActiveTasks {
-  readonly turns: TaskTurns;
+  readonly scheduler: TaskScheduler;
   readonly ends: InputEnds;
   readonly #deps: ActiveTasksDeps;
   readonly #intake: RecordIntake;
@@ -66,7 +66,7 @@ export class ActiveTasks {
 
   constructor(deps: ActiveTasksDeps) {
     this.#deps = deps;
-    this.turns = new TaskTurns(deps.env.clock, deps.settings, deps.reporter);
+    this.scheduler = new TaskScheduler(deps.env.clock, deps.settings, deps.reporter);
     const isolation = isolationOf(deps.settings);
     this.ends = new InputEnds({ ...deps, clock: deps.env.clock, admin: deps.reader.admin, isolation });
     const keys = new KeySampler(deps.plan, (text) => deps.drops.warnOnce(text));
@@ -134,7 +134,7 @@ export class ActiveTasks {
   #open(slots: readonly TaskSlot[]): void {
     const { reader, consumer, reporter, fail } = this.#deps;
     const { signal } = this.#restoring;
-    const ports = {
+    const deps = {
       reader,
       consumer,
       positions: this.#deps.positions,
@@ -142,14 +142,14 @@ export class ActiveTasks {
       aheadMaxMs: this.#deps.settings.aheadMaxMs,
       hasTransactions: () => this.#deps.writes.hasTransactions(),
       createTask: (slot: TaskSlot, times: ReadonlyMap<string, number>) =>
-        this.turns.open(slot.name, () => this.#createTask(slot, times)),
+        this.scheduler.open(slot.name, () => this.#createTask(slot, times)),
       onStarted: (slot: TaskSlot) => this.#started(slot),
       onEvent: (event: StreamsEvent) => {
         if (event.kind === "restoring") this.#deps.stalls.restored();
         reporter.emit(event);
       },
     };
-    openTasks(ports, slots, signal).catch((error: unknown) => {
+    openTasks(deps, slots, signal).catch((error: unknown) => {
       if (!signal.aborted) fail(error);
     });
   }
@@ -176,7 +176,7 @@ export class ActiveTasks {
       },
       {
         schemas: this.#deps.reader.schemas,
-        pace: this.turns.pace,
+        timeSlice: this.scheduler.timeSlice,
         wallMs: () => env.clock.wallMs(),
         monotonicMs: () => env.clock.monotonicMs(),
         random: () => env.random.float(),
@@ -195,7 +195,7 @@ export class ActiveTasks {
         wake,
       },
     );
-    task.doubtsBuffers = settings.guarantee !== "exactlyOnce" && closeIdleAfterMs !== null;
+    task.mayHaveSentBuffered = settings.guarantee !== "exactlyOnce" && closeIdleAfterMs !== null;
     drops.track(task.dropped);
     slot.startedMs = env.clock.wallMs();
     return task;
@@ -271,26 +271,26 @@ export class ActiveTasks {
 
   /** Gives the tasks a turn, and returns false if they had nothing to do. Throws what `Task.process` does. */
   process(): boolean {
-    this.ends.beginTurn();
-    const count = this.turns.process(this.running, (slot) => {
+    this.ends.beginSlice();
+    const count = this.scheduler.process(this.running, (slot) => {
       // Tasks that miss this turn go first in the next one.
       this.#slots.delete(slot.name);
       this.#slots.set(slot.name, slot);
     });
-    const hasWorked = count > 0 || this.turns.pace.isOver;
-    this.#intake.afterTurn(hasWorked);
+    const hasWorked = count > 0 || this.scheduler.timeSlice.isOver;
+    this.#intake.afterSlice(hasWorked);
     return hasWorked;
   }
 
   /** To be called instead of `process` while the tasks must take no records. */
   holdInput(): void {
-    this.#intake.afterTurn(false);
+    this.#intake.afterSlice(false);
   }
 
   /** Emits cached updates and continues pending work for one turn. True if no task has any left. */
   flush(): boolean {
-    const isDone = this.turns.flush(this.running);
-    this.#intake.afterTurn(true);
+    const isDone = this.scheduler.flush(this.running);
+    this.#intake.afterSlice(true);
     return isDone;
   }
 

@@ -5,11 +5,11 @@ import { ConsumerClient } from "../../../client/shells.ts";
 import type { StreamsDefinition } from "../../dsl/definition.ts";
 import { describeOperators } from "../../plan/picture.ts";
 import type { Plan } from "../../plan/plan.ts";
-import { publishedSteps } from "../../plan/published-steps.ts";
+import { publishedTopology } from "../../plan/published-topology.ts";
 import type { StateFolder } from "../restore/state-folder.ts";
 import type { StreamsSettings } from "../run-options.ts";
 import type { TopicListings } from "../topics/topic-owners.ts";
-import { type MemberOrders, otherVersionText, viewOf } from "./member-data.ts";
+import { type AssignmentInfo, otherVersionText, viewOf } from "./member-data.ts";
 import { tasksAssignor } from "./tasks-assignor.ts";
 
 /** A change of the assignment. For "revoked", the rebalance waits until `done` is called. */
@@ -30,7 +30,11 @@ interface MemberDeps {
   readonly settings: StreamsSettings;
   /** A rebalance begins. */
   onJoin(): void;
-  onOrders(orders: MemberOrders, partitions: readonly TopicPartition[], isOtherVersion: boolean): void;
+  onAssignmentInfo(
+    assignmentInfo: AssignmentInfo,
+    partitions: readonly TopicPartition[],
+    isOtherVersion: boolean,
+  ): void;
   /** Newly assigned partitions are paused. */
   onChange(change: GroupChange): void;
 }
@@ -48,7 +52,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
   let joinedEmpty = true;
   const assignor = tasksAssignor(plan, {
     standbyReplicas,
-    steps: publishedSteps(app),
+    steps: publishedTopology(app),
     info: () => ({
       ...view,
       instance: folder.instance,
@@ -60,14 +64,16 @@ export function createMember(deps: MemberDeps): ConsumerClient {
       joinedEmpty = consumer.assignment().length === 0;
       deps.onJoin();
     },
-    onOrders: (orders, partitions) => {
+    onAssignmentInfo: (assignmentInfo, partitions) => {
       // The leader of an earlier release sends a member of another topology no orders at all.
-      const isOtherVersion = orders.topology !== hash && partitions.length === 0;
-      deps.onOrders(orders, partitions, isOtherVersion);
+      const isOtherVersion = assignmentInfo.topology !== hash && partitions.length === 0;
+      deps.onAssignmentInfo(assignmentInfo, partitions, isOtherVersion);
       // A static member that restarts gets its previous assignment back, without a rebalance.
-      if (orders.view !== null && orders.view !== viewOf(view)) consumer.rejoin("its topics have changed");
+      if (assignmentInfo.view !== null && assignmentInfo.view !== viewOf(view))
+        consumer.rejoin("its topics have changed");
       // The revocation would have triggered the next rebalance, but this process has nothing to revoke.
-      else if (orders.handsOver && joinedEmpty) consumer.rejoin("it restarted while handing tasks over");
+      else if (assignmentInfo.handsOver && joinedEmpty)
+        consumer.rejoin("it restarted while handing tasks over");
       else if (isOtherVersion) env.log.warn({ application: app.id }, otherVersionText);
     },
   });

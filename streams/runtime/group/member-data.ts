@@ -2,7 +2,7 @@
 // releases can add fields. Existing fields must keep their names and meanings.
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { hashOf } from "../../plan/picture.ts";
-import type { PublishedSteps } from "../../plan/published-steps.ts";
+import type { PublishedTopology } from "../../plan/published-topology.ts";
 
 /** What a member sends to the leader. */
 export interface MemberInfo {
@@ -24,7 +24,7 @@ export interface MemberInfo {
 }
 
 /** What the leader sends to a member along with its partitions. */
-export interface MemberOrders {
+export interface AssignmentInfo {
   readonly version: number;
   /** The leader's topology hash. */
   readonly topology: string;
@@ -39,10 +39,10 @@ export interface MemberOrders {
   /** True if it has to revoke tasks and then rejoin, so that their new owners get them. */
   readonly handsOver: boolean;
   /**
-   * The leader's topology as data, for the console. Check it with `readSteps`. Only one member gets it,
+   * The leader's topology as data, for the console. Check it with `readPublishedTopology`. Only one member gets it,
    * because the coordinator stores the data of all members in one record.
    */
-  readonly steps: PublishedSteps | null;
+  readonly steps: PublishedTopology | null;
 }
 
 /** A hash of the topology and the partitions that a member knows. */
@@ -68,12 +68,12 @@ export function decodeInfo(bytes: Uint8Array | null): MemberInfo | null {
   return { version, ...read, endpoint, tasks } as MemberInfo;
 }
 
-export function encodeOrders(orders: Omit<MemberOrders, "version">): Uint8Array {
-  return Buffer.from(JSON.stringify({ version, ...orders }));
+export function encodeAssignment(assignmentInfo: Omit<AssignmentInfo, "version">): Uint8Array {
+  return Buffer.from(JSON.stringify({ version, ...assignmentInfo }));
 }
 
-export function decodeOrders(bytes: Uint8Array | null): MemberOrders {
-  const read = parse(bytes) as Partial<MemberOrders> | null;
+export function decodeAssignment(bytes: Uint8Array | null): AssignmentInfo {
+  const read = parse(bytes) as Partial<AssignmentInfo> | null;
   return {
     version: read?.version ?? version,
     topology: read?.topology ?? "",

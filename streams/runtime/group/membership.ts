@@ -14,7 +14,7 @@ import type { StateFolder } from "../restore/state-folder.ts";
 import { isolationOf, type StreamsSettings } from "../run-options.ts";
 import type { TopicListings } from "../topics/topic-owners.ts";
 import { createMember, type GroupChange } from "./group-member.ts";
-import type { MemberOrders } from "./member-data.ts";
+import type { AssignmentInfo } from "./member-data.ts";
 
 interface MembershipDeps {
   readonly env: ClientEnv;
@@ -28,19 +28,19 @@ interface MembershipDeps {
 }
 
 /** The leader may disagree that a warm-up replica has caught up. Asking at once would loop. */
-const askAgainMs = 10_000;
+const rejoinIntervalMs = 10_000;
 
 export class Membership {
   readonly consumer: ConsumerClient;
   /** What the group leader sent with the last assignment. */
-  orders: MemberOrders | null = null;
+  assignmentInfo: AssignmentInfo | null = null;
   /** The keys of the partitions that the instance owns, as of the changes that were applied. */
   partitions: ReadonlySet<string> = new Set();
   readonly #topics: readonly string[];
   readonly #clock: ClientEnv["clock"];
   readonly #wake: () => void;
   /** When a rebalance was last requested for each warm-up replica. */
-  readonly #askedMs = new Map<string, number>();
+  readonly #rejoinedMs = new Map<string, number>();
   readonly #changes: { readonly change: GroupChange; readonly generation: number }[] = [];
   /** The keys of the partitions of the last assignment; null during a rebalance. */
   #target: ReadonlySet<string> | null = null;
@@ -58,9 +58,9 @@ export class Membership {
       onJoin: () => {
         this.#target = null;
       },
-      onOrders: (orders, partitions, isOtherVersion) => {
+      onAssignmentInfo: (assignmentInfo, partitions, isOtherVersion) => {
         this.#isOtherVersionActive = isOtherVersion;
-        this.orders = orders;
+        this.assignmentInfo = assignmentInfo;
         this.#target = topicPartitionKeys(partitions);
         wake();
       },
@@ -131,18 +131,19 @@ export class Membership {
 
   /** The tasks whose state this instance replicates: its standby and warm-up replicas. */
   get standbyTasks(): readonly string[] {
-    return this.orders === null ? [] : [...this.orders.copies, ...this.orders.moves];
+    return this.assignmentInfo === null ? [] : [...this.assignmentInfo.copies, ...this.assignmentInfo.moves];
   }
 
   /** Asks for a rebalance once a warm-up replica has caught up, so that its task moves here. */
   takeOverWarmTasks(isWarm: (task: string) => boolean): void {
-    if (this.orders === null || this.orders.moves.length === 0) return;
+    if (this.assignmentInfo === null || this.assignmentInfo.moves.length === 0) return;
     const nowMs = this.#clock.monotonicMs();
-    const mayAsk = (task: string): boolean => nowMs - (this.#askedMs.get(task) ?? -askAgainMs) >= askAgainMs;
-    const warm = this.orders.moves.filter((task) => mayAsk(task) && isWarm(task));
+    const mayRejoin = (task: string): boolean =>
+      nowMs - (this.#rejoinedMs.get(task) ?? -rejoinIntervalMs) >= rejoinIntervalMs;
+    const warm = this.assignmentInfo.moves.filter((task) => mayRejoin(task) && isWarm(task));
     if (warm.length === 0) return;
-    for (const task of warm) this.#askedMs.set(task, nowMs);
-    this.orders = { ...this.orders, copies: this.standbyTasks, moves: [] };
+    for (const task of warm) this.#rejoinedMs.set(task, nowMs);
+    this.assignmentInfo = { ...this.assignmentInfo, copies: this.standbyTasks, moves: [] };
     this.consumer.rejoin("a warm-up replica has caught up");
   }
 

@@ -41,19 +41,19 @@ describe("task assignment", () => {
     const old = instance("a", Object.keys(stored), stored);
     const first = assignTasks(tasks(1, 4), [old, instance("b")], 0);
     expect(names(first)).toEqual({ a: Object.keys(stored), b: [] });
-    const moves = first.moves.get("b")!;
-    expect(moves).toHaveLength(2);
-    const ready = Object.fromEntries(moves.map((name) => [name, 95_000]));
+    const warmUps = first.warmUps.get("b")!;
+    expect(warmUps).toHaveLength(2);
+    const ready = Object.fromEntries(warmUps.map((name) => [name, 95_000]));
     const second = assignTasks(tasks(1, 4), [old, instance("b", [], ready)], 0);
-    expect(names(second).b).toEqual([...moves].sort());
-    expect(second.moves.get("b")).toEqual([]);
+    expect(names(second).b).toEqual([...warmUps].sort());
+    expect(second.warmUps.get("b")).toEqual([]);
   });
 
   it("gives a task without an owner to its standby, and balances through a warm-up replica", () => {
     const standby = instance("b", ["0_1"], { "0_0": 100_000, "0_1": 100_000 });
     const assignment = assignTasks(tasks(1, 2), [instance("a"), standby], 1);
     expect(names(assignment)).toEqual({ a: [], b: ["0_0", "0_1"] });
-    expect(assignment.moves.get("a")).toEqual(["0_0"]);
+    expect(assignment.warmUps.get("a")).toEqual(["0_0"]);
   });
 
   it("stateless tasks move at once", () => {
@@ -70,7 +70,7 @@ describe("task assignment", () => {
   it("places standby replicas on other instances", () => {
     const assignment = assignTasks(tasks(1, 3), [instance("a"), instance("b"), instance("c")], 1);
     for (const [id, given] of assignment.tasks)
-      for (const { name } of given) expect(assignment.copies.get(id)).not.toContain(name);
-    expect([...assignment.copies.values()].flat().sort()).toEqual(["0_0", "0_1", "0_2"]);
+      for (const { name } of given) expect(assignment.standbys.get(id)).not.toContain(name);
+    expect([...assignment.standbys.values()].flat().sort()).toEqual(["0_0", "0_1", "0_2"]);
   });
 });

@@ -23,9 +23,9 @@ export interface Assignment {
   /** Active tasks, by instance id. */
   readonly tasks: ReadonlyMap<string, readonly TaskToAssign[]>;
   /** Standby replicas. */
-  readonly copies: ReadonlyMap<string, readonly string[]>;
+  readonly standbys: ReadonlyMap<string, readonly string[]>;
   /** Warm-up replicas: the tasks move there once these have caught up. */
-  readonly moves: ReadonlyMap<string, readonly string[]>;
+  readonly warmUps: ReadonlyMap<string, readonly string[]>;
 }
 
 /** An instance counts as caught up if it is at most this many changelog records behind. */
@@ -36,9 +36,9 @@ const warmUpsMax = 2;
 export function assignTasks(
   tasks: readonly TaskToAssign[],
   instances: readonly Instance[],
-  copies: number,
+  standbyReplicas: number,
 ): Assignment {
-  return new TaskAssignment(tasks, instances).assign(copies);
+  return new TaskAssignment(tasks, instances).assign(standbyReplicas);
 }
 
 class TaskAssignment {
@@ -56,7 +56,7 @@ class TaskAssignment {
     this.#warmUps = new Map(this.#instances.map((instance) => [instance, []]));
   }
 
-  assign(copies: number): Assignment {
+  assign(standbyReplicas: number): Assignment {
     const wanted = this.#chooseOwners();
     const waiting: [TaskToAssign, Instance][] = [];
     for (const [task, instance] of wanted) {
@@ -66,10 +66,10 @@ class TaskAssignment {
     }
     for (const [task] of waiting) this.#assigned.get(this.#ownerOf(task) ?? this.#warmest(task))!.push(task);
     for (const [task, instance] of waiting.slice(0, warmUpsMax)) this.#warmUps.get(instance)!.push(task.name);
-    for (const [task] of wanted) if (task.hasStores) this.#addStandbys(task, copies);
+    for (const [task] of wanted) if (task.hasStores) this.#addStandbys(task, standbyReplicas);
     const byId = <T>(given: ReadonlyMap<Instance, T>): Map<string, T> =>
       new Map([...given].map(([{ id }, value]) => [id, value]));
-    return { tasks: byId(this.#assigned), copies: byId(this.#standbys), moves: byId(this.#warmUps) };
+    return { tasks: byId(this.#assigned), standbys: byId(this.#standbys), warmUps: byId(this.#warmUps) };
   }
 
   #ownerOf({ name }: TaskToAssign): Instance | null {

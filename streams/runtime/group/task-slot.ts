@@ -74,7 +74,7 @@ interface Opening {
 
 /** Starts each task as soon as its own stores are ready. Resolves when all have, or `signal` is aborted. */
 export async function openTasks(
-  ports: OpenerDeps,
+  deps: OpenerDeps,
   slots: readonly TaskSlot[],
   signal: AbortSignal,
 ): Promise<void> {
@@ -85,15 +85,15 @@ export async function openTasks(
   const partitions = claimed.flatMap(({ slot }) => slot.partitions);
   if (partitions.length === 0) return;
   // This waits for transactions that commit offsets, so the changelog ends listed later include their writes.
-  const found = await ports.consumer.committed(partitions);
+  const found = await deps.consumer.committed(partitions);
   const committed = new Map(partitions.map((each, index) => [topicPartitionKey(each), found[index] ?? null]));
   const failure = Promise.withResolvers<never>();
-  const reads = ports.positions.beginReads();
+  const reads = deps.positions.beginReads();
   const openings = claimed.map(({ slot, leases }): Opening => {
     const offsets = slot.partitions.map((each) => committed.get(topicPartitionKey(each)) ?? null);
-    const starts = findStarts(ports, slot, offsets, reads);
-    const replayEnds = ports.replays.findEnds(slot.subTopology, slot.partitions, reads);
-    const history = ports.positions.historyOf(
+    const starts = findStarts(deps, slot, offsets, reads);
+    const replayEnds = deps.replays.findEnds(slot.subTopology, slot.partitions, reads);
+    const history = deps.positions.historyOf(
       slot.subTopology,
       slot.partition,
       !offsets.includes(null),
@@ -107,12 +107,12 @@ export async function openTasks(
   const owners = new Map(openings.flatMap((each) => each.leases.map(({ replica }) => [replica, each])));
   const starts: Promise<void>[] = [];
   const startIfRestored = (opening: Opening): void => {
-    if (opening.restoring.size === 0) starts.push(startTask(ports, opening, signal).catch(failure.reject));
+    if (opening.restoring.size === 0) starts.push(startTask(deps, opening, signal).catch(failure.reject));
   };
   const calls: RestoreCalls = {
     committedEndOf: (replica, changelogId) => changelogEndIn(owners.get(replica)!.offsets, changelogId),
     onProgress: ({ changelog, partition }, done, left) =>
-      ports.onEvent({ kind: "restoring", topic: changelog, partition, done, left }),
+      deps.onEvent({ kind: "restoring", topic: changelog, partition, done, left }),
     onRestored: (lease) => {
       const opening = owners.get(lease.replica)!;
       opening.restoring.delete(lease);
@@ -121,7 +121,7 @@ export async function openTasks(
   };
   for (const opening of openings) startIfRestored(opening);
   const leases = openings.flatMap((each) => each.leases);
-  const restored = restoreStores(ports.reader, leases, calls, signal);
+  const restored = restoreStores(deps.reader, leases, calls, signal);
   await Promise.race([restored.then(() => Promise.all(starts)), failure.promise]);
 }
 
@@ -154,7 +154,7 @@ function catchUp(reader: ReaderDeps, lease: Lease, end: number, signal: AbortSig
   return restoreStores(reader, [lease], calls, signal);
 }
 
-async function startTask(ports: OpenerDeps, opening: Opening, signal: AbortSignal): Promise<void> {
+async function startTask(deps: OpenerDeps, opening: Opening, signal: AbortSignal): Promise<void> {
   const { slot, leases } = opening;
   const isCancelled = (): boolean => slot.isClosed || signal.aborted;
   let offsets: Awaited<Opening["starts"]> = [];
@@ -166,19 +166,19 @@ async function startTask(ports: OpenerDeps, opening: Opening, signal: AbortSigna
       if (isCancelled()) return;
       // A position can name a later end than the group's offsets did.
       const end = changelogEndIn(offsets, lease.replica.changelogId);
-      if (end > lease.replica.offset) await catchUp(ports.reader, lease, end, signal);
-      await seedIfNeeded(ports, opening, lease, signal);
+      if (end > lease.replica.offset) await catchUp(deps.reader, lease, end, signal);
+      await seedIfNeeded(deps, opening, lease, signal);
       await lease.replica.load(lease, signal);
     }
-    if (!isCancelled()) await seekToStarts(ports, opening, offsets);
+    if (!isCancelled()) await seekToStarts(deps, opening, offsets);
   } catch (error) {
     if (!isCancelled()) throw error;
   }
   if (isCancelled()) return;
   const commits = offsets.map((offset) => offset?.metadata ?? "");
-  ports.positions.handOver(slot.subTopology, slot.partition, commits);
+  deps.positions.handOver(slot.subTopology, slot.partition, commits);
   const times = startTimes(slot.subTopology, commits, history!);
-  const task = ports.createTask(slot, times.operators);
+  const task = deps.createTask(slot, times.operators);
   for (const [index, { topic, partition }] of slot.partitions.entries()) {
     const { source } = slot.subTopology.topics.get(topic)!;
     const queue = task.addQueue(
@@ -192,7 +192,7 @@ async function startTask(ports: OpenerDeps, opening: Opening, signal: AbortSigna
     task.isReplaying ||= queue.replayEnd > Math.max(0, queue.position);
   }
   slot.task = task;
-  ports.onStarted(slot);
+  deps.onStarted(slot);
 }
 
 /** The partitions that a consumer was moved in, away from the group's offsets. */

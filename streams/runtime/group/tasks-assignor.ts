@@ -12,14 +12,14 @@ import {
   topicPartitionKeys,
 } from "../../../client/core.ts";
 import type { Plan } from "../../plan/plan.ts";
-import type { PublishedSteps } from "../../plan/published-steps.ts";
+import type { PublishedTopology } from "../../plan/published-topology.ts";
 import {
+  type AssignmentInfo,
+  decodeAssignment,
   decodeInfo,
-  decodeOrders,
+  encodeAssignment,
   encodeInfo,
-  encodeOrders,
   type MemberInfo,
-  type MemberOrders,
   viewOf,
 } from "./member-data.ts";
 import { type Assignment, assignTasks, type TaskToAssign } from "./task-assignment.ts";
@@ -28,9 +28,9 @@ interface AssignorDeps {
   info(): Omit<MemberInfo, "version">;
   /** The number of standby replicas per task. */
   readonly standbyReplicas: number;
-  readonly steps: PublishedSteps | null;
+  readonly steps: PublishedTopology | null;
   onJoin(): void;
-  onOrders(orders: MemberOrders, partitions: readonly TopicPartition[]): void;
+  onAssignmentInfo(assignmentInfo: AssignmentInfo, partitions: readonly TopicPartition[]): void;
 }
 
 /** A member that runs the leader's topology. */
@@ -45,7 +45,7 @@ interface Candidate {
 /** Every release uses this name, so that a rolling upgrade stays in one group. */
 export const assignorName = "ottla-streams";
 
-export function tasksAssignor(plan: Plan, ports: AssignorDeps): Assignor {
+export function tasksAssignor(plan: Plan, deps: AssignorDeps): Assignor {
   let last: Assignment | null = null;
   let endpoints: Record<string, string> = {};
   let infos = new Map<string, MemberInfo | null>();
@@ -54,32 +54,32 @@ export function tasksAssignor(plan: Plan, ports: AssignorDeps): Assignor {
     name: assignorName,
     rebalance: "cooperative",
     userData: () => {
-      ports.onJoin();
-      return encodeInfo(ports.info());
+      deps.onJoin();
+      return encodeInfo(deps.info());
     },
-    assign: (question) => {
-      const { topology } = ports.info();
-      infos = new Map(question.members.map(({ memberId, userData }) => [memberId, decodeInfo(userData)]));
-      const candidates = question.members.flatMap((member) => {
+    assign: (input) => {
+      const { topology } = deps.info();
+      infos = new Map(input.members.map(({ memberId, userData }) => [memberId, decodeInfo(userData)]));
+      const candidates = input.members.flatMap((member) => {
         const info = infos.get(member.memberId);
         // While the program is being replaced, the members with the leader's topology do all the work.
-        return info?.topology === topology ? [candidateOf(plan, member, info, question)] : [];
+        return info?.topology === topology ? [candidateOf(plan, member, info, input)] : [];
       });
-      const { active, assignment } = assignKnownTasks(candidates, ports.standbyReplicas);
+      const { active, assignment } = assignKnownTasks(candidates, deps.standbyReplicas);
       last = assignment;
       endpoints = {};
       // A member that is left out would get no orders, which tell it why it has no tasks.
       const assigned = new Map<string, readonly TopicPartition[]>([...infos.keys()].map((id) => [id, []]));
       for (const [{ id, info }, tasks] of active) {
         if (info.endpoint !== null) for (const task of tasks) endpoints[task.name] = info.endpoint;
-        const free = tasks.filter((task) => !mustBeRevokedFirst(task, id, question.members));
+        const free = tasks.filter((task) => !mustBeRevokedFirst(task, id, input.members));
         assigned.set(
           id,
           free.flatMap(({ partitions }) => partitions),
         );
       }
       handingOver = new Set(
-        question.members.flatMap(({ memberId, ownedPartitions }) => {
+        input.members.flatMap(({ memberId, ownedPartitions }) => {
           const kept = topicPartitionKeys(assigned.get(memberId) ?? []);
           return ownedPartitions.every((each) => kept.has(topicPartitionKey(each))) ? [] : [memberId];
         }),
@@ -88,17 +88,17 @@ export function tasksAssignor(plan: Plan, ports: AssignorDeps): Assignor {
     },
     assignmentData: (memberId) => {
       const info = infos.get(memberId) ?? null;
-      return encodeOrders({
-        topology: ports.info().topology,
-        copies: last?.copies.get(memberId) ?? [],
-        moves: last?.moves.get(memberId) ?? [],
+      return encodeAssignment({
+        topology: deps.info().topology,
+        copies: last?.standbys.get(memberId) ?? [],
+        moves: last?.warmUps.get(memberId) ?? [],
         endpoints,
         view: info === null ? null : viewOf(info),
         handsOver: handingOver.has(memberId),
-        steps: memberId === infos.keys().next().value ? ports.steps : null,
+        steps: memberId === infos.keys().next().value ? deps.steps : null,
       });
     },
-    onAssignment: (partitions, data) => ports.onOrders(decodeOrders(data), partitions),
+    onAssignment: (partitions, data) => deps.onAssignmentInfo(decodeAssignment(data), partitions),
   };
 }
 
@@ -135,7 +135,7 @@ function candidateOf(
 /** Balances the tasks that all members know. Each other task goes to a member that knows it. */
 function assignKnownTasks(
   candidates: readonly Candidate[],
-  copies: number,
+  standbyReplicas: number,
 ): { readonly active: ReadonlyMap<Candidate, readonly TaskToAssign[]>; readonly assignment: Assignment } {
   const all = [...new Map(candidates.flatMap(({ known }) => [...known])).values()];
   const common = new Set(all.filter((task) => candidates.every(({ known }) => known.has(task.name))));
@@ -146,7 +146,7 @@ function assignKnownTasks(
     owned: new Set(all.filter((task) => owns(candidate, task)).map((task) => task.name)),
     stored: candidate.info.tasks,
   }));
-  const assignment = assignTasks([...common], instances, copies);
+  const assignment = assignTasks([...common], instances, standbyReplicas);
   const active = new Map(
     candidates.map((each) => [
       each,

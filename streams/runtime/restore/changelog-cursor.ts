@@ -71,7 +71,8 @@ export class ChangelogCursor {
     const behindMs = nowMs - this.#caughtUpMs;
     if (behindMs >= tombstoneLifeMinMs && !replica.mayLackTombstones) {
       // The last quarter is left for clock differences.
-      if (behindMs >= 0.75 * (await this.range.tombstoneRetentionMs())) replica.doubtTombstones(this.lease);
+      if (behindMs >= 0.75 * (await this.range.tombstoneRetentionMs()))
+        replica.markMayLackTombstones(this.lease);
     }
     if (nextOffset < this.#goal.offset) return;
     this.#caughtUpMs = Math.max(this.#caughtUpMs, this.#goal.atMs);

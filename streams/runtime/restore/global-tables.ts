@@ -13,7 +13,7 @@ import type { StoreSpec } from "../../state/store-spec.ts";
 import { TableStore } from "../../state/table-store.ts";
 import { UndoLog } from "../../state/undo-log.ts";
 import type { RawRecord } from "../../task/input-queue.ts";
-import { Pace } from "../../task/pace.ts";
+import { TimeSlice } from "../../task/time-slice.ts";
 import { isPositionLost, type ReaderDeps } from "./changelog-reader.ts";
 import { fetchSchemas } from "./stored-schemas.ts";
 import { checkMinMs, TombstoneWatch, type TopicEnd } from "./tombstone-watch.ts";
@@ -25,7 +25,7 @@ interface RecordPlace extends TopicPartition {
   readonly offset: number;
 }
 
-interface GlobalTablesDeps {
+interface GlobalTableCallbacks {
   /** A record cannot be decoded, and has left its entry unchanged. */
   onInvalid(place: RecordPlace, error: Error): void;
   onFailure(error: Error): void;
@@ -34,8 +34,8 @@ interface GlobalTablesDeps {
 export class GlobalTables {
   readonly #tables: readonly GlobalTable[];
 
-  constructor(deps: ReaderDeps, tables: readonly GlobalTableSpec[], ports: GlobalTablesDeps) {
-    this.#tables = tables.map((table) => new GlobalTable(deps, table, ports));
+  constructor(deps: ReaderDeps, tables: readonly GlobalTableSpec[], callbacks: GlobalTableCallbacks) {
+    this.#tables = tables.map((table) => new GlobalTable(deps, table, callbacks));
   }
 
   /** Resolves when all tables are loaded. */
@@ -57,7 +57,7 @@ class GlobalTable {
   readonly #undo = new UndoLog();
   readonly #deps: ReaderDeps;
   readonly #topic: string;
-  readonly #ports: GlobalTablesDeps;
+  readonly #callbacks: GlobalTableCallbacks;
   readonly #closed = new AbortController();
   readonly #schemas: StoreSchemas | null;
   /** The parts that have a schema codec. */
@@ -66,25 +66,25 @@ class GlobalTable {
   #following: Promise<void> = Promise.resolve();
   readonly #watch: TombstoneWatch;
   /** True if entries may have missed their tombstones, and no repair has begun since. */
-  #isDoubted = false;
+  #needsRepair = false;
   #repairing: Promise<void> | null = null;
   #hasMovedKeys = false;
   #isClosed = false;
 
-  constructor(deps: ReaderDeps, { topic, store }: GlobalTableSpec, ports: GlobalTablesDeps) {
+  constructor(deps: ReaderDeps, { topic, store }: GlobalTableSpec, callbacks: GlobalTableCallbacks) {
     this.store = new TableStore(deps.schemas?.store(store) ?? store, this.#undo, null);
     this.#schemas = deps.schemas?.storeSchemas(store) ?? null;
     this.#parts = registeredParts(store);
     this.#deps = deps;
     this.#topic = topic.name;
-    this.#ports = ports;
+    this.#callbacks = callbacks;
     this.#watch = new TombstoneWatch(deps, topic.name, (ends) => this.#hasRead(ends));
   }
 
   async start(): Promise<void> {
     await this.#load();
     this.#following = this.#follow().catch((error: unknown) => {
-      if (!this.#isClosed) this.#ports.onFailure(asError(error));
+      if (!this.#isClosed) this.#callbacks.onFailure(asError(error));
     });
     const firstCheck = this.#watch.mayBeLate ? this.#check() : null;
     void this.#keepChecking(firstCheck);
@@ -110,19 +110,19 @@ class GlobalTable {
     if (!isLate || this.#isClosed) return;
     const text = "a global table has been behind for about as long as its topic's delete.retention.ms";
     this.#deps.env.log.warn({ topic: this.#topic }, `${text}, so it is read again to find the deleted keys`);
-    this.#isDoubted = true;
+    this.#needsRepair = true;
     this.#repairing ??= this.#repair();
   }
 
   async #repair(): Promise<void> {
-    while (this.#isDoubted && !this.#isClosed) {
-      this.#isDoubted = false;
+    while (this.#needsRepair && !this.#isClosed) {
+      this.#needsRepair = false;
       try {
         await this.#removeDeletedKeys();
       } catch (error) {
         if (this.#isClosed) return;
-        if (!isRetriable(error) && !isPositionLost(error)) return this.#ports.onFailure(asError(error));
-        this.#isDoubted = true;
+        if (!isRetriable(error) && !isPositionLost(error)) return this.#callbacks.onFailure(asError(error));
+        this.#needsRepair = true;
         await sleep(this.#deps.env.clock, checkMinMs, this.#closed.signal);
       }
     }
@@ -233,7 +233,7 @@ class GlobalTable {
     };
     return this.#readAll(records, ({ key, value, timestamp }, { topic, partition, offset }) => {
       const error = this.store.mirror({ key, value, timestamp, partition }, onMoved);
-      if (error !== null) this.#ports.onInvalid({ topic, partition, offset }, error);
+      if (error !== null) this.#callbacks.onInvalid({ topic, partition, offset }, error);
     });
   }
 
@@ -243,16 +243,16 @@ class GlobalTable {
   ): Promise<void> {
     const { clock } = this.#deps.env;
     // Fetched records arrive without any I/O in between, and a codec may be slow.
-    const pace = new Pace(() => clock.monotonicMs(), Number.POSITIVE_INFINITY);
-    pace.begin();
+    const timeSlice = new TimeSlice(() => clock.monotonicMs(), Number.POSITIVE_INFINITY);
+    timeSlice.begin();
     for await (const record of records) {
       const raw = this.#schemas === null ? record : withIdsInPrefixes(record, this.#parts);
       if (this.#schemas !== null) await fetchSchemas(this.#schemas, this.store.spec, [[raw.key, raw.value]]);
       apply(raw, record);
-      pace.step();
-      if (!pace.isOver) continue;
+      timeSlice.step();
+      if (!timeSlice.isOver) continue;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-      pace.begin();
+      timeSlice.begin();
     }
   }
 

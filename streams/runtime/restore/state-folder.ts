@@ -48,13 +48,13 @@ export class StateFolder {
   private constructor(
     path: string,
     instance: string,
-    ports: { readonly disk: StateDisk; wallMs(): number },
+    deps: { readonly disk: StateDisk; wallMs(): number },
     checkpoints: Map<string, Checkpoint>,
   ) {
     this.path = path;
     this.instance = instance;
-    this.#disk = ports.disk;
-    this.#wallMs = () => ports.wallMs();
+    this.#disk = deps.disk;
+    this.#wallMs = () => deps.wallMs();
     this.#checkpoints = checkpoints;
   }
 
@@ -99,8 +99,8 @@ export class StateFolder {
     const key = `${spec.name} ${partition}`;
     const known = this.#replicas.get(key);
     if (known !== undefined) return known;
-    const ports = { disk: this.#disk, wallMs: this.#wallMs, schemas };
-    const replica = new StoreReplica(ports, spec, partition, changelogName(applicationId, spec)!);
+    const deps = { disk: this.#disk, wallMs: this.#wallMs, schemas };
+    const replica = new StoreReplica(deps, spec, partition, changelogName(applicationId, spec)!);
     this.#replicas.set(key, replica);
     return replica;
   }

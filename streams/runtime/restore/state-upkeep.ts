@@ -20,7 +20,7 @@ interface UpkeepDeps {
 }
 
 /** Resolves when `signal` is aborted. A failure is harmless, because the next round repeats the work. */
-export async function keepUpState(deps: UpkeepDeps, signal: AbortSignal): Promise<void> {
+export async function maintainState(deps: UpkeepDeps, signal: AbortSignal): Promise<void> {
   const { reader, folder, plan } = deps;
   const { clock, log } = reader.env;
   let unusedSince = new Map<StoreReplica, number>();

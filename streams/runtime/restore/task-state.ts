@@ -77,11 +77,11 @@ export class StoreReplica {
   #store: Store | null = null;
   #lease: Lease | null = null;
 
-  constructor(ports: StoreDeps, spec: StoreSpec, partition: number, changelog: string) {
-    this.disk = ports.disk;
-    this.#wallMs = () => ports.wallMs();
-    this.spec = ports.schemas?.store(spec) ?? spec;
-    const schemas = ports.schemas?.storeSchemas(spec) ?? null;
+  constructor(deps: StoreDeps, spec: StoreSpec, partition: number, changelog: string) {
+    this.disk = deps.disk;
+    this.#wallMs = () => deps.wallMs();
+    this.spec = deps.schemas?.store(spec) ?? spec;
+    const schemas = deps.schemas?.storeSchemas(spec) ?? null;
     this.#schemas = schemas && new StoredSchemas(schemas, spec, this.disk, partition);
     this.partition = partition;
     this.changelog = changelog;
@@ -161,7 +161,7 @@ export class StoreReplica {
   }
 
   /** Sets `mayLackTombstones`, which is saved with the next records. */
-  doubtTombstones(lease: Lease): void {
+  markMayLackTombstones(lease: Lease): void {
     if (lease.isValid) this.#progress = { ...this.#progress, mayLackTombstones: true };
   }
 

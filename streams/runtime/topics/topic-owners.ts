@@ -106,11 +106,11 @@ export async function unlessDeleted<T>(
   topic: string,
   request: Promise<T>,
 ): Promise<T | null> {
-  const isAnswered = request.then(
+  const hasResponded = request.then(
     () => true,
     () => false,
   );
-  if (await withTimeout(clock, 1_000, isAnswered)) return await request;
+  if (await withTimeout(clock, 1_000, hasResponded)) return await request;
   // One broker's metadata can be stale, and `isDeleted` alone is true for a topic that may not be created.
   const isUnknown = await admin.describeTopics([topic]).then(
     () => false,

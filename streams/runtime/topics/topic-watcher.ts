@@ -19,7 +19,7 @@ class HiddenTopicError extends Error {}
 
 interface WatcherDeps extends TopicDeps {
   /** A broker has answered a poll. */
-  onAnswer(): void;
+  onResponse(): void;
   isOtherVersionActive(): boolean;
 }
 
@@ -37,7 +37,7 @@ export async function watchTopics(
   const { env, settings } = deps;
   const watcher = new TopicWatcher(deps, prepared);
   while (!signal.aborted) {
-    const delayMs = Math.min(settings.metadataMaxAgeMs, watcher.isInDoubt ? recheckMaxMs : pollMaxMs);
+    const delayMs = Math.min(settings.metadataMaxAgeMs, watcher.hasMissingTopics ? recheckMaxMs : pollMaxMs);
     await sleep(env.clock, delayMs, signal);
     try {
       if (!signal.aborted && (await watcher.isOutOfDate())) return;
@@ -45,7 +45,7 @@ export async function watchTopics(
       const isFatal = error instanceof StreamsError || error instanceof HiddenTopicError;
       if (isFatal && !signal.aborted) throw error instanceof HiddenTopicError ? error.cause : error;
       // A refusal is an answer too.
-      if (!isRetriable(error)) deps.onAnswer();
+      if (!isRetriable(error)) deps.onResponse();
       env.log.debug({ reason: asError(error).message }, "topic metadata is not available");
     }
   }
@@ -69,14 +69,14 @@ class TopicWatcher {
     this.#known = new Map(names.map((name) => [name, topics.get(name)!]));
   }
 
-  get isInDoubt(): boolean {
+  get hasMissingTopics(): boolean {
     return this.#misses.size > 0;
   }
 
   async isOutOfDate(): Promise<boolean> {
     const { app, settings } = this.#deps;
     const found = await this.#fetch();
-    this.#deps.onAnswer();
+    this.#deps.onResponse();
     for (const name of [...this.#known.keys()]) await this.#update(name, found);
     // No plan can be made without them. The tasks of other topics continue meanwhile.
     if (this.#absent.size > 0) return false;

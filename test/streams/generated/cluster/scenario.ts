@@ -77,7 +77,7 @@ export function surroundingsOf(
       guarantee: isExact ? "exactlyOnce" : "atLeastOnce",
       commitIntervalMs: random.pick([2, 20, 100, 400]),
       standbyReplicas: random.pick([0, 0, 1, 2]),
-      cacheRows: random.pick([0, 2, 100_000]),
+      cacheEntries: random.pick([0, 2, 100_000]),
     },
     brokers: random.pick(isExact ? [1, 1, 2] : [1, 2, 2]),
     instances: 1 + random.below(3),

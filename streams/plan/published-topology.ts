@@ -9,7 +9,7 @@ import { internalName } from "./plan.ts";
  * `kind` is that of an operator, or one of `topicKinds`. `inputs` are the positions of earlier steps of the
  * same sub-topology, so there are no cycles: a topic that is written and read appears twice.
  */
-export type Step = readonly [
+export type PublishedNode = readonly [
   kind: string,
   name: string,
   inputs: readonly number[],
@@ -20,29 +20,29 @@ export type Step = readonly [
 
 export const topicKinds: readonly string[] = ["source", "pattern", "sink", "late"];
 
-export interface PublishedSteps {
-  readonly subTopologies: readonly (readonly Step[])[];
+export interface PublishedTopology {
+  readonly subTopologies: readonly (readonly PublishedNode[])[];
   /** The topics of its global tables. */
   readonly globals: readonly string[];
 }
 
 /** The group's coordinator stores the data of all members in one record, so this must stay small. */
-export const stepsBytesMax = 8_192;
+export const publishedBytesMax = 8_192;
 const nameLengthMax = 300;
 
 /** Null if the topology is too large to publish. */
-export function publishedSteps({ id, graph }: StreamsDefinition): PublishedSteps | null {
-  const steps = {
-    subTopologies: graph.topology.subTopologies().map(({ operators }) => stepsOf(id, operators)),
+export function publishedTopology({ id, graph }: StreamsDefinition): PublishedTopology | null {
+  const nodes = {
+    subTopologies: graph.topology.subTopologies().map(({ operators }) => nodesOf(id, operators)),
     globals: graph.globalTables.map(({ topic }) => topic.name),
   };
-  return readSteps(steps);
+  return readPublishedTopology(nodes);
 }
 
-function stepsOf(application: string, operators: readonly Operator[]): Step[] {
-  const steps: Step[] = [];
+function nodesOf(application: string, operators: readonly Operator[]): PublishedNode[] {
+  const nodes: PublishedNode[] = [];
   const outputs = new Map<Operator, readonly number[]>();
-  const add = (...step: Step): number => steps.push(step) - 1;
+  const add = (...node: PublishedNode): number => nodes.push(node) - 1;
   const named = (topic: string, isInternal: boolean): string =>
     isInternal ? internalName(application, topic) : topic;
   for (const operator of operators) {
@@ -59,7 +59,7 @@ function stepsOf(application: string, operators: readonly Operator[]): Step[] {
     outputs.set(operator, own);
     if (lateTopic !== null) add("late", lateTopic, own, []);
   }
-  return steps;
+  return nodes;
 }
 
 const isName = (value: unknown): boolean => typeof value === "string" && value.length <= nameLengthMax;
@@ -68,7 +68,7 @@ function isListOf(value: unknown, isItem: (item: unknown, at: number) => boolean
   return Array.isArray(value) && value.every(isItem);
 }
 
-function isStep(value: unknown, at: number): boolean {
+function isNode(value: unknown, at: number): boolean {
   if (!Array.isArray(value)) return false;
   const [kind, name, inputs, stores, operator = ""] = value as unknown[];
   const isEarlier = (input: unknown): boolean => Number.isInteger(input) && +input! >= 0 && +input! < at;
@@ -76,18 +76,18 @@ function isStep(value: unknown, at: number): boolean {
 }
 
 /** Checks what a member has published, which may be anything. The size also bounds the nodes and edges. */
-export function readSteps(value: unknown): PublishedSteps | null {
-  const { subTopologies, globals } = Object(value) as PublishedSteps;
-  if (!isListOf(subTopologies, (steps) => isListOf(steps, isStep)) || !isListOf(globals, isName)) return null;
+export function readPublishedTopology(value: unknown): PublishedTopology | null {
+  const { subTopologies, globals } = Object(value) as PublishedTopology;
+  if (!isListOf(subTopologies, (nodes) => isListOf(nodes, isNode)) || !isListOf(globals, isName)) return null;
   const known = {
     // Later releases may append fields to a step.
-    subTopologies: subTopologies.map((steps) =>
-      steps.map(([kind, name, inputs, stores, operator]): Step => {
-        const step = [kind, name, [...new Set(inputs)], stores] as const;
-        return operator === undefined ? step : [...step, operator];
+    subTopologies: subTopologies.map((nodes) =>
+      nodes.map(([kind, name, inputs, stores, operator]): PublishedNode => {
+        const node = [kind, name, [...new Set(inputs)], stores] as const;
+        return operator === undefined ? node : [...node, operator];
       }),
     ),
     globals,
   };
-  return Buffer.byteLength(JSON.stringify(known)) <= stepsBytesMax ? known : null;
+  return Buffer.byteLength(JSON.stringify(known)) <= publishedBytesMax ? known : null;
 }

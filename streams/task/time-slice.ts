@@ -8,7 +8,7 @@ const sliceMs = 10;
 const strideMax = 8;
 const fastMs = 1;
 
-export class Pace {
+export class TimeSlice {
   /** The slice is used up, so no further unit may start. */
   isOver = false;
   /** The slice has lasted so long that even the unit in progress should put off what it can. */
@@ -28,8 +28,8 @@ export class Pace {
   }
 
   /** A pace whose slice never ends. */
-  static unlimited(): Pace {
-    return new Pace(() => 0, 0);
+  static unlimited(): TimeSlice {
+    return new TimeSlice(() => 0, 0);
   }
 
   begin(): void {

@@ -2,8 +2,8 @@
 // flush short enough for a rebalance.
 import type { Clock } from "../../base/ports/clock.ts";
 import { ClientError } from "../../client/core.ts";
-import { FlushCost, Pace } from "../task/pace.ts";
 import type { Task } from "../task/task.ts";
+import { FlushCost, TimeSlice } from "../task/time-slice.ts";
 import type { TaskSlot } from "./group/task-slot.ts";
 import type { Reporter } from "./reporter.ts";
 import type { StreamsSettings } from "./run-options.ts";
@@ -11,15 +11,15 @@ import type { StreamsSettings } from "./run-options.ts";
 type RunningSlot = TaskSlot & { readonly task: Task };
 
 /** How many records a task processes per turn, at most. */
-const recordsAtATime = 1_000;
+const recordsPerSlice = 1_000;
 /**
  * The first turns are shorter, and double in length. Code that is not compiled yet is ten times slower, and
  * the first results need several turns of the event loop to reach the broker.
  */
-const firstRecordsAtATime = 16;
+const firstRecordsPerSlice = 16;
 
-export class TaskTurns {
-  readonly pace: Pace;
+export class TaskScheduler {
+  readonly timeSlice: TimeSlice;
   readonly #clock: Clock;
   readonly #settings: StreamsSettings;
   readonly #reporter: Reporter;
@@ -30,7 +30,7 @@ export class TaskTurns {
   readonly #flushing = new WeakSet<RunningSlot>();
   /** The tasks whose input has used up their last turn, so that their timers come first in the next. */
   readonly #owedTicks = new WeakSet<RunningSlot>();
-  #recordsAtATime = firstRecordsAtATime;
+  #recordsPerSlice = firstRecordsPerSlice;
   #elapsedMs = 0;
   /** The last call that was long enough for the group to remove this instance. */
   #blockage: { readonly text: string; readonly endMs: number } | null = null;
@@ -41,7 +41,7 @@ export class TaskTurns {
     this.#settings = settings;
     this.#reporter = reporter;
     this.#timeoutMs = Math.min(sessionTimeoutMs, transactionTimeoutMs ?? sessionTimeoutMs);
-    this.pace = new Pace(() => clock.monotonicMs(), this.#timeoutMs);
+    this.timeSlice = new TimeSlice(() => clock.monotonicMs(), this.#timeoutMs);
   }
 
   /**
@@ -72,32 +72,32 @@ export class TaskTurns {
     return task;
   }
 
-  /** Returns how many records were processed. `onTurn` is called for each task that gets its turn. */
-  process(slots: readonly RunningSlot[], onTurn: (slot: RunningSlot) => void): number {
+  /** Returns how many records were processed. `onScheduled` is called for each task that gets its turn. */
+  process(slots: readonly RunningSlot[], onScheduled: (slot: RunningSlot) => void): number {
     const budgetMs = this.#settings.sessionTimeoutMs / 10 / slots.length;
     let count = 0;
     this.#begin();
     for (const slot of slots) {
-      onTurn(slot);
-      count += this.#turnOf(slot, budgetMs);
+      onScheduled(slot);
+      count += this.#runTask(slot, budgetMs);
       this.#measure(slot);
-      if (this.pace.isOver) break;
+      if (this.timeSlice.isOver) break;
     }
-    if (count >= this.#recordsAtATime)
-      this.#recordsAtATime = Math.min(2 * this.#recordsAtATime, recordsAtATime);
+    if (count >= this.#recordsPerSlice)
+      this.#recordsPerSlice = Math.min(2 * this.#recordsPerSlice, recordsPerSlice);
     return count;
   }
 
-  #turnOf(slot: RunningSlot, budgetMs: number): number {
-    const { pace } = this;
+  #runTask(slot: RunningSlot, budgetMs: number): number {
+    const { timeSlice } = this;
     const { task } = slot;
     if (this.#owedTicks.delete(slot)) task.tick();
     const cachedMax = this.#costOf(slot).updatesWithin(budgetMs);
     if (this.#flushing.has(slot) || task.cachedUpdates >= cachedMax) this.#flush(slot);
-    if (pace.isOver || this.#flushing.has(slot)) return 0;
+    if (timeSlice.isOver || this.#flushing.has(slot)) return 0;
     // Input comes first: a timer that is always due could otherwise use up the room for async calls.
-    const count = task.process(this.#recordsAtATime, cachedMax);
-    if (!pace.isOver) task.tick();
+    const count = task.process(this.#recordsPerSlice, cachedMax);
+    if (!timeSlice.isOver) task.tick();
     else if (count > 0) this.#owedTicks.add(slot);
     return count;
   }
@@ -132,14 +132,14 @@ export class TaskTurns {
   }
 
   #begin(): void {
-    this.pace.begin();
+    this.timeSlice.begin();
     this.#elapsedMs = 0;
   }
 
   /** Reports a task that has blocked the event loop for so long that a heartbeat may have come too late. */
   #measure({ name, task: { record } }: Pick<RunningSlot, "name" | "task">): void {
     const startMs = this.#elapsedMs;
-    this.#elapsedMs = this.pace.read();
+    this.#elapsedMs = this.timeSlice.read();
     const blockedMs = Math.round(this.#elapsedMs - startMs);
     const { sessionTimeoutMs } = this.#settings;
     if (blockedMs < (sessionTimeoutMs * 2) / 3) return;
