@@ -1,3 +1,4 @@
+// test: the messages when a node cannot start because of its environment.
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { DiskError } from "../base/disk-error.ts";

@@ -1,3 +1,4 @@
+// test: clusters inside a test: how they start, what kill, stop, pause and isolate do, and errors.
 import { describe, expect, it } from "vitest";
 import { type Delivery, type Producer, string, topic } from "../client/index.ts";
 import { isListening } from "../test/support/is-listening.ts";

@@ -1,3 +1,5 @@
+// test: the configurations that result from compose files for the images of Confluent, Bitnami and Apache,
+// and for ZooKeeper, when only the image's name is changed.
 import { describe, expect, it } from "vitest";
 import { settingsOf } from "../../test/support/container-settings.ts";
 import type { ContainerFacts } from "./container-environment.ts";

@@ -1,3 +1,5 @@
+// test: the settings that the container image gets from its environment and from a mounted file, its
+// defaults, and the variables it ignores.
 import { describe, expect, it } from "vitest";
 import { settingsOf } from "../../test/support/container-settings.ts";
 import { type NodeConfig, resolveConfig } from "./node-config.ts";

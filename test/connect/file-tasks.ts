@@ -1,3 +1,4 @@
+// test: a source that a test polls by hand.
 import { onTestFinished } from "vitest";
 import type { Source, SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { DataError } from "../../connect/errors.ts";

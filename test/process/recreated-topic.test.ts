@@ -1,3 +1,5 @@
+// test: a topic is deleted and created again under its readers, on a real broker. No offset of the old topic
+// may be committed for the new one.
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { topic as defineTopic, pipeline, retry, string } from "../../client/index.ts";
 import { Streams } from "../../streams/index.ts";

@@ -1,3 +1,4 @@
+// test: Ottla's clients on a secure cluster: refused logins and certificates, denials, and secrets.
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

@@ -1,3 +1,4 @@
+// test: Streams does not take a topic that it may not see for a deleted one, nor guess the limits of one.
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { json, skip, string, topic } from "../../client/index.ts";

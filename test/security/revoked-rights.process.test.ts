@@ -1,3 +1,4 @@
+// test: connectors, `consumer.run` and stateful Streams lose nothing when their rights go and come back.
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { deadLetter, json, skip, string, topic } from "../../client/index.ts";
 import { sink, source } from "../../connect/index.ts";

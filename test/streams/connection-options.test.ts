@@ -1,3 +1,4 @@
+// test: a connection option that Streams does not know by name reaches every client that it creates.
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
 import { string, topic } from "../../client/index.ts";
