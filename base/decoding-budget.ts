@@ -2,10 +2,10 @@
 // so the size of a batch says nothing about the memory and time that it takes.
 //
 // Decoders count what they create, also in records that turn out to be bad. The count belongs to the thread,
-// as the heap and the event loop do, so it needs no way through the codecs that wrap a decoder.
+// as the heap and the event loop do, so it does not have to be passed through the codecs that wrap a decoder.
 import { limits } from "./limits.ts";
 
-/** About what a field or an item takes in memory. */
+/** The approximate memory that one field or item takes. */
 const valueBytes = 8;
 const total = { values: 0 };
 

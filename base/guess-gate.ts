@@ -1,9 +1,9 @@
 // shell: limits how fast an address can try out the secrets of an HTTP server.
 //
-// Delaying a refusal is not enough: a guesser sends many requests at once, and takes silence for a no. So the
-// checks themselves wait. An address's new secrets are checked one at a time and, after a few wrong ones, one
-// per second. A secret that the address has sent before is no guess, and never waits. So a guesser cannot
-// disturb other addresses, nor callers who share its address and have already logged in.
+// Delaying a refusal is not enough: a guesser sends many requests at once, and treats a missing response as a
+// refusal. So the checks themselves wait. An address's new secrets are checked one at a time and, after a few
+// wrong ones, one per second. A secret that the address has sent before is not a guess, and never waits. So a
+// guesser cannot disturb other addresses, nor callers who share its address and have already logged in.
 import type { Clock } from "./ports/clock.ts";
 import type { Hashes } from "./ports/hashes.ts";
 import type { Random } from "./ports/random.ts";
@@ -26,7 +26,7 @@ export const tooManyGuesses = "Too many logins from this address are waiting to 
 interface Queue {
   requests: number;
   /** By secret. Each resolves with false if its check was refused. */
-  readonly turns: Map<string, Promise<boolean>>;
+  readonly checks: Map<string, Promise<boolean>>;
   last: Promise<unknown>;
 }
 
@@ -52,8 +52,8 @@ export class GuessGate {
   }
 
   /**
-   * Calls `verify` when it is this secret's turn; no verdict is reused. `isRight` returns null if the result
-   * says nothing about the secret. Resolves with "busy" if too many are waiting.
+   * Calls `verify` once this secret reaches the front of the queue; no verdict is reused. `isRight` returns
+   * null if the result says nothing about the secret. Resolves with "busy" if too many are waiting.
    */
   async check<T>(
     { address, secret }: { readonly address: string; readonly secret: string },
@@ -70,20 +70,20 @@ export class GuessGate {
     };
     if (this.#right.has(id) || this.#wrong.has(id)) return verifyAndNote();
 
-    const queue = this.#queues.get(network) ?? { requests: 0, turns: new Map(), last: Promise.resolve() };
+    const queue = this.#queues.get(network) ?? { requests: 0, checks: new Map(), last: Promise.resolve() };
     const { waitingMax, waitingPerAddressMax } = guessLimits;
     if (queue.requests >= (this.#waiting < waitingMax ? waitingPerAddressMax : 1)) return "busy";
     this.#queues.set(network, queue);
     queue.requests++;
     this.#waiting++;
     try {
-      const turn = queue.turns.get(id);
-      if (turn !== undefined) return (await turn) ? await verifyAndNote() : "busy";
-      if (this.#isSlowed(network) && queue.turns.size >= guessLimits.slowedMax) return "busy";
-      const result = queue.last.then(() => this.#takeTurn(network, queue, verifyAndNote));
+      const pending = queue.checks.get(id);
+      if (pending !== undefined) return (await pending) ? await verifyAndNote() : "busy";
+      if (this.#isSlowed(network) && queue.checks.size >= guessLimits.slowedMax) return "busy";
+      const result = queue.last.then(() => this.#runCheck(network, queue, verifyAndNote));
       const ended = result.then((outcome) => outcome !== "busy").catch(() => false);
-      queue.last = ended.finally(() => queue.turns.delete(id));
-      queue.turns.set(id, ended);
+      queue.last = ended.finally(() => queue.checks.delete(id));
+      queue.checks.set(id, ended);
       return await result;
     } finally {
       this.#waiting--;
@@ -91,10 +91,10 @@ export class GuessGate {
     }
   }
 
-  async #takeTurn<T>(network: string, queue: Queue, verify: () => Promise<T>): Promise<T | "busy"> {
+  async #runCheck<T>(network: string, queue: Queue, verify: () => Promise<T>): Promise<T | "busy"> {
     if (!this.#isSlowed(network)) return verify();
     // They were admitted before the address was slowed down.
-    if (queue.turns.size > guessLimits.slowedMax) return "busy";
+    if (queue.checks.size > guessLimits.slowedMax) return "busy";
     const { clock } = this.#env;
     const leftMs = this.#failures.get(network)!.lastMs + guessLimits.intervalMs - clock.monotonicMs();
     if (leftMs > 0) await sleep(clock, leftMs);

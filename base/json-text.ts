@@ -1,4 +1,4 @@
-// core: finds its way in JSON text without parsing it, since parsing would round numbers, drop repeated keys
+// core: navigates JSON text without parsing it, since parsing would round numbers, drop repeated keys
 // and reorder numeric ones. Nothing recurses, and the text may be only the start of a value.
 
 export interface Span {

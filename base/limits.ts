@@ -39,7 +39,7 @@ export const limits = {
   requestTopicsMax: 25_000,
   /** Topics, resources or other entries that one request can change. */
   requestChangesMax: 20_000,
-  /** Repeated items that are each answered. A request with more gets one answer per distinct item. */
+  /** Repeated items that each get a result. A request with more gets one result per distinct item. */
   requestRepeatsMax: 10,
   /** The results of a request that is served in slices, in bytes. */
   slicedResponseBytesMax: 256 * MiB,
@@ -142,7 +142,7 @@ export const limits = {
   topicsMax: 20_000,
   partitionsPerBrokerMax: 100_000,
   producersPerPartitionMax: 100_000,
-  /** Producers of one partition whose coordinator is being asked about their transaction. */
+  /** Producers of one partition whose transaction is being verified with its coordinator. */
   transactionGuardsMax: 10_000,
   /** Segment files of a log directory that are open for reading only. */
   segmentFilesOpenMax: 1_024,

@@ -10,7 +10,7 @@ export type TlsErrorKind =
   /** The other end does not speak TLS, or shares no version or cipher suite with this one. */
   | "protocol"
   /**
-   * The server closed the connection without answering. Kafka does so on a listener without TLS, but so does
+   * The server closed the connection without a response. Kafka does so on a listener without TLS, but so does
    * a proxy whose broker is restarting: this is the only kind that a retry may cure.
    */
   | "closed";

@@ -1,4 +1,4 @@
-// core: remembers which branch of a union a decoded value came from, where the value itself does not say.
+// core: remembers which branch of a union a decoded value came from, where the value itself does not show it.
 //
 // Marks are kept beside the values, so that validators, deep equality and logs never see them. A copy has
 // none unless it is made with `withMarksOf`.

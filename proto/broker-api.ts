@@ -1,5 +1,5 @@
-// port: everything a client may ask one broker. The Kafka listeners call it in production (services/kafka);
-// code in the same process may call it directly.
+// port: the requests that a client can send to a broker. The Kafka listeners call it in production
+// (services/kafka); code in the same process may call it directly.
 //
 // There is one method for each API that brokers serve, with one request type and one response type: the codec
 // hides the differences between versions. An error of one topic or partition is a code in the response; a
@@ -35,7 +35,10 @@ export interface RequestContext {
 
 /** For work whose cost the size of a request does not show, such as decompressing batches. */
 export interface RequestTurns {
-  /** True if further work has to go to `mapLater`: the turn is used up, or earlier work waits there. */
+  /**
+   * True if further work has to go to `mapLater`: the time budget of this turn is used up, or earlier work
+   * waits there.
+   */
   readonly isOver: boolean;
   /**
    * Calls `run` for each item in later turns of the event loop, after the connection's earlier work. The

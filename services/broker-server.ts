@@ -128,7 +128,7 @@ export class BrokerServer implements MetadataFollower {
       directories: directories.data,
       configOf: (topic) => topicConfigs.logConfig(topic),
     });
-    this.#diskTrouble = new DiskTrouble({ ...env, directories, patienceMs: config.replicaLagTimeMaxMs });
+    this.#diskTrouble = new DiskTrouble({ ...env, directories, graceMs: config.replicaLagTimeMaxMs });
     this.reachability = this.#createReachability();
     this.replicas = this.#createReplicas();
     const { logs, replicas } = this;

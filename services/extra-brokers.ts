@@ -181,7 +181,7 @@ function foldersIn(path: string): string[] {
 // ---- In the process of an extra broker ----
 
 export interface ParentLink extends ExtraBrokerOrder {
-  readonly stopAsked: Promise<string>;
+  readonly stopRequested: Promise<string>;
   /** Keeps the first broker informed about this one. */
   report(health: () => BrokerHealth): void;
 }
@@ -192,7 +192,7 @@ export async function linkToParent(): Promise<ParentLink> {
   process.once("disconnect", die);
   if (!process.connected) die();
   const send = (message: "started" | BrokerHealth): void => void process.send!(message, () => {});
-  const stopAsked = new Promise<string>((resolve) => {
+  const stopRequested = new Promise<string>((resolve) => {
     // A signal to the process group arrives twice, because the first broker passes it on.
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => resolve(signal));
   });
@@ -211,5 +211,5 @@ export async function linkToParent(): Promise<ParentLink> {
     };
     setInterval(check, reportEveryMs).unref();
   };
-  return { ...order, stopAsked, report };
+  return { ...order, stopRequested, report };
 }

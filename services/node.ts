@@ -108,7 +108,7 @@ export class RunningNode {
   readonly broker: GatedBroker | null;
   readonly peer: PeerApi;
   readonly problems: NodeProblems;
-  readonly #parts: NodeDeps;
+  readonly #deps: NodeDeps;
   readonly #metadata: ClusterMetadata;
   readonly #connections: readonly PeerConnections[];
   readonly #controller: ControllerChannel;
@@ -118,19 +118,19 @@ export class RunningNode {
   #isStopped = false;
   #onReadinessChange: () => void = () => {};
 
-  constructor(parts: NodeDeps) {
-    const { config, env, peers, directories, executor } = parts;
+  constructor(deps: NodeDeps) {
+    const { config, env, peers, directories, executor } = deps;
     const { nodeId } = config;
-    this.#parts = parts;
-    this.tls = parts.tls;
-    this.audit = parts.audit;
+    this.#deps = deps;
+    this.tls = deps.tls;
+    this.audit = deps.audit;
     this.clusterId = directories.clusterId;
-    this.incarnationId = parts.incarnationId;
+    this.incarnationId = deps.incarnationId;
     this.timeline = new NodeTimeline(env, nodeId);
     const broker: BrokerIdentity = { nodeId, incarnationId: this.incarnationId, epoch: -1 };
 
     const events = new MetadataLogEvents(env.host);
-    const raft = createRaft(parts, { events, timeline: this.timeline, image: () => this.image });
+    const raft = createRaft(deps, { events, timeline: this.timeline, image: () => this.image });
     this.raft = raft;
 
     const { clusterId, timeline } = this;
@@ -143,7 +143,7 @@ export class RunningNode {
       peers,
       events,
       timeline,
-      bootstrapUser: parts.bootstrapUser,
+      bootstrapUser: deps.bootstrapUser,
     });
     this.#metadata = metadata;
     const { tickMs } = raftTiming(config.electionTimeoutMs);
@@ -217,7 +217,7 @@ export class RunningNode {
 
   /** TLS and logins, for the Kafka listeners. Rejects with ConfigError. */
   listenerSecurity(): Promise<BrokerSecurity> {
-    const { config, env, audit } = this.#parts;
+    const { config, env, audit } = this.#deps;
     const metadata = this.#metadata.holder;
     this.#security ??= BrokerSecurity.open({ config, env, metadata, audit, tls: this.tls });
     return this.#security;
@@ -225,7 +225,7 @@ export class RunningNode {
 
   /** Undefined if the log directory has failed, or could not be opened. */
   workingDirectory(path: string): LogDirectory | undefined {
-    return this.#parts.directories.all.find((one) => one.path === path && one.failure === null);
+    return this.#deps.directories.all.find((one) => one.path === path && one.failure === null);
   }
 
   /** Why this node cannot serve yet; empty when it can. */
@@ -248,7 +248,7 @@ export class RunningNode {
   }
 
   async #recover(): Promise<Uuid[]> {
-    const { config, env, directories } = this.#parts;
+    const { config, env, directories } = this.#deps;
     await this.raft.start();
     const damaged = (await this.brokerServer?.logs.recoverAll(env.clock)) ?? [];
     return [...new Set([...damaged, ...directories.uncleanIds(config.flushPolicy)])];
@@ -256,7 +256,7 @@ export class RunningNode {
 
   /** All listeners are open: the broker registers with their addresses. */
   async begin(addresses: AdvertisedAddresses): Promise<void> {
-    const { config, env, directories } = this.#parts;
+    const { config, env, directories } = this.#deps;
     const brokerServer = this.brokerServer;
     this.timeline.addOwn("started");
     const uncleanDirectoryIds = await this.recover();
@@ -278,7 +278,7 @@ export class RunningNode {
   /** Hands over the leaderships of partitions and of the metadata log, for a limited time. */
   async leave(): Promise<void> {
     this.timeline.addOwn("stopping");
-    if (this.brokerServer !== null && this.#parts.config.controlledShutdown) {
+    if (this.brokerServer !== null && this.#deps.config.controlledShutdown) {
       const shutDown = this.brokerServer.shutDown({ timeoutMs: shutdownTimeoutMs });
       await Promise.race([shutDown, this.#controllerLost()]);
     }
@@ -287,7 +287,7 @@ export class RunningNode {
 
   /** Resolves when no controller was known for a while, or after `shutdownTimeoutMs`. */
   async #controllerLost(): Promise<void> {
-    const { clock } = this.#parts.env;
+    const { clock } = this.#deps.env;
     const startedMs = clock.monotonicMs();
     let lastKnownMs = startedMs;
     for (;;) {
@@ -310,8 +310,8 @@ export class RunningNode {
     this.#metadata.close();
     for (const connections of this.#connections) connections.close();
     (await this.#security?.catch(() => null))?.close();
-    this.#parts.audit.close();
-    await this.#parts.directories.close();
+    this.#deps.audit.close();
+    await this.#deps.directories.close();
   }
 
   #leaderChanged(leader: number, term: number): void {

@@ -44,7 +44,7 @@ export interface NodeOptions {
   /** Called with the address of the HTTP listener. */
   httpListens?: (address: HostPort) => void;
   /** Resolves with the reason to stop. By default at a signal, and when the parent process ends. */
-  stopAsked?: Promise<string>;
+  stopRequested?: Promise<string>;
 }
 
 interface NodeListeners {
@@ -59,7 +59,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
   try {
     if (process.env.OTTLA_EXTRA_BROKER === "1" && process.send !== undefined) {
       const parent = await (await import("./extra-brokers.ts")).linkToParent();
-      await run({ ...options, stopAsked: parent.stopAsked }, parent);
+      await run({ ...options, stopRequested: parent.stopRequested }, parent);
     } else await run(options, null);
   } catch (error) {
     // The channel to the parent would keep this process alive.
@@ -80,9 +80,9 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   for (const warning of [...(options.warnings ?? []), ...config.warnings]) env.log.warn({}, warning);
   const tls = new NodeTls(config.values, env);
   const peerTls = peerTlsOf(config, env, tls);
-  const signalled = options.stopAsked ?? stopSignal();
+  const signalled = options.stopRequested ?? stopSignal();
   const extras = parent === null ? await extraBrokersOf(config, env) : null;
-  const stopAsked = extras === null ? signalled : Promise.race([signalled, extras.failed]);
+  const stopRequested = extras === null ? signalled : Promise.race([signalled, extras.failed]);
   const cleanerThread = new CleanerThread((reason) =>
     env.log.error({ what: reason }, "the thread that compacts logs has failed"),
   );
@@ -105,7 +105,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
     listeners = await openListeners(config, env, {
       node,
       opened,
-      stopAsked,
+      stopRequested,
       openFiles,
       peerTls,
       extras,
@@ -122,7 +122,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   if (listeners.http !== null) options.httpListens?.(listeners.http.address);
   env.log.info(summaryOf(config, node, listeners), "node started");
   if (parent === null) watchStranded(node, new StrandedReplicas(config.nodeId, extras?.ids ?? [], env.log));
-  const reason = await stopAsked;
+  const reason = await stopRequested;
   env.log.info({ reason }, "stopping");
   // The extra brokers may need this node's controller until they have ended.
   await Promise.all([node.leave(), extras?.stop()]);
@@ -180,17 +180,17 @@ function sourcesOf(options: NodeOptions): ConfigSources {
 async function openListeners(
   config: NodeConfig,
   env: RealEnv,
-  parts: {
+  deps: {
     node: RunningNode;
     opened: { close(options: { drainMs: number }): Promise<void> }[];
-    stopAsked: Promise<string>;
+    stopRequested: Promise<string>;
     openFiles: OpenFiles;
     peerTls: PeerTls | null;
     extras: ExtraBrokers | null;
     sources: ConfigSources;
   },
 ): Promise<NodeListeners> {
-  const { node, opened, stopAsked, openFiles, extras } = parts;
+  const { node, opened, stopRequested, openFiles, extras } = deps;
   // First, so that a wrong store or key set stops the start before the logs are recovered.
   const security = await node.listenerSecurity();
   const notReady = (): readonly string[] => [...node.notReady(), ...(extras?.notReady() ?? [])];
@@ -216,15 +216,15 @@ async function openListeners(
     api: node.peer,
     nodeId: config.nodeId,
     ...config.peerListener,
-    tls: parts.peerTls,
+    tls: deps.peerTls,
     log: env.log,
     process: env.host,
     isServing: () => notReady().length === 0,
   });
   opened.push(peer);
   node.onReadinessChange(() => peer.healthChanged());
-  extras?.start(parts.sources, node.clusterId, () => peer.healthChanged());
-  await recoverOrStop(env, node, { stopAsked, extras });
+  extras?.start(deps.sources, node.clusterId, () => peer.healthChanged());
+  await recoverOrStop(env, node, { stopRequested, extras });
   const { broker } = node;
   const kafka =
     broker === null ? null : await openKafkaListeners(config, env, { broker, security, openFiles });
@@ -252,9 +252,9 @@ async function openListeners(
 async function recoverOrStop(
   env: RealEnv,
   node: RunningNode,
-  { stopAsked, extras }: { stopAsked: Promise<string>; extras: ExtraBrokers | null },
+  { stopRequested, extras }: { stopRequested: Promise<string>; extras: ExtraBrokers | null },
 ): Promise<void> {
-  const reason = await Promise.race([node.recover().then(() => null), stopAsked]);
+  const reason = await Promise.race([node.recover().then(() => null), stopRequested]);
   if (reason === null) return;
   env.log.info({ reason }, "stopping before the logs are recovered");
   await extras?.stop();
@@ -264,9 +264,9 @@ async function recoverOrStop(
 function openKafkaListeners(
   config: NodeConfig,
   env: RealEnv,
-  parts: { broker: NonNullable<RunningNode["broker"]>; security: BrokerSecurity; openFiles: OpenFiles },
+  deps: { broker: NonNullable<RunningNode["broker"]>; security: BrokerSecurity; openFiles: OpenFiles },
 ): Promise<KafkaListeners> {
-  const { broker, security, openFiles } = parts;
+  const { broker, security, openFiles } = deps;
   return KafkaListeners.open({
     env,
     broker,

@@ -5,7 +5,7 @@
 interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
-  /** With tag and length. */
+  /** Includes the tag and the length. */
   readonly encoded: Uint8Array;
 }
 

@@ -15,15 +15,18 @@ export interface Condition {
   readonly text?: string | undefined;
   /** `text` gives bytes in hex. They are compared with the stored bytes, whatever the decoder. */
   readonly isHex?: boolean | undefined;
-  /** The exact opposite, so it holds for a part that is null or missing. */
+  /** Negates the condition, which is then also true for a part that is null or missing. */
   readonly isNot?: boolean | undefined;
-  /** Bytes in hex have no case. */
+  /** Has no effect on bytes that are given in hex. */
   readonly ignoresCase?: boolean | undefined;
   /** Starts a new alternative: "and" binds tighter than "or". The first condition always starts one. */
   readonly isOr?: boolean | undefined;
 }
 
-/** A record matches if it meets all conditions of one alternative. No conditions are one alternative. */
+/**
+ * A record matches if it meets all conditions of one alternative. An empty list of conditions counts as one
+ * alternative.
+ */
 export function alternativesOf(conditions: readonly Condition[]): Condition[][] {
   const alternatives: Condition[][] = [[]];
   for (const [at, condition] of conditions.entries()) {

@@ -173,7 +173,7 @@ interface Shape {
   readonly isEven: boolean;
 }
 
-const rowsLookedAt = 50;
+const rowsSampled = 50;
 
 function shapeOf(text: string, delimiter: string): Pick<Shape, "columns" | "isEven"> {
   const rows = new CsvRows({ delimiter, skipsSpace: false });
@@ -189,7 +189,7 @@ function shapeOf(text: string, delimiter: string): Pick<Shape, "columns" | "isEv
     } catch {
       return { columns, isEven: false };
     }
-    if (++seen === rowsLookedAt) break;
+    if (++seen === rowsSampled) break;
   }
   return { columns, isEven: true };
 }

@@ -73,7 +73,7 @@ const uuidPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 interface Fixed {
   readonly size: number;
   read(bytes: Buffer): string;
-  /** May throw, round or cut. */
+  /** May throw, round or truncate. */
   write(bytes: Buffer, text: string): void;
 }
 

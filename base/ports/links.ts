@@ -17,7 +17,10 @@ export interface Link {
   readonly remote: string;
   /** Must be called once, in the turn in which the link was received. */
   start(events: LinkEvents): void;
-  /** Queues a message, which then belongs to the link. False: wait for `onDrain` before the next one. */
+  /**
+   * Queues a message, which then belongs to the link. If it returns false, wait for `onDrain` before the next
+   * one.
+   */
   send(message: Uint8Array): boolean;
   /** Sends the queued messages, then closes. */
   end(): void;

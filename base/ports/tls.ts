@@ -1,5 +1,5 @@
-// port: what the two ends of a TLS connection are given. Key and trust stores of every format are converted
-// to PEM before they get here.
+// port: the configuration of the two ends of a TLS connection. Key and trust stores of every format are
+// converted to PEM before they get here.
 
 /** A private key that is not encrypted, and its certificate chain with the end's own certificate first. */
 export interface TlsIdentity {
@@ -12,7 +12,7 @@ export interface TlsMaterial {
   readonly identity: TlsIdentity | null;
   /** The trusted certificates. Null: a client trusts Node's authorities, and a server trusts none. */
   readonly trusted: readonly string[] | null;
-  /** What the certificates say. Present in material that was loaded from a `TlsSpec`. */
+  /** Details of the certificates. Present in material that was loaded from a `TlsSpec`. */
   readonly details?: {
     readonly chain: readonly CertificateInfo[];
     readonly trusted: readonly CertificateInfo[];
@@ -34,7 +34,10 @@ export interface Appraisal {
 export interface ChainLink extends CertificateInfo {
   /** A short hash of the public key. */
   readonly keyId: string;
-  /** The usage without which it is refused on that side of a connection, in words. Null: it lacks none. */
+  /**
+   * Names the key usage that the certificate lacks for that side of a connection, or is null if it lacks
+   * none.
+   */
   readonly lacks: Readonly<Record<"server" | "client", string | null>>;
 }
 

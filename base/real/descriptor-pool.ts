@@ -17,7 +17,7 @@ import { monotonicMs, setTimeout } from "../timers.ts";
 /** How long the pool stays at its reduced size after the system has refused a descriptor. */
 const shortageMs = 10_000;
 const retryMs = 10;
-/** A worker thread needs a few files at a time. It must not ask for the limit, which takes a descriptor. */
+/** A worker thread needs a few files at a time. It must not query the limit, which takes a descriptor. */
 const workerFilesMax = 16;
 /** The maximum fraction of the descriptors that files with unsynced writes should hold. */
 const dirtyShare = 0.75;
@@ -154,7 +154,7 @@ export class DescriptorPool {
     return file.writes === file.syncedWrites && this.#dirty.size >= this.max * dirtyShare;
   }
 
-  /** Syncs the oldest idle file with unsynced writes on the thread pool. Call it within `inTurn`. */
+  /** Syncs the oldest idle file with unsynced writes on the thread pool. Call it within `withSlot`. */
   async flushOne(): Promise<void> {
     const file = leastUsed(this.#dirty);
     if (file === null) return;
@@ -211,15 +211,15 @@ export class DescriptorPool {
    * Runs a call that holds one descriptor: immediately if one is available, otherwise after an earlier call
    * ends.
    */
-  async inTurn<T>(run: () => Promise<T>): Promise<T> {
-    if (this.#waiting.size === 0 && this.#hasTurn) this.#running++;
+  async withSlot<T>(run: () => Promise<T>): Promise<T> {
+    if (this.#waiting.size === 0 && this.#hasFreeSlot) this.#running++;
     else await new Promise<void>((start) => this.#waiting.add(start));
     try {
       return await run();
     } finally {
       this.#running--;
       for (const start of this.#waiting) {
-        if (!this.#hasTurn) break;
+        if (!this.#hasFreeSlot) break;
         this.#waiting.delete(start);
         this.#running++;
         start();
@@ -227,7 +227,7 @@ export class DescriptorPool {
     }
   }
 
-  get #hasTurn(): boolean {
+  get #hasFreeSlot(): boolean {
     return this.#running < this.max / 2;
   }
 
@@ -236,7 +236,7 @@ export class DescriptorPool {
     { path, flags, open }: { path: string; flags: number | string; open: () => Promise<number> },
     use: (descriptor: number) => Promise<void>,
   ): Promise<void> {
-    return this.inTurn(async () => {
+    return this.withSlot(async () => {
       this.#shrinkTo(this.max - 1);
       this.#borrowed++;
       let descriptor = -1;
@@ -342,7 +342,9 @@ export class DescriptorPool {
   }
 }
 
-/** The second-chance approximation of "least recently used", which costs a use only one assignment. */
+/**
+ * The second-chance approximation of "least recently used", in which using a file costs only one assignment.
+ */
 function leastUsed(files: Set<PooledFile>): PooledFile | null {
   // A file that is moved to the end is visited again.
   for (const file of files) {

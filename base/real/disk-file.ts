@@ -26,7 +26,7 @@ export class RealFile implements DiskFile {
   private readonly pool: DescriptorPool;
   private readonly file: PooledFile;
   private closed = false;
-  /** Calls that run on the thread pool, or wait for their turn. */
+  /** Calls that are running on the thread pool, or are queued for it. */
   private pendingCalls = 0;
 
   constructor(pool: DescriptorPool, path: string, flags: number) {
@@ -72,7 +72,7 @@ export class RealFile implements DiskFile {
   private readAndDiscard(position: number, length: number): Promise<number> {
     discarded ??= Buffer.allocUnsafeSlow(prefetchStepBytes);
     const into = discarded;
-    return this.inTurn("read", () =>
+    return this.withSlot("read", () =>
       this.withDescriptor((descriptor, done) => read(descriptor, into, 0, length, position, done)),
     );
   }
@@ -85,7 +85,7 @@ export class RealFile implements DiskFile {
   }
 
   writeInBackground(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    return this.inTurn("write", async () => {
+    return this.withSlot("write", async () => {
       if (this.writeWouldBlock) await this.pool.flushOne();
       await this.withDescriptor((descriptor, done) => {
         this.pool.noteWrite(this.file);
@@ -109,7 +109,7 @@ export class RealFile implements DiskFile {
 
   private syncWith(call: (descriptor: number, done: (error: Error | null) => void) => void): Promise<void> {
     const { pool, file } = this;
-    return this.inTurn("sync", async () => {
+    return this.withSlot("sync", async () => {
       // If two syncs ran concurrently, only one of them would see a failure.
       while (file.flushing !== null) await file.flushing;
       await this.withDescriptor((descriptor, done) => {
@@ -124,11 +124,11 @@ export class RealFile implements DiskFile {
     });
   }
 
-  private async inTurn<T>(doing: string, run: () => Promise<T>): Promise<T> {
+  private async withSlot<T>(doing: string, run: () => Promise<T>): Promise<T> {
     if (this.closed) throw new DiskError({ code: "ECLOSED", path: this.path, doing });
     this.pendingCalls++;
     try {
-      return await this.pool.inTurn(() => untilDescriptorFree(run));
+      return await this.pool.withSlot(() => untilDescriptorFree(run));
     } catch (error) {
       throw diskError(error, this.path, doing);
     } finally {

@@ -14,7 +14,7 @@ function crypto(): typeof Crypto {
 let running = 0;
 const waiting: (() => void)[] = [];
 
-async function inTurn<T>(work: () => Promise<T>): Promise<T> {
+async function withSlot<T>(work: () => Promise<T>): Promise<T> {
   if (running < derivationsAtOnce) running += 1;
   else if (waiting.length < derivationsWaitingMax) await new Promise<void>((start) => waiting.push(start));
   else throw new Error(`${derivationsWaitingMax} passwords are already waiting to be hashed`);
@@ -32,7 +32,7 @@ export const realHashes: Hashes = {
   hash: (name, data) => crypto().createHash(name).update(data).digest(),
   hmac: (name, key, data) => crypto().createHmac(name, key).update(data).digest(),
   pbkdf2: (name, password, salt, iterations) =>
-    inTurn(
+    withSlot(
       () =>
         new Promise((resolve, reject) => {
           crypto().pbkdf2(password, salt, iterations, keyBytes[name], name, (error, key) =>

@@ -55,7 +55,7 @@ function readBootId(): string {
  * costs 0.1 us a call; writing 64 KiB takes 5 us.
  */
 export interface ThreadWork {
-  /** Of all file-system calls. */
+  /** The total for all file-system calls. */
   callsMs: number;
   calls: number;
   longestCallMs: number;

@@ -49,7 +49,7 @@ export interface HttpListenerOptions extends HttpSecurity {
   readonly isReadOnly?: boolean;
   /** True if `handle` checks `caller.mayWrite`, because the method does not show whether a request writes. */
   readonly checksWritersItself?: boolean;
-  /** A client that asks before it sends a larger body is not invited to send it. See also `readBody`. */
+  /** A client that sends `Expect: 100-continue` for a larger body is refused at once. See also `readBody`. */
   readonly bodyBytesMax: number;
   /** Unlimited by default. */
   readonly connectionsMax?: number;
@@ -107,7 +107,7 @@ export async function listenHttp(options: HttpListenerOptions): Promise<HttpList
     ? (await import("./http-tls.ts")).addTls(server, tls, onFailure, peerSubjects)
     : null;
   let isLocal = true;
-  const serve = async (request: IncomingMessage, response: ServerResponse, asksFirst: boolean) => {
+  const serve = async (request: IncomingMessage, response: ServerResponse, expectsContinue: boolean) => {
     try {
       if (!(await earlierResponsesSent(request, response))) return;
       const caller = await admit(request, options, isLocal);
@@ -119,14 +119,14 @@ export async function listenHttp(options: HttpListenerOptions): Promise<HttpList
         if (caller.status === 401) response.setHeader("www-authenticate", options.logins!.challenges);
         return options.refuse(caller, response);
       }
-      if (asksFirst && declaredBytes(request) <= options.bodyBytesMax) response.writeContinue();
+      if (expectsContinue && declaredBytes(request) <= options.bodyBytesMax) response.writeContinue();
       await options.handle(request, response, caller);
     } catch {
       response.destroy();
     }
   };
   server.on("request", (request, response) => void serve(request, response, false));
-  // Without this listener, Node would answer every `Expect: 100-continue` by asking for the body.
+  // Without this listener, Node would respond to every `Expect: 100-continue` by asking for the body.
   server.on("checkContinue", (request, response) => void serve(request, response, true));
   await new Promise<void>((resolve, reject) => {
     // The listener stays, so that a later error such as a failed accept does not end the process.

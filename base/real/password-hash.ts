@@ -10,7 +10,7 @@ export interface PasswordHash {
 }
 
 const prefix = "$scrypt$";
-/** Takes only 16 MiB, which a small process can afford, and makes up for that with five passes. */
+/** Takes only 16 MiB, which a small process can afford, and compensates with five passes. */
 const usualCost = "ln=14,r=8,p=5";
 const memoryMax = 128 * 1024 * 1024;
 const waitingMax = 256;
@@ -18,10 +18,16 @@ const waitingMax = 256;
 const crypto = () => process.getBuiltinModule("node:crypto");
 const base64 = (bytes: Buffer): string => bytes.toString("base64").replaceAll("=", "");
 
-/** Also if it is in quotes, or follows another line, so that it cannot pass for a plain password. */
+/**
+ * Also true for a hash that is in quotes or follows another line, so that it is not taken for a plain
+ * password.
+ */
 export const looksHashed = (text: string): boolean => text.includes(prefix);
 
-/** Those of crypt, htpasswd, LDAP and Jetty. Confluent's servers use Jetty's, with roles after a comma. */
+/**
+ * The hash formats of crypt, htpasswd, LDAP and Jetty. Confluent's servers use Jetty's, with roles after a
+ * comma.
+ */
 const foreignHashes = [
   /^\$(2[abxy]|apr1|[1567]|g?y|argon2\w+)\$\S+\$\S{22}/,
   /^\{S?(SHA\d*|MD5)\}[a-z\d+/]{22}/i,
@@ -30,7 +36,7 @@ const foreignHashes = [
   /^CRYPT:\S{13}/,
 ];
 
-/** Also in quotes, or after the name of its scheme, as in `{bcrypt}$2a$...`. */
+/** Also matches a hash in quotes, or after the name of its scheme, as in `{bcrypt}$2a$...`. */
 export function isForeignHash(text: string): boolean {
   const bare = text.replace(/^["']?(\{[\w-]+\}(?=\$))?/, "");
   return foreignHashes.some((form) => form.test(bare));

@@ -1,4 +1,4 @@
-// adapter: the port Socket over one of Node's sockets, with or without TLS.
+// adapter: implements the Socket port on one of Node's sockets, with or without TLS.
 import type { Socket as NodeSocket } from "node:net";
 import { assert } from "../assert.ts";
 import { limits } from "../limits.ts";

@@ -74,10 +74,10 @@ describe("StallLog", () => {
     expect(lines[0]!.fields).toMatchObject({ heldMs: 250, call: "write", path: "/d/0.log", callMs: 240 });
     for (const heldMs of [300, 900, 400]) stalls.add(stall(heldMs, { endMs: 2_000 + heldMs }));
     expect(lines).toHaveLength(1);
-    stalls.look(11_000);
+    stalls.advance(11_000);
     expect(lines).toHaveLength(2);
     expect(lines[1]!.fields).toMatchObject({ heldMs: 900, cause: "unknown", others: 2 });
-    stalls.look(60_000);
+    stalls.advance(60_000);
     expect(lines).toHaveLength(2);
   });
 });

@@ -68,7 +68,7 @@ export function watchMainThread(env: { log: Log; metrics: Metrics }): void {
         gcMs: 0,
         work,
       };
-      stalls.look(now.atMs);
+      stalls.advance(now.atMs);
       last = now;
       scheduleCheck(activeMs > passedMs / 2 ? intervalMs : idleIntervalMs);
     }, delayMs).unref();
@@ -140,7 +140,7 @@ export class StallLog {
     );
     const help = "Longest stall of the main thread in the last minute, ms";
     metrics.observed("ottla_main_thread_held_max_ms", help, [], () => {
-      this.look(nowMs());
+      this.advance(nowMs());
       return [{ labels: {}, value: Math.round(Math.max(...this.#longest)) }];
     });
   }
@@ -148,18 +148,18 @@ export class StallLog {
   add(stall: ThreadStall): void {
     const { heldMs, endMs } = stall;
     if (heldMs < countedMinMs) return;
-    this.look(endMs);
+    this.advance(endMs);
     this.#lengths.observe(heldMs, { cause: causeOf(stall) });
     const at = this.#slot % slots;
     this.#longest[at] = Math.max(this.#longest[at]!, heldMs);
     if (heldMs < loggedMinMs) return;
     this.#unlogged++;
     if (this.#worst === null || heldMs > this.#worst.heldMs) this.#worst = stall;
-    this.look(endMs);
+    this.advance(endMs);
   }
 
   /** Advances the one-minute window and logs pending stalls, at most one line every ten seconds. */
-  look(nowMs: number): void {
+  advance(nowMs: number): void {
     const slot = Math.floor(nowMs / slotMs);
     for (let gone = Math.max(this.#slot + 1, slot - slots + 1); gone <= slot; gone++)
       this.#longest[gone % slots] = 0;

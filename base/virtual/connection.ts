@@ -23,7 +23,7 @@ export interface VirtualConnectionOptions {
   framing: "bytes" | "messages";
 }
 
-/** A first packet (SYN) without an answer is sent again after this long. */
+/** A first packet (SYN) without a reply is sent again after this long. */
 const synRetryMs = [200, 1000] as const;
 
 export class VirtualConnection implements DirectionOwner, ConnectionHandle {
@@ -128,13 +128,13 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
     this.down.release();
   }
 
-  heardFinish(end: End): void {
-    end.hasHeardFinish = true;
+  onFinishReceived(end: End): void {
+    end.hasReceivedFinish = true;
     this.finish(end);
     this.closeIfDone(end);
   }
 
-  heardReset(end: End, error: Error): void {
+  onResetReceived(end: End, error: Error): void {
     const direction = this.directionFrom(end);
     if (!direction.isCut) direction.clear();
     this.close(end, error);
@@ -142,8 +142,8 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
 
   reachedClosedEnd(direction: Direction): void {
     const { to, from } = direction;
-    if (from.isClosed || from.isDead || to.hasHeardFinish) return;
-    to.hasHeardFinish = true;
+    if (from.isClosed || from.isDead || to.hasReceivedFinish) return;
+    to.hasReceivedFinish = true;
     this.directionFrom(to).pushReset(networkError("ECONNRESET", "the other end is closed"));
   }
 
@@ -184,7 +184,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
     return end === this.client ? this.down : this.up;
   }
 
-  /** Sends the first packet, and again until there is an answer or `open` has timed out. */
+  /** Sends the first packet, and again until there is a reply or `open` has timed out. */
   private sendSyn(): void {
     const { scheduler, random } = this.fabric;
     const { from, to } = this.options;
@@ -193,7 +193,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
       const target = this.fabric.hosts.get(to);
       const isBlocked = this.fabric.isBlocked(from, to) || this.fabric.isBlocked(to, from);
       if (target === undefined) {
-        this.answer("ENOTFOUND");
+        this.reply("ENOTFOUND");
       } else if (isBlocked || this.firewallRule === "drop" || !target.hasPower) {
         scheduler.after(random.between(...synRetryMs), { label: "net.syn", life: null, run: arrive });
       } else {
@@ -201,7 +201,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
         const refuses = target.refuses || this.firewallRule === "refuse";
         const accepts = listener !== undefined && !listener.life.revoked && !refuses;
         if (accepts) this.accept(listener);
-        this.answer(accepts ? null : "ECONNREFUSED");
+        this.reply(accepts ? null : "ECONNREFUSED");
       }
     };
     const delayMs = this.fabric.drawDelayMs(from, to);
@@ -219,8 +219,8 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
     this.down.open();
   }
 
-  /** Answers the client after a delay: the connection is open (null), or could not be opened. */
-  private answer(code: string | null): void {
+  /** Replies to the client after a delay: the connection is open (null), or could not be opened. */
+  private reply(code: string | null): void {
     const { from, to, life } = this.options;
     const run = (): void => {
       if (code !== null) this.fail(code);
@@ -245,7 +245,7 @@ export class VirtualConnection implements DirectionOwner, ConnectionHandle {
   }
 
   private closeIfDone(end: End): void {
-    if (end.hasHeardFinish && end.hasFinished && this.directionFrom(end).pendingBytes === 0)
+    if (end.hasReceivedFinish && end.hasFinished && this.directionFrom(end).pendingBytes === 0)
       this.close(end, null);
   }
 

@@ -22,8 +22,8 @@ type Item = { readyMs: number } & (
 export interface DirectionOwner {
   readonly firewallRule: FirewallRule | null;
   /** The end of the stream arrived at `end`. */
-  heardFinish(end: End): void;
-  heardReset(end: End, error: Error): void;
+  onFinishReceived(end: End): void;
+  onResetReceived(end: End, error: Error): void;
   /** Bytes arrived at an end that is closed or dead. */
   reachedClosedEnd(direction: Direction): void;
   /** Everything pushed at `end` is in flight. */
@@ -177,8 +177,8 @@ export class Direction {
     const head = this.moving[0]!;
     if (head.kind === "data") this.deliverData();
     else this.moving.shift();
-    if (head.kind === "fin") this.owner.heardFinish(to);
-    if (head.kind === "reset") this.owner.heardReset(to, head.error);
+    if (head.kind === "fin") this.owner.onFinishReceived(to);
+    if (head.kind === "reset") this.owner.onResetReceived(to, head.error);
     this.pump();
   }
 

@@ -16,7 +16,7 @@ interface DiskDeps {
   scheduler: VirtualScheduler;
   random: SeededRandom;
   stats: WorldStats;
-  /** Of the machine. */
+  /** The machine's wall clock. */
   wallMs: () => number;
 }
 
@@ -43,12 +43,12 @@ export class VirtualDisk {
   readonly wallMs: () => number;
   usedBytes = 0;
 
-  constructor(parts: DiskDeps) {
-    this.name = parts.name;
-    this.scheduler = parts.scheduler;
-    this.random = parts.random;
-    this.stats = parts.stats;
-    this.wallMs = parts.wallMs;
+  constructor(deps: DiskDeps) {
+    this.name = deps.name;
+    this.scheduler = deps.scheduler;
+    this.random = deps.random;
+    this.stats = deps.stats;
+    this.wallMs = deps.wallMs;
   }
 
   /** The disk as one process sees it, until that process's life is over. */

@@ -26,10 +26,10 @@ export class Fabric implements NetworkView {
   private readonly firewall = new Map<string, FirewallRule>();
   private readonly slowWays = new Map<string, Range>();
 
-  constructor(parts: { scheduler: VirtualScheduler; random: SeededRandom; stats: WorldStats }) {
-    this.scheduler = parts.scheduler;
-    this.random = parts.random;
-    this.stats = parts.stats;
+  constructor(deps: { scheduler: VirtualScheduler; random: SeededRandom; stats: WorldStats }) {
+    this.scheduler = deps.scheduler;
+    this.random = deps.random;
+    this.stats = deps.stats;
   }
 
   addHost(name: string): NetworkHost {
@@ -124,7 +124,7 @@ export class Fabric implements NetworkView {
     }
   }
 
-  /** A machine that answers every new connection with a refusal. */
+  /** A machine that refuses every new connection. */
   refuse(name: string, refuses: boolean): void {
     this.host(name).refuses = refuses;
   }

@@ -1,7 +1,10 @@
 // core: one life of a simulated process, from its start to its crash. Every adapter of the process checks it
 // first, because code of a crashed process may still run, and must not change the world.
 
-/** Thrown into a process that has crashed and still calls its env. Nothing may treat it as an answer. */
+/**
+ * Thrown into a process that has crashed and still calls its env. Nothing may treat it as the result of the
+ * call.
+ */
 export class RevokedError extends Error {
   constructor(name: string) {
     super(`${name} has crashed; this env belongs to a life that is over`);

@@ -1,5 +1,5 @@
-// adapter: the parts that the simulated network shares: its settings, its hosts, and the two ends of a
-// connection. connection.ts and direction.ts hold the rules.
+// adapter: the types that the files of the simulated network share: its settings, its hosts, and the two ends
+// of a connection. connection.ts and direction.ts hold the rules.
 import type { ClientTls, ServerTls } from "../ports/tls.ts";
 import type { Life } from "./life.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
@@ -25,7 +25,7 @@ export class End {
   /** It has sent the end of its stream (a FIN). */
   hasFinished = false;
   /** The end of the other stream has arrived. */
-  hasHeardFinish = false;
+  hasReceivedFinish = false;
   /** The client's end: the TLS that it offers. */
   tls: ClientTls | undefined;
   /** The client's end: the TLS of the listener that accepted it. */

@@ -234,7 +234,7 @@ export class VirtualLinks implements Links {
 
   /**
    * Returns the link at once; messages wait until it is open. If it cannot be opened, it closes with an error
-   * (refused, or no answer within `timeoutMs`).
+   * (refused, or no response within `timeoutMs`).
    */
   open(to: string, service: string, options: { timeoutMs: number }): PausableLink {
     this.life.check();

@@ -45,22 +45,22 @@ export class VirtualNode {
   readonly halts: Halt[] = [];
   /** Called when the process dies, by fault or by its own halt. */
   onCrash: (kind: CrashKind) => void = () => {};
-  private readonly parts: NodeDeps;
+  private readonly deps: NodeDeps;
   private readonly wall: WallClock;
   private readonly random: SeededRandom;
   private current: { life: Life; env: Env; links: VirtualLinks; metrics: MemoryMetrics } | null = null;
   private starts = 0;
   private boots = 1;
 
-  constructor(name: string, parts: NodeDeps) {
+  constructor(name: string, deps: NodeDeps) {
     this.name = name;
-    this.parts = parts;
-    this.random = parts.random.fork(name);
-    this.wall = { epochMs: parts.epochMs, skewMs: 0 };
-    const { scheduler, stats } = parts;
+    this.deps = deps;
+    this.random = deps.random.fork(name);
+    this.wall = { epochMs: deps.epochMs, skewMs: 0 };
+    const { scheduler, stats } = deps;
     const random = this.random.fork("disk");
     this.disk = new VirtualDisk({ name, scheduler, stats, random, wallMs: () => this.wallMs });
-    parts.fabric.addHost(name);
+    deps.fabric.addHost(name);
   }
 
   get isUp(): boolean {
@@ -87,7 +87,7 @@ export class VirtualNode {
    */
   start(disk = this.disk): Env {
     assert(this.current === null, `${this.name} should be down before it starts`);
-    const { scheduler, fabric, logs, driftPpm } = this.parts;
+    const { scheduler, fabric, logs, driftPpm } = this.deps;
     const life = new Life(this.name);
     const random = this.random.fork(`life ${++this.starts}`);
     const metrics = new MemoryMetrics();
@@ -104,8 +104,8 @@ export class VirtualNode {
       disk: disk.mount(life),
       kv: new VirtualStores(disk, life),
       network: new VirtualNetwork(fabric, life),
-      codecs: this.parts.codecs,
-      hashes: this.parts.hashes,
+      codecs: this.deps.codecs,
+      hashes: this.deps.hashes,
       log: virtualLog(logs, life),
       metrics,
       host: {
@@ -121,7 +121,7 @@ export class VirtualNode {
 
   /** Kills the current life, if there is one. A cut mode fixes what becomes of unsynced changes. */
   crash(options: { kind: CrashKind; cutMode?: CutMode }): void {
-    const { scheduler, stats, fabric } = this.parts;
+    const { scheduler, stats, fabric } = this.deps;
     scheduler.trace.add("node.crash", `${this.name} ${options.kind}`, this.starts, 0);
     const life = this.current?.life ?? null;
     this.current = null;
@@ -141,7 +141,7 @@ export class VirtualNode {
 
   /** Stops the process for a while, as SIGSTOP or a long garbage collection would. */
   pause(durationMs: number): void {
-    const { scheduler, stats } = this.parts;
+    const { scheduler, stats } = this.deps;
     const { life } = this.living();
     life.pausedUntilMs = Math.max(life.pausedUntilMs, scheduler.nowMs + durationMs);
     stats.pauses++;
@@ -154,25 +154,25 @@ export class VirtualNode {
   spend(durationMs: number): void {
     if (this.current === null) return;
     const { life } = this.current;
-    life.busyUntilMs = Math.max(life.busyUntilMs, this.parts.scheduler.nowMs) + durationMs;
+    life.busyUntilMs = Math.max(life.busyUntilMs, this.deps.scheduler.nowMs) + durationMs;
     life.pausedUntilMs = Math.max(life.pausedUntilMs, life.busyUntilMs);
   }
 
   /** Runs `run` in this process, as a timer of its own would: late if the process is paused. */
-  inTurn(delayMs: number, run: () => void): void {
+  runAfter(delayMs: number, run: () => void): void {
     const { life } = this.living();
-    this.parts.scheduler.after(delayMs, { label: "node.turn", life, run });
+    this.deps.scheduler.after(delayMs, { label: "node.turn", life, run });
   }
 
   /** What the wall clock shows, unix milliseconds. */
   get wallMs(): number {
-    return Math.floor(this.wall.epochMs + this.parts.scheduler.nowMs + this.wall.skewMs);
+    return Math.floor(this.wall.epochMs + this.deps.scheduler.nowMs + this.wall.skewMs);
   }
 
   /** Sets the wall clock forward or back. */
   jumpWallClock(byMs: number): void {
     this.wall.skewMs += byMs;
-    this.parts.stats.clockJumps++;
+    this.deps.stats.clockJumps++;
   }
 
   private living(): NonNullable<VirtualNode["current"]> {
@@ -183,7 +183,7 @@ export class VirtualNode {
 
   private halt(life: Life, reason: string): never {
     if (!life.revoked) {
-      const { scheduler, stats, logs } = this.parts;
+      const { scheduler, stats, logs } = this.deps;
       this.halts.push({ timeMs: scheduler.nowMs, node: this.name, reason });
       stats.halts++;
       logs.add({ node: this.name, level: "error", message: `halt: ${reason}`, fields: {} });

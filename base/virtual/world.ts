@@ -36,7 +36,7 @@ export class VirtualWorld {
   readonly fabric: Fabric;
   readonly logs: LogRing;
   readonly nodes = new Map<string, VirtualNode>();
-  private readonly parts: NodeDeps;
+  private readonly deps: NodeDeps;
 
   constructor(options: WorldOptions) {
     this.seed = options.seed;
@@ -48,7 +48,7 @@ export class VirtualWorld {
     });
     const { scheduler, stats } = this;
     this.fabric = new Fabric({ scheduler, stats, random: this.random.fork("network") });
-    this.parts = {
+    this.deps = {
       scheduler,
       stats,
       codecs: realCodecs,
@@ -63,7 +63,7 @@ export class VirtualWorld {
 
   /** A machine, also for clients; its name is its host name. */
   addNode(name: string): VirtualNode {
-    const node = new VirtualNode(name, this.parts);
+    const node = new VirtualNode(name, this.deps);
     this.nodes.set(name, node);
     return node;
   }

@@ -64,7 +64,7 @@ export function addContainerCommand(program: Command): void {
 }
 
 async function run({ config, data }: ContainerOptions): Promise<void> {
-  const stopAsked = new Promise<string>((resolve) => {
+  const stopRequested = new Promise<string>((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) {
       // Replaces the handlers of bin/ottla.mjs, which end the process at once.
       process.removeAllListeners(signal);
@@ -97,7 +97,7 @@ async function run({ config, data }: ContainerOptions): Promise<void> {
     variables: process.env,
     notes,
     warnings,
-    stopAsked,
+    stopRequested,
     httpListens: saveHttpAddress,
   });
 }

@@ -90,7 +90,7 @@ export function decideDeleteAcls(
       const text = `one request can delete at most ${limits.securityChangesPerRequestMax} ACLs`;
       return refuse({ error: "POLICY_VIOLATION", text: `${text}; use fewer or narrower filters` });
     }
-    filterResults.push({ ...errorFields(null), matchingAcls: matches.map(deletedAclRow) });
+    filterResults.push({ ...errorFields(null), matchingAcls: matches.map(deletedAclEntry) });
   }
   const records = [...deleted].map(
     (acl): NewRecord => ({ type: "RemoveAccessControlEntry", ...aclToFields(acl) }),
@@ -99,6 +99,6 @@ export function decideDeleteAcls(
 }
 
 /** How a DeleteAcls response lists an ACL that was deleted. */
-export function deletedAclRow(acl: Acl) {
+export function deletedAclEntry(acl: Acl) {
   return { errorCode: ErrorCode.NONE, errorMessage: null, ...aclToFields(acl) };
 }

@@ -27,9 +27,9 @@ import {
   type PartitionImage,
 } from "../metadata/image.ts";
 import {
-  firstReleaseVersions,
   metadataVersionOf,
   metadataVersionProblem,
+  preReleaseVersions,
 } from "../metadata/metadata-version.ts";
 import { type RegisteredLogs, registeredBrokerRecords, withBrokers } from "./elections.ts";
 import type { ApiError, ControllerDecision, ControllerSettings } from "./settings.ts";
@@ -99,7 +99,7 @@ function brokerFrom(request: RegisterBrokerRequest): BrokerImage {
 }
 
 function versionsOf({ versionMin, versionMax }: RegisterBrokerRequest): MetadataVersionRange {
-  return versionMax === 0 ? firstReleaseVersions : { min: versionMin, max: versionMax };
+  return versionMax === 0 ? preReleaseVersions : { min: versionMin, max: versionMax };
 }
 
 function isSameRegistration(existing: BrokerImage, request: RegisterBrokerRequest): boolean {

@@ -40,7 +40,7 @@ import { rebalanceRecords } from "./elections.ts";
 import { prepareForwarded } from "./forwarded-requests.ts";
 import { BrokerTroubles, decideHandovers } from "./handovers.ts";
 import { type HeartbeatStream, HeartbeatStreams } from "./heartbeat-streams.ts";
-import { BrokerSessions, fenceRecords, heartbeatAnswer, heartbeatRecords, senderOf } from "./heartbeats.ts";
+import { BrokerSessions, fenceRecords, heartbeatRecords, heartbeatResponse, senderOf } from "./heartbeats.ts";
 import { LogEnds } from "./log-ends.ts";
 import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
 import { DeadBrokers, replacementRecords } from "./reassignments.ts";
@@ -134,7 +134,7 @@ export class Controller {
     this.#runtime.subscribe((image, delta) => this.#reportChanges(image, delta));
     this.#streams = new HeartbeatStreams({
       isActive: () => this.#runtime.isLeading,
-      handle: (beat, answerAgain) => this.#handleHeartbeat(beat, answerAgain),
+      handle: (beat, respondAgain) => this.#handleHeartbeat(beat, respondAgain),
       disconnected: (id, epoch) => this.#disconnected(id, epoch),
     });
   }
@@ -400,22 +400,23 @@ export class Controller {
 
   // ---- Heartbeats ----
 
-  #handleHeartbeat(beat: SessionBeat, answerAgain: (answer: SessionAnswer) => void): SessionAnswer {
+  #handleHeartbeat(beat: SessionBeat, respondAgain: (response: SessionAnswer) => void): SessionAnswer {
     const image = this.#runtime.speculative;
     const sender = image === null ? ErrorCode.NOT_CONTROLLER : senderOf(image, beat);
     // A stale registration does not renew the session. It gets an error once the newer one is committed.
     if (image === null || typeof sender === "number")
-      return heartbeatAnswer(this.image, beat, this.#sessions);
+      return heartbeatResponse(this.image, beat, this.#sessions);
     this.#logEnds.note(beat);
     const sessionStart = this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
     this.#troubles.heartbeat(beat);
     const records = heartbeatRecords(image, beat, this.#options.settings, sessionStart);
     if (records.length > 0) {
       void this.#proposeRecords("following a heartbeat", () => records).then((isDone) => {
-        if (isDone && this.#runtime.isLeading) answerAgain(heartbeatAnswer(this.image, beat, this.#sessions));
+        if (isDone && this.#runtime.isLeading)
+          respondAgain(heartbeatResponse(this.image, beat, this.#sessions));
       });
     }
-    return heartbeatAnswer(this.image, beat, this.#sessions);
+    return heartbeatResponse(this.image, beat, this.#sessions);
   }
 
   #disconnected(id: number, epoch: number): void {

@@ -39,11 +39,11 @@ interface Report {
 }
 
 interface TroubleTicks {
-  /** Until a broker that applies no metadata counts as unable to. */
+  /** How long a broker may apply no metadata before it counts as stuck. */
   readonly stuck: number;
-  /** The probation after a trouble has ended. */
+  /** How long a broker stays on probation after its trouble has ended. */
   readonly probation: number;
-  /** The probation after a broker was unfenced. */
+  /** How long a broker stays on probation after it was unfenced. */
   readonly probing: number;
 }
 
@@ -179,9 +179,10 @@ function brokenLinks(image: MetadataImage, troubles: Troubles): BrokenLink[] {
 }
 
 /**
- * A few brokers that between them have an end of every broken link. Leaders and transaction coordinators call
- * each other, so all links that matter work once these lead nothing. Of two ends with equally many broken
- * links, the one that cannot be reached is blamed: that also lets the other one replicate again.
+ * Picks a few brokers so that every broken link has one of them at an end. Leaders and transaction
+ * coordinators call each other, so all links that matter work once these brokers lead nothing. If both ends
+ * have equally many broken links, the unreachable one is picked, which also lets the other one replicate
+ * again.
  */
 function blamedFor(broken: readonly BrokenLink[]): Set<number> {
   const blamed = new Set<number>();
@@ -198,7 +199,7 @@ function blamedFor(broken: readonly BrokenLink[]): Set<number> {
   return blamed;
 }
 
-/** What speaks against a leader. The costs add up. */
+/** The cost of each kind of trouble when leaders are compared. The costs add up. */
 const costs = { blamed: 1, tooFewFollowers: 2, stalled: Number.POSITIVE_INFINITY } as const;
 
 class Ranking {
@@ -240,7 +241,7 @@ class Ranking {
     return better[0] ?? null;
   }
 
-  /** No follower reaches the leader, and that is not the word of a single broker among several. */
+  /** No follower can reach the leader, and that does not rest on the report of one broker out of several. */
   #isIsolated(partition: PartitionImage): boolean {
     const { leader, replicas } = partition;
     const cutOff = this.#cutOff.get(leader);

@@ -9,9 +9,9 @@ export type HeartbeatStream = PeerStream<SessionAnswer, SessionBeat>;
 interface HeartbeatHandler {
   isActive(): boolean;
   /**
-   * Returns the first response. `answerAgain` sends a second one once the heartbeat has changed something.
+   * Returns the first response. `respondAgain` sends a second one once the heartbeat has changed something.
    */
-  handle(beat: SessionBeat, answerAgain: (answer: SessionAnswer) => void): SessionAnswer;
+  handle(beat: SessionBeat, respondAgain: (response: SessionAnswer) => void): SessionAnswer;
   /** The broker's current stream ended. */
   disconnected(brokerId: number, brokerEpoch: number): void;
 }
@@ -69,10 +69,10 @@ export class HeartbeatStreams {
       this.#refuse(stream);
       return;
     }
-    const answer = this.#handler.handle(beat, (next) => {
+    const response = this.#handler.handle(beat, (next) => {
       if (this.#open.has(stream)) stream.send(next);
     });
-    if (answer.errorCode === ErrorCode.NONE) this.#present.set(beat.nodeId, stream);
-    stream.send(answer);
+    if (response.errorCode === ErrorCode.NONE) this.#present.set(beat.nodeId, stream);
+    stream.send(response);
   }
 }

@@ -4,7 +4,7 @@ import { errorName } from "../../proto/errors.ts";
 import type { SessionBeat } from "../../proto/peer/peer-api.ts";
 import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import type { BrokerImage } from "../metadata/image.ts";
-import { BrokerSessions, heartbeatAnswer, heartbeatRecords } from "./heartbeats.ts";
+import { BrokerSessions, heartbeatRecords, heartbeatResponse } from "./heartbeats.ts";
 
 describe("heartbeats", () => {
   const beatOf = (
@@ -62,9 +62,9 @@ describe("heartbeats", () => {
     const sessions = new BrokerSessions({ ticks: 5, graceTicks: 1, missedTicks: 2 });
     const stale = beatOf(harness, 1, { brokerEpoch: 0 });
     expect(heartbeatRecords(harness.image, stale, harness.settings)).toEqual([]);
-    const answer = heartbeatAnswer(harness.image, stale, sessions);
+    const answer = heartbeatResponse(harness.image, stale, sessions);
     expect(errorName(answer.errorCode)).toBe("STALE_BROKER_EPOCH");
-    const unknown = heartbeatAnswer(harness.image, beatOf(harness, 7), sessions);
+    const unknown = heartbeatResponse(harness.image, beatOf(harness, 7), sessions);
     expect(errorName(unknown.errorCode)).toBe("BROKER_ID_NOT_REGISTERED");
   });
 
@@ -78,7 +78,7 @@ describe("heartbeats", () => {
     for (const id of [1, 2, 3]) heartbeat(id, end);
     const canShutDown = (): boolean => {
       const beat = beatOf(harness, 1, { wantShutdown: true });
-      return heartbeatAnswer(harness.image, beat, sessions).shouldShutdown;
+      return heartbeatResponse(harness.image, beat, sessions).shouldShutdown;
     };
     expect(canShutDown()).toBe(false);
     harness.heartbeat(1, { wantShutdown: true });

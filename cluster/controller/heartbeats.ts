@@ -70,8 +70,8 @@ export function fenceRecords(
   return [...fences, ...inactiveBrokerRecords(after, ids, settings.topics)];
 }
 
-/** `image` must be the committed one, since the broker acts on the answer. */
-export function heartbeatAnswer(
+/** `image` must be the committed one, since the broker acts on the response. */
+export function heartbeatResponse(
   image: MetadataImage,
   beat: SessionBeat,
   sessions: BrokerSessions,

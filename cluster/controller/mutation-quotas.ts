@@ -20,7 +20,7 @@ export const unlimitedMutations: MutationQuota = { admit: () => true, throttleTi
 const throttleTimeMaxMs = 0x7fffffff;
 
 class TokenBucket {
-  /** The tokens that are missing from a full bucket at `#atMs`. */
+  /** How many tokens the bucket is short of being full at `#atMs`. */
   #used = 0;
   #atMs = 0;
   #limit = 1;

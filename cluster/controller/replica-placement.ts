@@ -240,13 +240,13 @@ export interface PlacementBroker {
   readonly id: number;
   /** All brokers without a rack count as one rack. */
   readonly rack: string | null;
-  /** Of an extra broker: the first broker of its machine. */
+  /** For an extra broker, the id of the first broker of its machine. */
   readonly parentId?: number | null;
   readonly isActive: boolean;
 }
 
 interface PlacementRequest {
-  /** On at least `replicationFactor` machines, and at least one active. */
+  /** Must span at least `replicationFactor` machines, and include an active broker. */
   readonly brokers: readonly PlacementBroker[];
   readonly partitions: number;
   readonly replicationFactor: number;
@@ -264,15 +264,15 @@ export function placeReplicas(request: PlacementRequest): number[][] {
     return { id, rack: brokers[0]!.rack, isActive: active.length > 0, brokers };
   });
   const placed = placeOnMachines(machines, request, random);
-  const turns = new Map(machines.map(({ id, brokers }) => [id, new BrokerTurns(brokers, random)]));
-  return placed.map((ids) => ids.map((id, index) => turns.get(id)!.next({ isLeader: index === 0 })));
+  const rotations = new Map(machines.map(({ id, brokers }) => [id, new BrokerRotation(brokers, random)]));
+  return placed.map((ids) => ids.map((id, index) => rotations.get(id)!.next({ isLeader: index === 0 })));
 }
 
 /**
- * Takes the brokers of a machine in turn: forwards for leaders and backwards for followers. That spreads both
- * the leaders and all replicas evenly, even those of a small topic.
+ * Takes the brokers of a machine round-robin: forwards for leaders and backwards for followers. That spreads
+ * both the leaders and all replicas evenly, even those of a small topic.
  */
-class BrokerTurns {
+class BrokerRotation {
   readonly #brokers: readonly PlacementBroker[];
   #leader: number;
   #follower: number;
@@ -284,8 +284,8 @@ class BrokerTurns {
   }
 
   next({ isLeader }: { isLeader: boolean }): number {
-    const turn = isLeader ? this.#leader++ : this.#follower--;
-    return this.#brokers.at(turn % this.#brokers.length)!.id;
+    const position = isLeader ? this.#leader++ : this.#follower--;
+    return this.#brokers.at(position % this.#brokers.length)!.id;
   }
 }
 
@@ -304,8 +304,8 @@ function placeOnMachines(
   );
   const start = Math.floor(random() * byId.length);
   return Array.from({ length: partitions }, (_, partition) => {
-    const turn = start + partition;
-    const order = [...brokersInOrder(activeRacks, turn), ...brokersInOrder(inactiveRacks, turn)];
+    const position = start + partition;
+    const order = [...brokersInOrder(activeRacks, position), ...brokersInOrder(inactiveRacks, position)];
     return order.slice(0, replicationFactor);
   });
 }
@@ -338,23 +338,23 @@ function shuffledRacks(brokers: readonly PlacementBroker[], random: () => number
   return shuffled([...racks.values()], random);
 }
 
-/** The brokers for partition `turn`: one of each rack, then the next of each. */
-function brokersInOrder(racks: readonly number[][], turn: number): number[] {
+/** The brokers for the partition at `position`: one from each rack, then the next from each. */
+function brokersInOrder(racks: readonly number[][], position: number): number[] {
   if (racks.length === 0) return [];
-  const round = Math.floor(turn / racks.length);
-  return interleaved(rotated(racks, turn).map((rack, index) => rotated(rack, round + index)));
+  const round = Math.floor(position / racks.length);
+  return interleaved(rotated(racks, position).map((rack, index) => rotated(rack, round + index)));
 }
 
 /**
- * The items, starting with the one at `turn`. After each full round, the items after the first rotate by one,
- * so that a broker's partitions get different brokers as their second replica.
+ * The items, starting with the one at `position`. After each full round, the items after the first rotate by
+ * one, so that a broker's partitions get different brokers as their second replica.
  */
-function rotated<T>(items: readonly T[], turn: number): T[] {
+function rotated<T>(items: readonly T[], position: number): T[] {
   const { length } = items;
   if (length < 2) return [...items];
-  const start = turn % length;
+  const start = position % length;
   const rest = [...items.slice(start + 1), ...items.slice(0, start)];
-  const shift = Math.floor(turn / length) % (length - 1);
+  const shift = Math.floor(position / length) % (length - 1);
   return [items[start]!, ...rest.slice(shift), ...rest.slice(0, shift)];
 }
 

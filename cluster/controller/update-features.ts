@@ -113,7 +113,7 @@ function raiseProblem(
 ): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
   for (const { id, versions, fenced } of image.brokers.values()) {
-    // If a controller of the first release registered the broker, the image has too low a level for it.
+    // If a controller from before release 0.1 registered the broker, the image has too low a level for it.
     const reported = fenced ? null : (quorum.find((node) => node.id === id)?.max ?? null);
     const max = Math.max(versions.max, reported ?? 0);
     if (max >= level) continue;

@@ -93,7 +93,7 @@ class CommitBatch {
   #records: WrittenRecord[] = [];
   #waiting: PromiseWithResolvers<void>[] = [];
   #bytes = 0;
-  #unanswered = 0;
+  #pendingCount = 0;
   #isFlushScheduled = false;
 
   /** `write` appends the records synchronously, and resolves once they are committed. */
@@ -104,7 +104,7 @@ class CommitBatch {
 
   add(records: readonly WrittenRecord[]): Promise<void> {
     const { groupChangesPendingMax } = limits;
-    if (this.#unanswered >= groupChangesPendingMax) {
+    if (this.#pendingCount >= groupChangesPendingMax) {
       const text = `${groupChangesPendingMax} offset commits are already waiting; try again later`;
       return Promise.reject(new BrokerError("COORDINATOR_NOT_AVAILABLE", text));
     }
@@ -114,7 +114,7 @@ class CommitBatch {
     for (const record of records) this.#records.push(record);
     const waiting = Promise.withResolvers<void>();
     this.#waiting.push(waiting);
-    this.#unanswered++;
+    this.#pendingCount++;
     if (this.#bytes > batchBytesMax) this.flush();
     else this.#scheduleFlush();
     return waiting.promise;
@@ -129,7 +129,7 @@ class CommitBatch {
     this.#waiting = [];
     this.#bytes = 0;
     const settle = (each: (one: PromiseWithResolvers<void>) => void): void => {
-      this.#unanswered -= waiting.length;
+      this.#pendingCount -= waiting.length;
       waiting.forEach(each);
     };
     this.#write(records).then(

@@ -1,6 +1,6 @@
 // shell: the folder of one log: its segments, leader epochs and producer state, and the files that hold them.
 //
-// Keeps true when the log is opened: no file beside the segments is used unchecked. A crash may bring back a
+// Invariant: when the log is opened, no file beside the segments is used unchecked. A crash may bring back a
 // file that was removed or replaced, so leader epochs and producer snapshots above the recovery point may
 // describe batches that were truncated, and are rebuilt from the batches. For the same reason an epoch need
 // not be in its file when the append is acknowledged, only before a recovery point above it is written.

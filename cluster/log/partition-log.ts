@@ -227,7 +227,10 @@ export class PartitionLog implements ReplicaLog {
     written.then(onWritten, () => {});
   }
 
-  /** After a truncation, appends at `offset` and above count as late while an earlier one does. */
+  /**
+   * After a truncation, moves the start of each late append down to `offset`, so that new appends from there
+   * on count as not yet written until the late one is.
+   */
   #truncateLateAppends(offset: number): void {
     for (const append of this.#lateAppends) append.baseOffset = Math.min(append.baseOffset, offset);
   }

@@ -59,7 +59,7 @@ export interface TimestampHit {
 /** What the producer state says about a batch that a client wants to append. */
 export type SequenceCheck =
   | { kind: "append" }
-  /** The batch was written before; the producer gets the same answer again. */
+  /** The batch was written before; the producer gets the same response again. */
   | { kind: "duplicate"; baseOffset: number; lastOffset: number; timestamp: number }
   /** OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, ... */
   | { kind: "refuse"; errorCode: number; message: string };
@@ -139,7 +139,7 @@ export interface ReplicaLog {
    * one if the leader's log was compacted. CRCs are checked.
    */
   appendAsFollower(batches: Uint8Array): AppendedRange;
-  /** Whether the producer state allows the batch at `at`. Without a producer id the answer is "append". */
+  /** Whether the producer state allows the batch at `at`. Without a producer id the result is "append". */
   checkSequence(batches: Uint8Array, at: number): SequenceCheck;
   /** Whether the producer state allows the marker. It is appended as a control batch, like other batches. */
   checkMarker(end: TransactionEnd): MarkerCheck;
@@ -209,7 +209,7 @@ export interface ReplicaLog {
    */
   noteCommitted?(end: number): void;
   /**
-   * Asks for a sync of everything appended so far. It is cheap, and must follow every append that is to be
+   * Requests a sync of everything appended so far. It is cheap, and must follow every append that is to be
    * durable.
    */
   requestSync(): void;

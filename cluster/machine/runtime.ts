@@ -1,12 +1,12 @@
 // shell: runs a state machine on a journal, for the controller and for each shard of a coordinator: loading,
 // fencing, ticks, snapshots, and what happens when leadership ends.
 //
-//   request --decide--> records --append--> journal --commit--> committed state --> published, answered
+//   request --decide--> records --append--> journal --commit--> committed state --> published, replied
 //                          |
 //                          '--replay--> speculative state, on which the next request is decided
 //
 // Invariants: a request is decided on the speculative state, with everything proposed before it. Its reply is
-// given once its records, or those it was decided on, are committed and published. When leadership ends, the
+// sent once its records, or those it was decided on, are committed and published. When leadership ends, the
 // speculative state is dropped and all waiting requests are refused. A decision and its append happen in one
 // turn, so no lock or queue is needed.
 import { assert, InvariantError } from "../../base/assert.ts";
@@ -167,7 +167,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     if (change === null) return;
     this.#settleLeadership();
     this.#publish(change);
-    this.#answer();
+    this.#replyToCommitted();
     this.#offerSnapshot();
   }
 
@@ -224,7 +224,7 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
     for (const listener of [...this.#listeners]) listener(state, change);
   }
 
-  #answer(): void {
+  #replyToCommitted(): void {
     const { end } = this.#committed;
     let count = 0;
     while (count < this.#waiting.length && this.#waiting[count]!.end <= end) count++;

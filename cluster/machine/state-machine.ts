@@ -9,7 +9,7 @@ export interface Moment {
   readonly monotonicMs: number;
 }
 
-/** Records to append as one atomic batch, and the reply that is given once they are committed. */
+/** Records to append as one atomic batch, and the reply that is sent once they are committed. */
 export interface Decision<Rec, Reply> {
   readonly records: readonly Rec[];
   readonly reply: Reply;

@@ -13,7 +13,7 @@ import type {
   PartitionImage,
   TopicImage,
 } from "./image.ts";
-import { firstReleaseVersions } from "./metadata-version.ts";
+import { preReleaseVersions } from "./metadata-version.ts";
 import type {
   BrokerRegistrationChangeRecord,
   ConfigRecord,
@@ -118,7 +118,7 @@ function brokerOf(record: RegisterBrokerRecord, epoch: number): BrokerImage {
     peerPort: record.peerPort,
     rack: record.rack,
     parentId: record.parentId < 0 ? null : record.parentId,
-    versions: hasVersions ? { min: record.versionMin, max: record.versionMax } : firstReleaseVersions,
+    versions: hasVersions ? { min: record.versionMin, max: record.versionMax } : preReleaseVersions,
     directoryIds: record.logDirs,
     fenced: record.fenced,
     inControlledShutdown: record.inControlledShutdown,

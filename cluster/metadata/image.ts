@@ -27,7 +27,7 @@ export interface BrokerImage {
   readonly peerHost: string;
   readonly peerPort: number;
   readonly rack: string | null;
-  /** Of an extra broker (ottla.brokers.per.node): the id of the first broker of its node. */
+  /** For an extra broker (ottla.brokers.per.node), the id of the first broker of its node. */
   readonly parentId: number | null;
   /** Levels of metadata.version that the broker knows. */
   readonly versions: MetadataVersionRange;

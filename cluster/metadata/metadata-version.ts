@@ -3,7 +3,7 @@
 // is written only from the level that introduced it. So brokers can be upgraded one by one, and back again,
 // until an operator raises the level.
 //
-//   1  the first release
+//   1  the basic records; only builds before release 0.1 are limited to it
 //   2  reassignments (replicas being added and removed, in PartitionRecord and PartitionChangeRecord)
 //   3  transactions: all brokers write markers, and hide what is not committed
 //   4  security: records for ACLs, SCRAM users and quotas
@@ -42,8 +42,8 @@ export function transactionVersionOf(metadataVersion: number): number {
   return metadataVersion >= requiredVersion.transactions ? transactionVersionMax : 0;
 }
 
-/** The levels of a broker of the first release, which sends none when it registers. */
-export const firstReleaseVersions: MetadataVersionRange = { min: 1, max: 1 };
+/** The levels of a build before release 0.1, which sends none when it registers. */
+export const preReleaseVersions: MetadataVersionRange = { min: 1, max: 1 };
 
 /** The cluster's level; 0 before the first controller has set it. */
 export function metadataVersionOf(image: Pick<MetadataImage, "features">): number {

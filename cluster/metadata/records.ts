@@ -33,7 +33,7 @@ export interface RegisterBrokerRecord {
   logDirs: Uuid[];
   peerHost: string;
   peerPort: number;
-  /** Levels of metadata.version; 0 from the first release, which does not send them. */
+  /** Levels of metadata.version; 0 from builds before release 0.1, which do not send them. */
   versionMin: number;
   versionMax: number;
   /** -1 unless it is an extra broker. */

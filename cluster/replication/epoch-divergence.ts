@@ -43,7 +43,7 @@ export function truncationOffset(follower: LogEpochs, epoch: number, end: number
   return Math.max(follower.startOffset, Math.min(offset, follower.end));
 }
 
-type RangeRepair = { kind: "startAnewAt"; offset: number } | { kind: "truncateTo"; offset: number };
+type RangeRepair = { kind: "restartEmptyAt"; offset: number } | { kind: "truncateTo"; offset: number };
 
 /** On the follower: what to do when its position is outside the leader's log [leaderStart, leaderEnd). */
 export function repairOutOfRange(
@@ -54,5 +54,5 @@ export function repairOutOfRange(
   if (follower.end > leaderEnd && leaderEnd > follower.startOffset)
     return { kind: "truncateTo", offset: leaderEnd };
   // The follower ends below the leader's start, or has no epoch in common with it: its records may be wrong.
-  return { kind: "startAnewAt", offset: leaderStart };
+  return { kind: "restartEmptyAt", offset: leaderStart };
 }

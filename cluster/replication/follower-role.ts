@@ -1,10 +1,10 @@
 // shell: a replica while it follows one leader in one leader epoch. It appends what arrives on the pull
 // stream, truncates its log where the leader's epochs diverge, and reports its positions.
 //
-// A part of the stream counts only in the round that asked for it, and only at the log end. The log is
-// truncated by leader epoch, or because the leader's log is shorter, never by a high watermark. It is
-// discarded if the leader has purged tombstones or markers that it lacks. The high watermark goes back only
-// with the log.
+// A round begins each time the follower tells the leader where to send from. Records from the stream are
+// accepted only in the round that requested them, and only at the log end. The log is truncated by leader
+// epoch, or because the leader's log is shorter, never by a high watermark. It is discarded if the leader has
+// purged tombstones or markers that it lacks. The high watermark goes back only with the log.
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
 import type { PullPart, PullPosition } from "../../proto/peer/peer-api.ts";
@@ -26,7 +26,7 @@ export class FollowerRole {
   readonly log: ReplicaLog;
   readonly #host: RoleHost;
   #round = 0;
-  /** The log directory, until the leader has answered in this round; then "". */
+  /** The log directory, until the leader has responded in this round; then "". */
   #newDirectoryId = "";
   #highWatermark: number;
   /** The leader's high watermark. */
@@ -167,12 +167,12 @@ export class FollowerRole {
       // The leader has deleted all records that this log has, and with them the epochs to compare against.
       // These records may come from a deposed leader, and this replica could lead and serve them before its
       // log start is raised.
-      this.#startAnewAt(part.logStartOffset);
+      this.#restartEmptyAt(part.logStartOffset);
       return "newRound";
     }
     if (part.purgedEnd > 0 && log.startOffset === log.end && hasOpenTransactions(log)) {
       // Their records were deleted, and the leader may have purged their markers.
-      this.#startAnewAt(log.end);
+      this.#restartEmptyAt(log.end);
       return "newRound";
     }
     const { startOffset } = log;
@@ -246,7 +246,7 @@ export class FollowerRole {
     const repair = repairOutOfRange(this.log, part.logStartOffset, part.divergingEnd);
     if (!this.#mayTruncate(repair.offset)) return "retryLater";
     if (repair.kind === "truncateTo") this.#truncateTo(repair.offset);
-    else this.#startAnewAt(repair.offset);
+    else this.#restartEmptyAt(repair.offset);
     return "newRound";
   }
 
@@ -259,11 +259,11 @@ export class FollowerRole {
       { end: log.end, purgedEnd },
       "copying the log from scratch: the leader has removed tombstones or markers that this replica missed",
     );
-    this.#startAnewAt(logStartOffset);
+    this.#restartEmptyAt(logStartOffset);
     return "newRound";
   }
 
-  #startAnewAt(offset: number): void {
+  #restartEmptyAt(offset: number): void {
     const { log } = this;
     const from = log.end;
     log.truncateFullyAndStartAt(offset);

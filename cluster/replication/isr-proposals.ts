@@ -17,7 +17,7 @@ interface PartitionProposal {
   readonly partition: number;
   readonly proposal: IsrProposal;
   /** Returns false if the proposal is obsolete, so that it need not be sent again. */
-  answered(outcome: ProposalOutcome): boolean;
+  onOutcome(outcome: ProposalOutcome): boolean;
 }
 
 interface IsrProposalsOptions {
@@ -72,7 +72,7 @@ export class IsrProposals {
     let mustRetry = false;
     for (const [index, proposal] of batch.entries()) {
       const outcome = outcomes[index]!;
-      const isObsolete = !proposal.answered(outcome);
+      const isObsolete = !proposal.onOutcome(outcome);
       if (outcome !== "unknown" || isObsolete) continue;
       mustRetry = true;
       const { topicId, partition } = proposal;

@@ -41,7 +41,7 @@ export interface AppendOptions {
   guard?: TransactionGuard | undefined;
 }
 
-export interface AppendAnswer {
+export interface AppendResult {
   baseOffset: number;
   /** One past the last offset, for `awaitCommitted`. */
   end: number;
@@ -131,7 +131,7 @@ export class LeaderRole {
 
   // ---- Produce ----
 
-  append(options: AppendOptions): AppendAnswer {
+  append(options: AppendOptions): AppendResult {
     const { batch } = options;
     const { config, context } = this.#host;
     if (options.acks === -1 && this.state.isBelowMinIsr) {
@@ -144,7 +144,7 @@ export class LeaderRole {
       const check = this.log.checkSequence(batch, 0);
       if (check.kind === "refuse") throw this.#refusal(check, options.guard !== undefined);
       if (check.kind === "duplicate")
-        return this.#answer(check.baseOffset, check.lastOffset + 1, check.timestamp, true);
+        return this.#appendResult(check.baseOffset, check.lastOffset + 1, check.timestamp, true);
       if (header.isTransactional(batch, 0)) {
         const producerId = header.producerId(batch, 0);
         const producerEpoch = header.producerEpoch(batch, 0);
@@ -162,7 +162,7 @@ export class LeaderRole {
     this.#wakeSenders(batch.length);
     this.#host.scheduleLagCheck();
     this.advanceHighWatermark();
-    return this.#answer(range.baseOffset, range.end, header.maxTimestamp(batch, 0), false);
+    return this.#appendResult(range.baseOffset, range.end, header.maxTimestamp(batch, 0), false);
   }
 
   /** `isConfirmed` is true if the coordinator has confirmed that the previous transaction is over. */
@@ -241,7 +241,7 @@ export class LeaderRole {
     });
   }
 
-  #answer(baseOffset: number, end: number, timestamp: number, duplicate: boolean): AppendAnswer {
+  #appendResult(baseOffset: number, end: number, timestamp: number, duplicate: boolean): AppendResult {
     return {
       baseOffset,
       end,
@@ -359,15 +359,17 @@ export class LeaderRole {
     if (proposal === null) return;
     this.#host.scheduleLagCheck();
     const { topicId, partition } = this.#host.id;
-    const answered = (outcome: ProposalOutcome): boolean => this.#answered(proposal, outcome);
-    this.#host.context.proposals.send({ topicId, partition, proposal, answered });
+    const onOutcome = (outcome: ProposalOutcome): boolean => this.#onOutcome(proposal, outcome);
+    this.#host.context.proposals.send({ topicId, partition, proposal, onOutcome });
   }
 
-  #answered(proposal: IsrProposal, outcome: ProposalOutcome): boolean {
-    return this.#isActive && this.state.answered(proposal, outcome, this.#nowMs());
+  #onOutcome(proposal: IsrProposal, outcome: ProposalOutcome): boolean {
+    return this.#isActive && this.state.onOutcome(proposal, outcome, this.#nowMs());
   }
 
-  /** Called periodically until the state is quiet, for followers that lag and proposals without an answer. */
+  /**
+   * Called periodically until the state is quiet, for followers that lag and proposals without a response.
+   */
   checkLag(): void {
     this.advanceHighWatermark();
     this.#proposeIsr();

@@ -110,7 +110,7 @@ describe("the high watermark", () => {
     const proposal = state.propose(2000)!;
     expect(proposal.isr.map((member) => member.nodeId)).toEqual([1, 2]);
     expect(state.advance(2000)).toBe(false);
-    state.answered(proposal, "accepted", 2001);
+    state.onOutcome(proposal, "accepted", 2001);
     expect(state.advance(2001)).toBe(false);
     expect(commit({ isr: [1, 2] }, 2002)).toEqual({ left: [3], joined: [] });
     expect(state.advance(2002)).toBe(true);
@@ -135,8 +135,8 @@ describe("the high watermark", () => {
     report(2, 100, 100, 1);
     report(3, 100, 100, 1);
     const proposal = state.propose(1)!;
-    state.answered(proposal, "unknown", 2);
-    state.answered(proposal, "refused", 3);
+    state.onOutcome(proposal, "unknown", 2);
+    state.onOutcome(proposal, "refused", 3);
     state.appended(110, 4);
     state.durable(110);
     report(2, 110, 110, 5000);
@@ -263,11 +263,11 @@ describe("the ISR", () => {
     report(3, 100, 100, 1);
     const first = state.propose(1)!;
     expect(state.propose(1)).toBe(null);
-    expect(state.answered(first, "refused", 2)).toBe(true);
+    expect(state.onOutcome(first, "refused", 2)).toBe(true);
     expect(state.propose(3)).toBe(null);
     const second = state.propose(600)!;
     commit({ isr: [1, 2, 3] }, 601);
-    expect(state.answered(second, "accepted", 602)).toBe(false);
+    expect(state.onOutcome(second, "accepted", 602)).toBe(false);
     expect(state.isr).toEqual([1, 2, 3]);
   });
 
@@ -290,8 +290,8 @@ describe("the possible successors", () => {
     report(2, 100, 100, 1);
     const proposal = state.propose(1)!;
     expect(state.possibleSuccessors).toEqual([2]);
-    state.answered(proposal, "unknown", 2);
-    state.answered(proposal, "refused", 3);
+    state.onOutcome(proposal, "unknown", 2);
+    state.onOutcome(proposal, "refused", 3);
     expect(state.possibleSuccessors).toEqual([2]);
     commit({ isr: [1], elr: [3] });
     expect(state.possibleSuccessors).toEqual([3]);

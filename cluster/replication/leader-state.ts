@@ -354,7 +354,7 @@ export class LeaderState {
   }
 
   /** False if a newer record has replaced the proposal. After `unknown`, the caller must send it again. */
-  answered(proposal: IsrProposal, outcome: ProposalOutcome, nowMs: number): boolean {
+  onOutcome(proposal: IsrProposal, outcome: ProposalOutcome, nowMs: number): boolean {
     if (this.#pending?.proposal !== proposal) return false;
     if (outcome === "unknown") this.#hasFailedCall = true;
     else if (outcome === "refused") {

@@ -84,7 +84,7 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
   const lastStableOffset = lastStableOffsetOf(replica);
   const isCommitted = options.isolation === "readCommitted";
   const readableEnd = isCommitted ? lastStableOffset : highWatermark;
-  const answer = {
+  const result = {
     highWatermark,
     lastStableOffset,
     logStartOffset: log.startOffset,
@@ -96,15 +96,15 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
   // The first lookup is in memory; the second may read the disk.
   if (lastFetchedEpoch >= 0 && diverges(log.endOfEpoch(lastFetchedEpoch))) {
     const found = endOfEpochForReader(log, lastFetchedEpoch);
-    if (diverges(found)) return { ...answer, records: noRecords, diverging: found };
+    if (diverges(found)) return { ...result, records: noRecords, diverging: found };
   }
   if (offset > log.end) throw outOfRange(log, offset);
   if (offset >= readableEnd || (maxBytes === 0 && !minOneBatch))
-    return { ...answer, records: noRecords, diverging: null };
+    return { ...result, records: noRecords, diverging: null };
   const loaded = onCold === undefined ? null : log.preload({ from: offset, maxBytes });
   if (loaded !== null) {
     onCold!(loaded);
-    return { ...answer, records: noRecords, diverging: null };
+    return { ...result, records: noRecords, diverging: null };
   }
   const records = log.read({
     from: offset,
@@ -120,7 +120,7 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
     isCommitted && records.length > 0
       ? log.abortedTransactions({ from: offset, upTo: endOfBatches(records) })
       : noTransactions;
-  return { ...answer, records, abortedTransactions, diverging: null };
+  return { ...result, records, abortedTransactions, diverging: null };
 }
 
 /** The offset after the last of these batches. */

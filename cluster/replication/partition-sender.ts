@@ -10,7 +10,7 @@ import type { LeaderRole, RecordSender } from "./leader-role.ts";
 
 const noRecords: Uint8Array = new Uint8Array(0);
 
-/** Answers a position without records: with an error, or with where the logs diverge. */
+/** The response to a position, without records: with an error, or with where the logs diverge. */
 export function partWithoutRecords(
   { topicId, partition, leaderEpoch, round, readOffset }: PullPosition,
   fields: Pick<PullPart, "errorCode" | "highWatermark" | "logStartOffset"> &

@@ -12,7 +12,7 @@ import { DiskFullError } from "../log/directories/directory-health.ts";
 import type { EpochEnd, ProducerStatus, ReplicaLog } from "../log/replica-log.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { FollowerRole } from "./follower-role.ts";
-import { type AppendAnswer, type AppendOptions, LeaderRole } from "./leader-role.ts";
+import { type AppendOptions, type AppendResult, LeaderRole } from "./leader-role.ts";
 import * as reads from "./partition-reads.ts";
 import type { ReplicaContext, RoleHost } from "./replica-context.ts";
 import type { OpenedLog, PartitionConfig, TopicIdPartition } from "./replication-deps.ts";
@@ -150,12 +150,12 @@ export class Partition implements RoleHost {
   // ---- Requests. All throw BrokerError. ----
 
   /**
-   * Appends to the page cache. With acks=-1 the caller must then await `awaitCommitted(answer)`, for a
+   * Appends to the page cache. With acks=-1 the caller must then await `awaitCommitted(result)`, for a
    * duplicate too. Throws NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
    * NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR (retriable if the disk is full), and the errors of validation
    * and sequence numbers.
    */
-  append(options: AppendOptions): AppendAnswer {
+  append(options: AppendOptions): AppendResult {
     const leader = this.#leaderIn(options.currentLeaderEpoch);
     return this.#withStorage(() => leader.append(options));
   }
@@ -213,10 +213,10 @@ export class Partition implements RoleHost {
    */
   read(options: reads.PartitionReadOptions): reads.PartitionRead {
     const replica = this.#readable(options);
-    const answer = this.#withStorage(() => reads.readPartition(replica, options));
-    if (answer.records.length > 0)
-      this.context.metrics.bytesFetched.add(this.id.topicName, answer.records.length);
-    return answer;
+    const result = this.#withStorage(() => reads.readPartition(replica, options));
+    if (result.records.length > 0)
+      this.context.metrics.bytesFetched.add(this.id.topicName, result.records.length);
+    return result;
   }
 
   /**

@@ -1,8 +1,8 @@
 // shell: the follower's end of the pull stream to one leader. It opens the stream and reopens it when it
 // ends, sends changed positions once per event-loop turn, and passes incoming parts to their partitions.
 //
-// Each partition starts a new round on a new stream, so no answer to an earlier request is used. The follower
-// role handles epochs and logs.
+// Each partition starts a new round on a new stream, so no response to an earlier request is used. The
+// follower role handles epochs and logs.
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -295,7 +295,7 @@ export class PullClient {
   #sendPositions(): void {
     if (this.#stream === null) return;
     const positions: PullPositions["positions"] = [];
-    // Stopped roles come first: the same partition may have a new role in the same turn.
+    // Stopped roles come first, because the same partition may have a new role in the same turn.
     for (const role of this.#stopped) positions.push(role.stopPosition());
     for (const role of this.#toReport) {
       this.#unsynced.delete(role);

@@ -108,7 +108,7 @@ const { catchUpBytesPerSecondMin: rateMin, catchUpBytesPerSecondStart: rateStart
 const rateMax = 2 ** 31;
 
 /**
- * Limits the rate at which this broker sends records to replicas outside the ISR. The measure is how
+ * Limits the rate at which this broker sends records to replicas outside the ISR. It adapts to how
  * long producers wait on average until their records are committed: the rate grows while they wait hardly
  * longer than without catching up, and shrinks when they wait longer. Without writes there is no such limit.
  * The operator's rate (leader.replication.throttled.rate) always applies.

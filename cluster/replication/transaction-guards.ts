@@ -14,9 +14,9 @@ export interface TransactionGuard {
 
 interface GuardState extends TransactionGuard {
   /**
-   * The sequence number of the first batch that asked. No later batch may be appended before it, because a
-   * partition accepts any sequence number from an unknown producer. -1 if the writes have no sequence
-   * numbers.
+   * The sequence number of the first batch that requested the guard. No later batch may be appended before
+   * it, because a partition accepts any sequence number from an unknown producer. -1 if the writes have no
+   * sequence numbers.
    */
   firstSequence: number;
 }

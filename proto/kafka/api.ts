@@ -27,7 +27,7 @@ export type ResponseOf<Name extends ApiName> = ApiMessages[Name]["response"];
 export interface OfferedVersions extends VersionRange {
   /**
    * Requests in older versions are refused although the range includes them. librdkafka up to 2.0.2 enables
-   * features by the range alone and never sends these versions: Produce 0 stands for gzip and snappy.
+   * features by the range alone and never sends these versions: Produce 0 enables gzip and snappy.
    */
   readonly serveFrom: number;
 }
@@ -121,7 +121,7 @@ export function isVersionServed({ offered }: ApiDefinition, version: number): bo
 }
 
 /**
- * The response that answers `request` with an error. Null: close the connection instead. Either the response
+ * The error response to `request`. Null: close the connection instead. Either the response
  * has no field for the error, or it is NETWORK_EXCEPTION, which clients conclude from a lost connection.
  */
 export function buildErrorResponse(api: ApiDefinition, request: unknown, error: RequestError): unknown {

@@ -142,7 +142,7 @@ export const apis = {
   RemoveRaftVoter: removeRaftVoterApi,
 } as const satisfies Record<ApiName, ApiDefinition>;
 
-/** The APIs that a broker's handlers serve. Those of the login are answered by the connection. */
+/** The APIs that a broker's handlers serve. Those of the login are handled by the connection. */
 export type ServedApiName = Exclude<
   { [Name in ApiName]: null extends (typeof apis)[Name]["offered"] ? never : Name }[ApiName],
   "SaslHandshake" | "SaslAuthenticate"
@@ -161,7 +161,7 @@ export function apiByKey(key: number): ApiDefinition | null {
   return byKey.get(key) ?? null;
 }
 
-/** The rows of an ApiVersions response, by key. */
+/** The entries of an ApiVersions response, by key. */
 export const offeredVersions: readonly { apiKey: number; minVersion: number; maxVersion: number }[] =
   Object.values<ApiDefinition>(apis)
     .flatMap(({ key: apiKey, offered }) =>

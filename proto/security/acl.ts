@@ -57,7 +57,7 @@ export interface AclFilter extends Partial<Omit<Acl, "patternType">> {
   readonly patternType?: PatternType | "MATCH";
 }
 
-/** What an authorizer is asked. */
+/** The input of an authorization decision. */
 export interface Access {
   readonly principal: string;
   /** The client's IP address. */

@@ -88,8 +88,8 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     ): Operation<Request, Response> =>
     (request, context) =>
       handle(deps, request, context);
-  // For handlers that answer from the metadata: while this broker does not have all of it, topics, brokers or
-  // settings would seem to be missing.
+  // For handlers that respond from the metadata: while this broker does not have all of it, topics, brokers
+  // or settings would seem to be missing.
   const bindWhenCurrent =
     <Request, Response>(handle: Handler<Request, Response>): Operation<Request, Response> =>
     async (request, context) => {

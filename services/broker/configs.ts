@@ -17,7 +17,7 @@ import { expectedError, isValidTopicName, requireTopicByName } from "./lookups.t
 
 const timeoutMs = 10_000;
 /**
- * A broker that is further behind answers without having applied the change; it is still committed.
+ * A broker that is further behind responds without having applied the change; it is still committed.
  */
 const appliedTimeoutMs = 2_000;
 const setOperation = 0;
@@ -145,7 +145,7 @@ function brokerConfigs(deps: BrokerDeps, resourceType: number, resourceName: str
   if (!isDefaults) dynamic.unshift([`broker:${resourceName}`, configSource.dynamicBroker]);
   const changeable = dynamicNames(isDefaults ? "allBrokers" : "broker");
   if (!isDefaults && resourceName !== String(deps.nodeId)) {
-    // Clients learn from this wording which broker has answered (client/cluster/advertised-address.ts).
+    // Clients learn from this wording which broker has responded (client/cluster/advertised-address.ts).
     const text =
       `the settings of broker "${resourceName}" were asked for at broker ${deps.nodeId}; ` +
       "ask that broker";

@@ -167,7 +167,7 @@ export interface BrokerDeps {
     transactions.TransactionCoordinator,
     "init" | "addPartitions" | "end" | "all" | "find" | "isLoading"
   >;
-  readonly transactionPartitions: Pick<TransactionPartitions, "ask">;
+  readonly transactionPartitions: Pick<TransactionPartitions, "confirm">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly intake: RecordIntake;
   readonly quotas?: BrokerQuotas;

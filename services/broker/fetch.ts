@@ -160,7 +160,10 @@ interface ReadingOptions {
    * disk, and blocks the thread.
    */
   readonly skipsUncached: boolean;
-  /** Leaders that may have been replaced. Once they have no more records, they send the client away. */
+  /**
+   * Leaders that may have been replaced. Once they have no more records, they make the client refresh its
+   * metadata.
+   */
   readonly unconfirmed: ReadonlySet<ClientPartition> | undefined;
 }
 

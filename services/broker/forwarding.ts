@@ -1,6 +1,6 @@
 // shell: requests that only the active controller can carry out. This broker forwards them in the Kafka
-// encoding. Before it answers, it waits until it has applied the change, so that the client's next request to
-// it finds what the answer promises.
+// encoding. Before it responds, it waits until it has applied the change, so that the client's next request
+// to it finds what the response promises.
 import { waitForChange } from "../../base/with-timeout.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { metadataVersionFeature } from "../../cluster/metadata/metadata-version.ts";

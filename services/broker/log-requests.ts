@@ -194,7 +194,7 @@ function endOfEpoch(deps: BrokerDeps, topicName: string, requested: RequestedEpo
 type DeletedRecords = ResponseOf<"DeleteRecords">["topics"][number]["partitions"][number];
 
 /**
- * The leader moves its log start offset, and answers once the logs of all in-sync replicas start there, so
+ * The leader moves its log start offset, and responds once the logs of all in-sync replicas start there, so
  * that no election brings the records back.
  */
 export async function handleDeleteRecords(
@@ -271,9 +271,9 @@ function describeLogDir(
   const byTopic = new Map<string, LogDirResult["topics"][number]["partitions"]>();
   for (const { topicName, partition, sizeBytes, offsetLag } of directory.replicas()) {
     if (requested !== null && requested.get(topicName)?.has(partition) !== true) continue;
-    const rows = byTopic.get(topicName) ?? [];
-    byTopic.set(topicName, rows);
-    rows.push({ partitionIndex: partition, partitionSize: sizeBytes, offsetLag, isFutureKey: false });
+    const entries = byTopic.get(topicName) ?? [];
+    byTopic.set(topicName, entries);
+    entries.push({ partitionIndex: partition, partitionSize: sizeBytes, offsetLag, isFutureKey: false });
   }
   const topics = [...byTopic].map(([name, partitions]) => ({ name, partitions }));
   return { errorCode: ErrorCode.NONE, logDir, topics, usableBytes, totalBytes };

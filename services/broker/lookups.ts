@@ -11,7 +11,7 @@ export function isValidTopicName(name: string): boolean {
 
 /**
  * An error of one topic or partition. It has no stack: a request may list 100,000 unknown ones, and a stack
- * takes ten times as long as the rest of the answer.
+ * takes ten times as long as the rest of the response.
  */
 function itemError(name: ErrorName, message: string): BrokerError {
   const { stackTraceLimit } = Error;

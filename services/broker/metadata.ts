@@ -228,7 +228,7 @@ export function handleDescribeCluster(
   const fenced = request.includeFencedBrokers ? fencedBrokers(image, context.listenerName) : [];
   const parentOf = (id: number): number =>
     request.asksForParents ? (image.brokers.get(id)?.parentId ?? -1) : -1;
-  const rows = (brokers: readonly NodeAddress[], isFenced: boolean) =>
+  const entries = (brokers: readonly NodeAddress[], isFenced: boolean) =>
     brokers.map(({ nodeId: id, ...address }) => ({
       brokerId: id,
       ...address,
@@ -242,7 +242,7 @@ export function handleDescribeCluster(
     endpointType,
     clusterId: deps.clusterId,
     controllerId: controllerForClients(alive, deps.nodeId),
-    brokers: [...rows(alive, false), ...rows(fenced, true)],
+    brokers: [...entries(alive, false), ...entries(fenced, true)],
     principal: request.asksForPrincipal ? context.principal : "",
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? allClusterOperations

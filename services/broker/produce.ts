@@ -2,9 +2,10 @@
 // keep their order; with acks=all the response then waits until they are committed. The result of one
 // partition does not depend on the others. The first write of a transaction to a partition, and those behind
 // it, wait for the coordinator of the transaction. A few kilobytes can take a long time to decompress, so
-// when the turn is used up, the remaining batches are copied and appended in later turns, still in order.
+// when the time budget of this turn is used up, the remaining batches are copied and appended in later turns,
+// still in order.
 //
-// Source: kafka-protocol Produce; acks 0 and 1 answer once the batch is in the page cache
+// Source: kafka-protocol Produce; acks 0 and 1 respond once the batch is in the page cache
 
 import type { PartitionImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
@@ -159,7 +160,7 @@ function withOwnRecords(item: Item): Item {
 }
 
 /** Appends in a later turn if this one is used up. */
-function attemptInTurn(deps: BrokerDeps, item: Item, target?: Target): Attempt | Promise<Attempt> {
+function attemptOrDefer(deps: BrokerDeps, item: Item, target?: Target): Attempt | Promise<Attempt> {
   const { turns } = item.context;
   // A follower has taken no guard, so it must refuse before it can become the leader.
   const isRefused = target !== undefined && target.replica?.isLeader !== true;
@@ -190,7 +191,7 @@ async function appendInTransaction(
   const attempts = topics.map(({ writes }) =>
     writes.map(({ item, target, guard }) =>
       guard === null
-        ? attemptInTurn(deps, item, target)
+        ? attemptOrDefer(deps, item, target)
         : attemptOnceConfirmed(deps, { ...item, guard }, check.confirmationOf(guard)),
     ),
   );
@@ -203,11 +204,11 @@ async function attemptOnceConfirmed(
   item: Item,
   confirmed: Promise<BrokerError | null>,
 ): Promise<Attempt> {
-  // The caller may reuse the buffer before the answer comes.
+  // The caller may reuse the buffer before the coordinator responds.
   const records = Buffer.from(item.records!);
   const refusal = await confirmed;
   // The leader may have changed.
-  return attemptInTurn(deps, { ...item, records, refusal });
+  return attemptOrDefer(deps, { ...item, records, refusal });
 }
 
 /**

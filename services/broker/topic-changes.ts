@@ -46,12 +46,12 @@ export async function handleDeleteTopics(
   const before = deps.metadata.image;
   const timeoutMs = until.leftMs();
   const response = await forwardToController(deps, apis.DeleteTopics, { request, context, timeoutMs });
-  for (const row of response.responses) {
+  for (const result of response.responses) {
     // A request is sent to the controller again when its response is lost. A topic that existed when this
     // request came, and is now unknown, was deleted by the first attempt.
-    const wasThere = before.topicIdsByName.has(row.name ?? "") || before.topics.has(row.topicId);
-    if (isUnknown(row.errorCode) && wasThere)
-      Object.assign(row, { errorCode: ErrorCode.NONE, errorMessage: null });
+    const wasThere = before.topicIdsByName.has(result.name ?? "") || before.topics.has(result.topicId);
+    if (isUnknown(result.errorCode) && wasThere)
+      Object.assign(result, { errorCode: ErrorCode.NONE, errorMessage: null });
   }
   const ids = response.responses
     .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
@@ -75,13 +75,13 @@ export async function handleCreatePartitions(
   if (request.validateOnly) return response;
   const counts = new Map(request.topics.map(({ name, count }) => [name, count]));
   const size = (image: MetadataImage, name: string): number => findTopic(image, name)?.partitions.length ?? 0;
-  for (const row of response.results) {
+  for (const result of response.results) {
     // A request is sent to the controller again when its response is lost. If the topic has grown to the
     // requested count meanwhile, the first attempt did it.
-    const count = counts.get(row.name) ?? -1;
-    const hasGrown = size(before, row.name) < count && size(deps.metadata.image, row.name) === count;
-    if (row.errorCode === ErrorCode.INVALID_PARTITIONS && hasGrown)
-      Object.assign(row, { errorCode: ErrorCode.NONE, errorMessage: null });
+    const count = counts.get(result.name) ?? -1;
+    const hasGrown = size(before, result.name) < count && size(deps.metadata.image, result.name) === count;
+    if (result.errorCode === ErrorCode.INVALID_PARTITIONS && hasGrown)
+      Object.assign(result, { errorCode: ErrorCode.NONE, errorMessage: null });
   }
   const grown = response.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE);
   const isThere = (image: MetadataImage): boolean =>

@@ -19,7 +19,7 @@ const threadMain = new URL(
   import.meta.url,
 );
 
-/** `pass` is the number of a pass. `call` is the number by which a call is answered. */
+/** `pass` is the number of a pass. `call` is the number that matches a result to its call. */
 export type ToCleanerThread =
   | { readonly kind: "begin"; readonly pass: number; readonly job: CleaningJob }
   | { readonly kind: "gather"; readonly pass: number; readonly call: number }
@@ -42,7 +42,7 @@ export class CleanerThread implements CleaningExecutor {
   readonly #onFailed: (what: string) => void;
   #thread: Worker | null = null;
   #rate = 0;
-  /** Of passes and calls. */
+  /** The last number given to a pass or a call. */
   #lastNumber = 0;
   readonly #calls = new Map<number, PendingCall>();
   readonly #passes = new Set<number>();
@@ -89,7 +89,7 @@ export class CleanerThread implements CleaningExecutor {
     this.#thread = thread;
     // The process can end while the thread still runs.
     thread.unref();
-    thread.on("message", (message: FromCleanerThread) => this.#answered(message));
+    thread.on("message", (message: FromCleanerThread) => this.#onResult(message));
     thread.on("error", (error) => this.#failed(thread, error.stack ?? error.message));
     thread.on("exit", (code) => this.#failed(thread, `it ended with ${code}`));
     thread.postMessage({ kind: "rate", bytesPerSecond: this.#rate } satisfies ToCleanerThread);
@@ -105,7 +105,7 @@ export class CleanerThread implements CleaningExecutor {
     });
   }
 
-  #answered(message: FromCleanerThread): void {
+  #onResult(message: FromCleanerThread): void {
     const pending = this.#calls.get(message.call);
     this.#calls.delete(message.call);
     if (pending === undefined) return;

@@ -19,9 +19,9 @@ import { dynamicText, type TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { BrokerLogs } from "../storage/replica-logs.ts";
 
-/** After checking this many logs, the cleaner pauses, so that other work gets a turn. */
+/** After checking this many logs, the cleaner pauses, so that other work can run. */
 const logsPerTurn = 20;
-const turnPauseMs = 1;
+const yieldMs = 1;
 
 /** They may change while the broker runs. */
 interface CleanerSettings {
@@ -47,7 +47,7 @@ interface CleanerOptions {
 }
 
 /** Null when this node has no cleaner. */
-export function nodeCleaner(parts: {
+export function nodeCleaner(deps: {
   readonly config: NodeConfig;
   readonly env: Env;
   readonly executor: CleaningExecutor;
@@ -55,9 +55,9 @@ export function nodeCleaner(parts: {
   readonly topicConfigs: TopicConfigs;
   image(): MetadataImage;
 }): Cleaner | null {
-  const { config, env, executor, logs, topicConfigs } = parts;
+  const { config, env, executor, logs, topicConfigs } = deps;
   if (!config.isBroker || !config.values.need("log.cleaner.enable")) return null;
-  const read = (name: string): number => Number(dynamicText(config, parts.image(), name));
+  const read = (name: string): number => Number(dynamicText(config, deps.image(), name));
   return new Cleaner({
     env,
     executor,
@@ -143,7 +143,7 @@ export class Cleaner {
   /** Never resolves if `stop` cancels the timer: the round then ends here. */
   #pause(): Promise<void> {
     return new Promise((resolve) => {
-      this.#timer = this.#options.env.clock.after(turnPauseMs, resolve);
+      this.#timer = this.#options.env.clock.after(yieldMs, resolve);
     });
   }
 

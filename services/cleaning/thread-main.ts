@@ -22,7 +22,7 @@ function pause(bytes: number): Promise<void> {
   return delayMs < 1 ? nextTurn() : sleep(delayMs);
 }
 
-async function answer(call: number, run: () => Promise<GatheredKeys | Rewritten>): Promise<void> {
+async function respond(call: number, run: () => Promise<GatheredKeys | Rewritten>): Promise<void> {
   let message: FromCleanerThread;
   try {
     message = { call, value: await run() };
@@ -45,8 +45,8 @@ port.on("message", (message: ToCleanerThread) => {
   }
   const pass = passes.get(message.pass);
   if (pass === undefined) return;
-  if (message.kind === "gather") void answer(message.call, () => pass.gather());
-  else if (message.kind === "rewrite") void answer(message.call, () => pass.rewrite(message.job));
+  if (message.kind === "gather") void respond(message.call, () => pass.gather());
+  else if (message.kind === "rewrite") void respond(message.call, () => pass.rewrite(message.job));
   else {
     pass.end();
     passes.delete(message.pass);

@@ -54,7 +54,7 @@ const perBroker = [
 ];
 const allBrokers = [...perBroker, ...allBrokersOnly];
 
-const definitions: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((row) => [row.name, row]));
+const definitions: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((one) => [one.name, one]));
 
 function brokerSettingDefinition(name: string): ConfigDefinition | undefined {
   return definitions.get(name);

@@ -170,7 +170,7 @@ export interface NodeConfig {
   readonly isBroker: boolean;
   readonly isController: boolean;
   readonly rack: string | null;
-  /** Of an extra broker (ottla.brokers.per.node): the id of the first broker of its node. */
+  /** For an extra broker (ottla.brokers.per.node), the id of the first broker of its node. */
   readonly parentId: number | null;
   /**
    * The first one is the default for uses that need a single one. Empty when the node is only a controller.

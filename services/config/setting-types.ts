@@ -95,7 +95,7 @@ export const boolean: ValueType<boolean> = {
 
 export const string: ValueType<string> = { name: "string", allowed: "text", parse: (_, text) => text.trim() };
 
-/** A secret. Settings of this type are sensitive: no answer, log or error shows their value. */
+/** A secret. Settings of this type are sensitive: no response, log or error shows their value. */
 export const password: ValueType<string> = { name: "password", allowed: "text", parse: (_, text) => text };
 
 export function choice<const T extends string>(...values: T[]): ValueType<T> {

@@ -26,7 +26,7 @@ const strategy = choice(
   `${subjects}.TopicRecordNameStrategy`,
 );
 
-const rows = [
+const topicSettingList = [
   setting(
     "cleanup.policy",
     listOf("delete", "compact"),
@@ -168,13 +168,13 @@ const rows = [
   withoutEffect("local.retention.bytes", long(-2), "-2", later),
 ] as const;
 
-type Row = (typeof rows)[number];
-export type TopicSettingName = Row["name"];
+type AnySetting = (typeof topicSettingList)[number];
+export type TopicSettingName = AnySetting["name"];
 export type TopicValueOf<Name extends TopicSettingName> =
-  Extract<Row, { name: Name }> extends ConfigDefinition<infer T> ? T : never;
+  Extract<AnySetting, { name: Name }> extends ConfigDefinition<infer T> ? T : never;
 
 export const topicSettings: ReadonlyMap<string, ConfigDefinition> = new Map(
-  rows.map((row) => [row.name, row as ConfigDefinition]),
+  topicSettingList.map((one) => [one.name, one as ConfigDefinition]),
 );
 
 /** Returns why topics cannot have this setting, or null. */

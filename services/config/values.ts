@@ -20,7 +20,7 @@ import { topicDefaultSettings } from "./topic-settings.ts";
 import { transactionSettings } from "./transaction-settings.ts";
 import { fillVariables } from "./variables.ts";
 
-type Row =
+type AnySetting =
   | (typeof brokerSettings)[number]
   | (typeof httpSettings)[number]
   | (typeof schemaSettings)[number]
@@ -33,9 +33,9 @@ type Row =
   | (typeof authorizerSettings)[number]
   | (typeof quotaSettings)[number]
   | (typeof kafkaSettings)[number];
-export type SettingName = Row["name"];
+export type SettingName = AnySetting["name"];
 type ValueOf<Name extends SettingName> =
-  Extract<Row, { name: Name }> extends ConfigDefinition<infer T> ? T : never;
+  Extract<AnySetting, { name: Name }> extends ConfigDefinition<infer T> ? T : never;
 
 export const allSettings: readonly ConfigDefinition[] = [
   ...brokerSettings,
@@ -51,7 +51,7 @@ export const allSettings: readonly ConfigDefinition[] = [
   ...quotaSettings,
   ...kafkaSettings,
 ];
-const byName: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((row) => [row.name, row]));
+const byName: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((one) => [one.name, one]));
 /** The names of all settings. */
 export const knownSettings: readonly string[] = [...byName.keys()];
 
@@ -279,7 +279,7 @@ function prefixedSetting(name: string): ConfigDefinition | null {
   const lower = name.toLowerCase();
   if (!lower.startsWith("listener.name.")) return null;
   const rest = lower.slice("listener.name.".length);
-  const base = allSettings.find((row) => row.per !== "node" && rest.endsWith(`.${row.name}`));
+  const base = allSettings.find((one) => one.per !== "node" && rest.endsWith(`.${one.name}`));
   return base === undefined ? null : { ...base, name: lower };
 }
 
@@ -310,7 +310,7 @@ export function settingName(variable: string): string {
 }
 
 const byEnvironment: ReadonlyMap<string, ConfigDefinition> = new Map(
-  allSettings.map((row) => [environmentName(row.name), row]),
+  allSettings.map((one) => [environmentName(one.name), one]),
 );
 
 /** The properties of a broker's configuration file, in file order. Throws ConfigError. */

@@ -31,7 +31,7 @@ export class TransactionPartitions {
   }
 
   /** Asks the coordinator of the id, which may be this broker. One result for each partition, in order. */
-  async ask(request: TxnPartitionsRequest): Promise<readonly TxnPartitionResult[]> {
+  async confirm(request: TxnPartitionsRequest): Promise<readonly TxnPartitionResult[]> {
     const { image, nodeId, connect } = this.#options;
     const topicId = image().topicIdsByName.get(transactionsTopic);
     const partitions = topicId === undefined ? [] : (image().topics.get(topicId)?.partitions ?? []);
@@ -39,7 +39,7 @@ export class TransactionPartitions {
       partitions.length === 0
         ? -1
         : partitions[coordinatorPartition(request.transactionalId, partitions.length)]!.leader;
-    if (leader === nodeId) return (await this.answer(request)).results;
+    if (leader === nodeId) return (await this.serve(request)).results;
     try {
       if (leader < 0) throw new Error("it has no leader");
       return (await connect(leader).addTxnPartitions(request, { timeoutMs: requestTimeoutMs })).results;
@@ -49,8 +49,8 @@ export class TransactionPartitions {
     }
   }
 
-  /** Answers another broker, or this one, as the coordinator. */
-  async answer(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse> {
+  /** The coordinator's side: serves the request of another broker, or of this one. */
+  async serve(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse> {
     const { coordinator } = this.#options;
     const { transactionalId, partitions, verifyOnly } = request;
     try {

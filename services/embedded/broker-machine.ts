@@ -96,7 +96,9 @@ export class BrokerMachine {
     return this.#orEndOfLife(life, this.#begin(current), "while it started");
   }
 
-  /** Like SIGTERM: the broker moves its leaderships, answers started requests and closes its logs. */
+  /**
+   * Like SIGTERM: the broker moves its leaderships, completes the requests in progress and closes its logs.
+   */
   async stop(): Promise<void> {
     const { life, node, listeners } = this.#current!;
     const leave = async (): Promise<void> => {

@@ -26,17 +26,17 @@ interface EmbeddedBrokerDeps {
 
 export class EmbeddedBroker {
   readonly id: number;
-  readonly #parts: EmbeddedBrokerDeps;
+  readonly #deps: EmbeddedBrokerDeps;
   #busy: "starting" | "stopping" | null = null;
   #isPaused = false;
 
-  constructor(parts: EmbeddedBrokerDeps) {
-    this.id = parts.machine.id;
-    this.#parts = parts;
+  constructor(deps: EmbeddedBrokerDeps) {
+    this.id = deps.machine.id;
+    this.#deps = deps;
   }
 
   get state(): BrokerState {
-    const { life } = this.#parts.machine;
+    const { life } = this.#deps.machine;
     if (life === null) return "starting";
     if (life.ended !== null) return life.ended.kind;
     return this.#busy ?? (this.#isPaused ? "paused" : "running");
@@ -44,7 +44,7 @@ export class EmbeddedBroker {
 
   /** The host:port for clients. It stays the same across restarts. */
   get address(): string {
-    return `${this.#parts.host}:${this.#parts.machine.port}`;
+    return `${this.#deps.host}:${this.#deps.machine.port}`;
   }
 
   /**
@@ -52,13 +52,13 @@ export class EmbeddedBroker {
    * WRONG_STATE if the broker's `ottla.schemas.listener` was set to "".
    */
   get schemaRegistry(): string {
-    const { registry } = this.#parts.machine;
+    const { registry } = this.#deps.machine;
     if (registry !== null) return registry.url;
     throw new ClusterError("WRONG_STATE", `schemaRegistry: broker ${this.id} has no ottla.schemas.listener`);
   }
 
   get isIsolated(): boolean {
-    return this.#isCutFromBrokers || this.#parts.machine.clientCut.isCut;
+    return this.#isCutFromBrokers || this.#deps.machine.clientCut.isCut;
   }
 
   /** Whether the broker runs and can communicate with the other brokers. */
@@ -72,7 +72,7 @@ export class EmbeddedBroker {
    */
   async kill(): Promise<void> {
     this.#need("kill", ["running", "paused", "starting", "stopping"]);
-    await this.#parts.machine.end({ kind: "killed", reason: "it was killed" });
+    await this.#deps.machine.end({ kind: "killed", reason: "it was killed" });
   }
 
   /**
@@ -81,7 +81,7 @@ export class EmbeddedBroker {
    */
   async stop(): Promise<void> {
     this.#need("stop", ["running"]);
-    await this.#while("stopping", () => this.#parts.machine.stop());
+    await this.#while("stopping", () => this.#deps.machine.stop());
   }
 
   /**
@@ -92,9 +92,9 @@ export class EmbeddedBroker {
     this.#need("restart", ["running", "killed", "stopped", "halted"]);
     if (this.state === "running") await this.stop();
     this.#isPaused = false;
-    await this.#while("starting", () => this.#parts.machine.start());
+    await this.#while("starting", () => this.#deps.machine.start());
     // An isolated broker cannot become ready.
-    if (!this.#isCutFromBrokers) await this.#parts.waitUntilReady(this);
+    if (!this.#isCutFromBrokers) await this.#deps.waitUntilReady(this);
   }
 
   /**
@@ -104,18 +104,18 @@ export class EmbeddedBroker {
   async pause(): Promise<void> {
     this.#need("pause", ["running"]);
     this.#isPaused = true;
-    await this.#parts.machine.pause();
+    await this.#deps.machine.pause();
   }
 
   async resume(): Promise<void> {
     this.#need("resume", ["paused"]);
     this.#isPaused = false;
-    this.#parts.machine.resume();
+    this.#deps.machine.resume();
   }
 
   /**
    * Makes the network drop everything between the broker and others. Connections seem to stay open, sent data
-   * waits, and new connections get no answer. The broker keeps running. With "brokers" clients still reach
+   * waits, and new connections get no response. The broker keeps running. With "brokers" clients still reach
    * it; with "clients" the other brokers do.
    */
   async isolate(options: { readonly from?: IsolatedFrom } = {}): Promise<void> {
@@ -124,7 +124,7 @@ export class EmbeddedBroker {
       const should = 'it should be "brokers", "clients" or "everyone"';
       throw new ClusterError("INVALID_OPTION", `isolate: from is ${JSON.stringify(from)}; ${should}`);
     }
-    const { links, machine } = this.#parts;
+    const { links, machine } = this.#deps;
     links.setCutOff(machine.name, from !== "clients");
     machine.clientCut.set(from !== "brokers");
   }
@@ -133,7 +133,7 @@ export class EmbeddedBroker {
    * Undoes `isolate`. Data that was held back is delivered, unless its connection has closed in the meantime.
    */
   async heal(): Promise<void> {
-    const { links, machine } = this.#parts;
+    const { links, machine } = this.#deps;
     links.setCutOff(machine.name, false);
     machine.clientCut.set(false);
   }
@@ -143,11 +143,11 @@ export class EmbeddedBroker {
    * never set.
    */
   metric(name: string, labels: Labels = {}): number {
-    return this.#parts.machine.metrics?.value(name, labels) ?? 0;
+    return this.#deps.machine.metrics?.value(name, labels) ?? 0;
   }
 
   get #isCutFromBrokers(): boolean {
-    return this.#parts.links.isCutOff(this.#parts.machine.name);
+    return this.#deps.links.isCutOff(this.#deps.machine.name);
   }
 
   async #while(busy: "starting" | "stopping", work: () => Promise<void>): Promise<void> {

@@ -1,6 +1,6 @@
 // shell: the client network for one life of a broker. While the broker is paused, received bytes wait, as in
 // the kernel's buffers. While it is cut off from clients, connections seem to stay open and new ones get no
-// answer. When the life ends, all connections are closed.
+// response. When the life ends, all connections are closed.
 import { limits } from "../../base/limits.ts";
 import type { Address, Listener, Network, Socket, SocketEvents } from "../../base/ports/network.ts";
 import { type BrokerLife, settled } from "./broker-life.ts";

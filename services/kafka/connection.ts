@@ -28,7 +28,7 @@ import { type DecodedRequest, decodeRequest, isFireAndForget } from "./decode-re
 import { LentBuffers } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
 import { slicesOf } from "./request-items.ts";
-import type { LoginAnswer, Session } from "./session.ts";
+import type { LoginResponse, Session } from "./session.ts";
 import { serveInSlices } from "./sliced-request.ts";
 import { Throttle } from "./throttle.ts";
 import { ConnectionTurns, type Turns } from "./turns.ts";
@@ -183,7 +183,7 @@ export class KafkaConnection {
     return this.#started.length === 0 && this.#waiting.length === 0 ? this.#lastActiveMs : null;
   }
 
-  /** Reads nothing more, answers the started requests, then closes. */
+  /** Reads nothing more, completes the requests in progress, then closes. */
   drain(): void {
     if (this.#isClosed || this.#isDraining) return;
     this.#isDraining = true;
@@ -313,7 +313,7 @@ export class KafkaConnection {
     return bytes >= largeRequestBytes && this.#turns.isOver;
   }
 
-  async #awaitLogin(login: Promise<LoginAnswer>, bytes: number): Promise<void> {
+  async #awaitLogin(login: Promise<LoginResponse>, bytes: number): Promise<void> {
     const started: StartedRequest = exclusiveRequest(bytes);
     this.#started.push(started);
     const { response, closes } = await login;
@@ -351,8 +351,8 @@ export class KafkaConnection {
       response = this.#errorResponse(request, error);
     }
     const call: HandlerCall = { started, request, quota, startedMs };
-    if (response instanceof Promise) this.#answerLater(call, response);
-    else this.#answer(call, response);
+    if (response instanceof Promise) this.#respondLater(call, response);
+    else this.#finishCall(call, response);
   }
 
   /** Returns the response, or a promise of it. */
@@ -378,19 +378,19 @@ export class KafkaConnection {
     });
   }
 
-  #answerLater(call: HandlerCall, pending: Promise<unknown>): void {
+  #respondLater(call: HandlerCall, pending: Promise<unknown>): void {
     void pending.then(
-      (response) => this.#answer(call, response),
-      (error) => this.#answer(call, this.#errorResponse(call.request, error)),
+      (response) => this.#finishCall(call, response),
+      (error) => this.#finishCall(call, this.#errorResponse(call.request, error)),
     );
   }
 
-  #answer({ started, request, quota, startedMs }: HandlerCall, response: unknown): void {
+  #finishCall({ started, request, quota, startedMs }: HandlerCall, response: unknown): void {
     const { clock, metrics } = this.#context;
     const labels = { request: request.api.name };
     metrics.requests.add(1, labels);
     metrics.requestMs.observe(clock.monotonicMs() - startedMs, labels);
-    if (!this.#isClosed) this.#throttle.answered(quota, response);
+    if (!this.#isClosed) this.#throttle.applyTo(quota, response);
     if (this.#isClosed) started.lent?.giveAllBack();
     else if (this.#isOverAfter(started))
       void this.#turns.later(() => this.#respond(started, this.#encode(request, response)));
@@ -530,7 +530,7 @@ export class KafkaConnection {
 
   #closeAfterBadFrame({ message }: ProtocolError, isTls: boolean): void {
     const text = isTls ? tlsOnPlainPort : message;
-    // A TLS client retries after a silent close, but gives up at once on an answer that is not TLS.
+    // A TLS client retries after a silent close, but gives up at once on a response that is not TLS.
     if (isTls) this.socket.write([Buffer.from(`${text}\n`)]);
     this.#log("warn", { api: "frame", reason: "malformed", text }, "closing a client connection: bad frame");
     this.#context.metrics.connectionsBroken.add(1, { reason: "malformed" });

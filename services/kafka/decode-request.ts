@@ -20,7 +20,7 @@ export interface DecodedRequest {
   readonly body: unknown;
   /** False for a Produce with acks=0. */
   readonly expectsResponse: boolean;
-  /** If set, the request is answered with this error and reaches no handler. */
+  /** If set, the request fails with this error and reaches no handler. */
   readonly excess: BrokerError | null;
 }
 

@@ -135,7 +135,10 @@ export class KafkaListeners {
     return this.#connections.size;
   }
 
-  /** Accepts no more connections, answers started requests for at most `drainMs`, and closes the rest. */
+  /**
+   * Accepts no more connections, completes the requests in progress for at most `drainMs`, and closes the
+   * rest.
+   */
   async close(options: { drainMs: number }): Promise<void> {
     this.#isClosing = true;
     this.#idleTimer?.cancel();
@@ -210,7 +213,7 @@ export class KafkaListeners {
 
   /**
    * The intake may close again meanwhile. A connection that then has to wait once more comes after those that
-   * had no turn.
+   * have not resumed yet.
    */
   #resumeWaiting(): void {
     for (const connection of this.#waitingForIntake) {

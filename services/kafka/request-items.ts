@@ -43,7 +43,7 @@ const topicPartitions = list("topics", "name", list("partitions", "partitionInde
 const fetched = (one: Struct): unknown => one.topic || one.topicId;
 const described = (one: Struct): string => `${one.resourceType} ${one.resourceName} ${one.configurationKeys}`;
 
-/** Kafka answers each repeat in these APIs. So does Ottla, while there are few. */
+/** Kafka returns a result for each repeat in these APIs. So does Ottla, while there are few. */
 const few = { repeatsMax: limits.requestRepeatsMax };
 const topics = { hasTopics: true } as const;
 const local = { ...topics, itemsMax: limits.partitionsPerBrokerMax };
@@ -65,7 +65,7 @@ const rules: { readonly [Name in ServedApiName]: readonly ItemRule[] | ItemRule 
     { list: list("topics", fetched, list("partitions", "partition")), ...local, repeatsMax: 0 },
     { list: list("forgottenTopicsData", fetched, numbers) },
   ],
-  // Its handler answers a repeat with an error.
+  // Its handler returns an error for a repeat.
   ListOffsets: { list: topicPartitions, ...local },
   OffsetForLeaderEpoch: { list: list("topics", "topic", list("partitions", "partition")), results: "topics" },
   DeleteRecords: { list: topicPartitions, ...local, ...few },
@@ -135,8 +135,8 @@ const rulesByApi: ReadonlyMap<string, readonly ItemRule[]> = new Map(
 );
 
 /**
- * Removes repeats from `request` itself. Returns the error with which to answer it, or null. Throws
- * RequestTooLarge if even that answer would be too large.
+ * Removes repeats from `request` itself. Returns the error to respond with, or null. Throws
+ * RequestTooLarge if even that response would be too large.
  */
 export function screenItems(api: string, request: unknown): BrokerError | null {
   const fields = request as Record<string, unknown>;

@@ -2,7 +2,7 @@
 import type { Address, Socket } from "../../base/ports/network.ts";
 import type { ServerTls } from "../../base/ports/tls.ts";
 
-export interface LoginAnswer {
+export interface LoginResponse {
   /** Empty: nothing is sent. */
   readonly response: readonly Uint8Array[];
   /** The connection closes once the response is sent. */
@@ -18,17 +18,17 @@ export interface Session {
   /** Counts bytes that arrive before the login. False: there is no room for them, so close the connection. */
   mayReceive(bytes: number): boolean;
   /**
-   * Called for each frame when its turn comes. Null: serve it as a request of `principal`. Otherwise the
-   * frame is not a request to serve, and no later one may start before the answer. Never rejects, and does
-   * not keep the frame.
+   * Called for each frame when it is next to be served. Null: serve it as a request of `principal`. Otherwise
+   * the frame is not a request to serve, and no later one may start before the response. Never rejects, and
+   * does not keep the frame.
    */
-  intercept(frame: Uint8Array): Promise<LoginAnswer> | null;
+  intercept(frame: Uint8Array): Promise<LoginResponse> | null;
   /** The connection has closed. */
   close(): void;
 }
 
 export interface SessionOwner {
-  /** Answers the requests that have started, then closes. */
+  /** Completes the requests in progress, then closes. */
   drain(): void;
   destroy(): void;
 }

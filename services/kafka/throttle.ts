@@ -31,7 +31,7 @@ export class Throttle {
   }
 
   /** Writes the throttle time into `response`, which may already have one from the controller. */
-  answered(meter: QuotaMeter | null, response: unknown): void {
+  applyTo(meter: QuotaMeter | null, response: unknown): void {
     const fields = (response ?? {}) as { throttleTimeMs?: number };
     const delayMs = Math.max(fields.throttleTimeMs ?? 0, meter?.throttleTimeMs ?? 0);
     if (delayMs === 0) return;

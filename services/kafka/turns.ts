@@ -1,9 +1,9 @@
 // shell: shares the broker's thread between clients and everything else. Requests may use `turnMs` of one
 // turn of the event loop. Whatever is left then waits for a later turn, so that heartbeats, replication and
-// other clients get theirs.
+// other clients can run.
 //
-// Invariants: the work of one connection keeps its order; waiting connections take turns; a turn that was
-// used up is followed by one without requests.
+// Invariants: the work of one connection keeps its order; waiting connections are served round-robin; a turn
+// that was used up is followed by one without requests.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { RequestTurns } from "../../proto/broker-api.ts";
 

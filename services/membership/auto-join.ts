@@ -24,7 +24,7 @@ import { metadataTopic } from "../storage/replica-logs.ts";
 /** Null: this node does not join automatically. */
 export function startAutoJoin(
   config: Pick<NodeConfig, "nodeId" | "isController" | "autoJoin" | "electionTimeoutMs">,
-  parts: {
+  deps: {
     env: Pick<Env, "clock" | "log">;
     raft: Pick<RaftNode, "status">;
     controller: Pick<ControllerPort, "forward">;
@@ -34,7 +34,7 @@ export function startAutoJoin(
   },
 ): AutoJoin | null {
   if (!config.isController || !config.autoJoin) return null;
-  const { env, raft, controller, address, directoryId, isRegistered } = parts;
+  const { env, raft, controller, address, directoryId, isRegistered } = deps;
   const join = new AutoJoin({
     nodeId: config.nodeId,
     directoryId,
@@ -57,7 +57,7 @@ interface AutoJoinOptions {
   readonly address: HostPort;
   readonly clock: Clock;
   readonly log: Log;
-  /** Between checks. */
+  /** The time between checks. */
   readonly intervalMs: number;
   /** Null before Raft has started. */
   status(): RaftStatus | null;
@@ -86,7 +86,7 @@ export class AutoJoin {
   #timer: Timer | null = null;
   #isStopped = false;
   #wasVoter = false;
-  /** End of the log when this process started. */
+  /** The end of the metadata log when this process started. */
   #logEndAtStart = 0;
   #lastProblem = "";
 

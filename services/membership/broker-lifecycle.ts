@@ -29,7 +29,7 @@ import type { SessionEvent, SessionLoss } from "../timeline/timeline-kinds.ts";
 export interface BrokerIdentity {
   readonly nodeId: number;
   readonly incarnationId: Uuid;
-  /** Of the current registration; -1 before the first. Set by BrokerLifecycle. */
+  /** The broker epoch of the current registration; -1 before the first. Set by BrokerLifecycle. */
   epoch: number;
 }
 

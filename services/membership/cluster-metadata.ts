@@ -4,7 +4,8 @@
 //   Raft log --> controller or reader --> image --(250 partitions a step)--> replicas --> published
 //
 // A request may create thousands of partitions, the loss of a broker moves as many leaders, and a broker that
-// registers opens all its logs. Applying such changes in steps lets this thread answer heartbeats in between.
+// registers opens all its logs. Applying such changes in steps lets this thread respond to heartbeats in
+// between.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Env, Host } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";

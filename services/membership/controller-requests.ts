@@ -9,7 +9,7 @@ import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import type { Controller } from "../../cluster/controller/controller.ts";
 import type { QuorumVersion } from "../../cluster/controller/update-features.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { firstReleaseVersions } from "../../cluster/metadata/metadata-version.ts";
+import { preReleaseVersions } from "../../cluster/metadata/metadata-version.ts";
 import type { RaftNode } from "../../cluster/raft/driver/raft-node.ts";
 import type { FollowerStatus, RaftStatus } from "../../cluster/raft/driver/raft-status.ts";
 import type { ReplicaSet } from "../../cluster/replication/replica-set.ts";
@@ -34,9 +34,9 @@ const catchUpMs = 60_000;
 /** What other nodes ask of a broker. */
 interface PeersBroker {
   readonly replicas: Pick<ReplicaSet, "pull">;
-  readonly transactionPartitions: Pick<TransactionPartitions, "answer">;
+  readonly transactionPartitions: Pick<TransactionPartitions, "serve">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
-  readonly leadership: Pick<LeadershipCheck, "answer">;
+  readonly leadership: Pick<LeadershipCheck, "serve">;
   readonly schemas: Pick<PeerApi, "readSchemas" | "writeSchemas">;
 }
 
@@ -62,9 +62,9 @@ export function peerApi(node: {
     registerBroker: async (request) => requireController().registerBroker(request),
     alterPartition: async (request) => requireController().alterPartition(request),
     allocateProducerIds: async (request) => requireController().allocateProducerIds(request),
-    addTxnPartitions: async (request) => requireBroker().transactionPartitions.answer(request),
+    addTxnPartitions: async (request) => requireBroker().transactionPartitions.serve(request),
     writeTxnMarkers: async (request) => requireBroker().markerWriter.write(request),
-    leaderEpochs: async (request) => requireBroker().leadership.answer(request),
+    leaderEpochs: async (request) => requireBroker().leadership.serve(request),
     readSchemas: async (request) => requireBroker().schemas.readSchemas(request),
     writeSchemas: async (request) => requireBroker().schemas.writeSchemas(request),
     session: (stream) => (controller === null ? refuse(stream) : controller.session(stream)),
@@ -98,7 +98,7 @@ export function controllerApi(
 /** The largest metadata.version of each node. Null for a node that was silent for an election timeout. */
 export function quorumVersions(status: RaftStatus | null): QuorumVersion[] {
   const versionOf = ({ versionMax, isReachable }: FollowerStatus): number | null =>
-    !isReachable || versionMax === null ? null : versionMax || firstReleaseVersions.max;
+    !isReachable || versionMax === null ? null : versionMax || preReleaseVersions.max;
   const { voters, observers } = status ?? { voters: [], observers: [] };
   return [
     ...voters.map((one) => ({ id: one.id, isVoter: true, max: versionOf(one) })),

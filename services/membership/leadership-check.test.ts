@@ -128,8 +128,8 @@ describe("the check of a leadership", () => {
     const topics = new Map([["orders-id", { partitions: [{ leaderEpoch }] }]]);
     metadata.applying = { ...emptyImage, topics } as unknown as MetadataImage;
     const partitions = ["orders-id", "deleted-id"].map((topicId) => ({ topicId, partition: 0 }));
-    expect(check.answer({ partitions }).leaderEpochs).toEqual([leaderEpoch, -1]);
+    expect(check.serve({ partitions }).leaderEpochs).toEqual([leaderEpoch, -1]);
     metadata.isComplete = false;
-    expect(check.answer({ partitions }).leaderEpochs).toEqual([-1, -1]);
+    expect(check.serve({ partitions }).leaderEpochs).toEqual([-1, -1]);
   });
 });

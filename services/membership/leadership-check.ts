@@ -19,7 +19,7 @@ import { ErrorCode } from "../../proto/errors.ts";
 import type { LeaderEpochsRequest, LeaderEpochsResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
 import type { ControllerPort, LedPartition, MetadataPort } from "../broker/deps.ts";
 
-/** How long the replicas have to answer before the controller is asked too. */
+/** How long the replicas have to respond before the controller is asked too. */
 const replicasFirstMs = 100;
 /** Short, since the client's later requests on the same connection wait too. */
 const timeoutMs = 1_000;
@@ -74,7 +74,7 @@ export class LeadershipCheck {
       claims.every(({ missing, isRefuted }) => isRefuted || missing.size === 0);
     let isCaughtUp = false;
     if (!isDecided()) {
-      const replicas = this.#askReplicas(claims);
+      const replicas = this.#queryReplicas(claims);
       await withTimeout(clock, replicasFirstMs, replicas);
       if (!isDecided()) {
         const controller = this.#controllerRounds.join().then((result) => {
@@ -97,7 +97,7 @@ export class LeadershipCheck {
   }
 
   /** For another leader. After a restart, this broker may have led in epochs that it has not read yet. */
-  answer({ partitions }: LeaderEpochsRequest): LeaderEpochsResponse {
+  serve({ partitions }: LeaderEpochsRequest): LeaderEpochsResponse {
     const { isComplete, applying } = this.#options.metadata;
     const leaderEpochs = partitions.map(({ topicId, partition }) =>
       isComplete ? (findPartition(applying, topicId, partition)?.leaderEpoch ?? -1) : -1,
@@ -105,10 +105,10 @@ export class LeadershipCheck {
     return { leaderEpochs };
   }
 
-  /** Notes the answers in `claims`. */
-  async #askReplicas(claims: readonly Claim[]): Promise<void> {
+  /** Records the responses in `claims`. */
+  async #queryReplicas(claims: readonly Claim[]): Promise<void> {
     const nodeIds = new Set(claims.flatMap(({ missing }) => [...missing]));
-    const asked = [...nodeIds].map(async (nodeId) => {
+    const queries = [...nodeIds].map(async (nodeId) => {
       const own = claims.filter(({ missing }) => missing.has(nodeId));
       const { wanted, rounds } = this.#roundsOf(nodeId);
       for (const { partition } of own) wanted.add(partition);
@@ -120,7 +120,7 @@ export class LeadershipCheck {
         else claim.missing.delete(nodeId);
       }
     });
-    await Promise.all(asked);
+    await Promise.all(queries);
   }
 
   #roundsOf(nodeId: number): PeerRounds {
@@ -130,7 +130,7 @@ export class LeadershipCheck {
       const rounds = new SharedRounds<KnownEpochs>(() => {
         const partitions = [...wanted];
         wanted.clear();
-        return this.#askPeer(nodeId, partitions).catch(expected(new Map()));
+        return this.#queryPeer(nodeId, partitions).catch(expected(new Map()));
       });
       peer = { wanted, rounds };
       this.#peers.set(nodeId, peer);
@@ -139,7 +139,7 @@ export class LeadershipCheck {
   }
 
   /** Rejects if the broker is unreachable, or of a release that lacks this call. */
-  async #askPeer(nodeId: number, partitions: readonly LedPartition[]): Promise<KnownEpochs> {
+  async #queryPeer(nodeId: number, partitions: readonly LedPartition[]): Promise<KnownEpochs> {
     const request = {
       partitions: partitions.map(({ id: { topicId, partition } }) => ({ topicId, partition })),
     };

@@ -2,7 +2,7 @@
 // broker reports them in its heartbeats, and the controller moves their leaderships.
 //
 // A working pull stream is proof enough, so a healthy cluster is not probed. A broker is probed when it is
-// unfenced and when its stream falls silent, and from then on until it answers, whether it leads or not.
+// unfenced and when its stream falls silent, and from then on until it responds, whether it leads or not.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { BrokerImage, MetadataImage } from "../../cluster/metadata/image.ts";
@@ -33,7 +33,7 @@ interface PeerReachabilityOptions {
   image(): MetadataImage | null;
   /** Without one, nobody is fenced, so the image does not say which brokers are running. */
   hasController(): boolean;
-  /** Makes a new connection. Resolves with the error, or with null if the broker answered. */
+  /** Makes a new connection. Resolves with the error, or with null if the broker responded. */
   probe(address: PeerAddress): Promise<string | null>;
   onChange(): void;
 }
@@ -102,7 +102,7 @@ export class PeerReachability {
           onClose: (error) => events.onClose(error),
           onMessage: (data) => {
             const peer = this.#peers.get(nodeId);
-            if (peer !== undefined) this.#heard(nodeId, peer, clock.monotonicMs() + silenceMs);
+            if (peer !== undefined) this.#markReachable(nodeId, peer, clock.monotonicMs() + silenceMs);
             events.onMessage(data);
           },
         }),
@@ -142,7 +142,7 @@ export class PeerReachability {
     const error = await this.#options.probe(peer.address);
     if (peer.probe !== probe || this.#peers.get(id) !== peer) return;
     if (error === null) {
-      this.#heard(id, peer, null);
+      this.#markReachable(id, peer, null);
       return;
     }
     const nowMs = clock.monotonicMs();
@@ -156,7 +156,7 @@ export class PeerReachability {
     log.warn({ broker: id, error }, textOf(peer.address));
   }
 
-  #heard(id: number, peer: Peer, probeAtMs: number | null): void {
+  #markReachable(id: number, peer: Peer, probeAtMs: number | null): void {
     if (peer.failures >= failuresMin)
       this.#options.log.info({ broker: id }, `broker ${id} is reachable again`);
     peer.probeAtMs = probeAtMs;

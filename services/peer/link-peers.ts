@@ -231,13 +231,13 @@ function serveCall(call: CallName, link: Link, wiring: LinkWiring & { api: PeerA
   };
   link.start({
     onMessage: (bytes) => {
-      const answered = (response: object): void => {
+      const respond = (response: object): void => {
         tap?.({ from: name, to: link.remote, service: call, value: response });
         link.send(codecs.response.encode(response));
         link.end();
       };
       try {
-        run(codecs.request.decode(bytes)).then(answered, failed);
+        run(codecs.request.decode(bytes)).then(respond, failed);
       } catch (error) {
         failed(error);
       }

@@ -24,7 +24,7 @@ export async function refusesConnections(peers: Peers, clock: Clock, address: Pe
   return false;
 }
 
-/** Resolves with the reason why a broker does not answer on a new connection, or with null if it does. */
+/** Resolves with the reason why a broker does not respond on a new connection, or with null if it does. */
 export async function connectionError(
   peers: Peers,
   address: PeerAddress,
@@ -35,7 +35,7 @@ export async function connectionError(
     return null;
   } catch (error) {
     const { message, cause } = error as Error & { cause?: { code?: number } };
-    // The first two releases lack the call, and answer that.
+    // Releases 0.1 and 0.2 lack this call. Their error still shows that they are reachable.
     return cause?.code === unimplemented ? null : message;
   }
 }

@@ -6,7 +6,9 @@ import type { NodeProblem } from "./node-problem.ts";
 const itemsMax = 5;
 const itemLengthMax = 400;
 
-/** Notes, because a partition that is offline is a problem of its own, and a restart would not help. */
+/**
+ * These are only notes, because an offline partition is reported separately, and a restart would not help.
+ */
 export function keptLogProblems({ path, damaged, aside }: LogDirectory): NodeProblem[] {
   const problems: NodeProblem[] = [];
   if (damaged.marks.size > 0) {

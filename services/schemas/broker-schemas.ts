@@ -1,6 +1,6 @@
 // shell: the schema registry in a broker. Its state is the topic _schemas, and the leader of that topic's one
 // partition is the only writer (schema-leader.ts). Every broker that is used keeps a copy of the state in
-// memory (schema-view.ts), answers reads from it and forwards writes (registry-service.ts). A broker needs
+// memory (schema-view.ts), serves reads from it and forwards writes (registry-service.ts). A broker needs
 // neither a replica of the topic nor a listener of its own to take part.
 //
 // This file is all that a broker has until the registry is first used.

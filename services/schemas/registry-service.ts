@@ -1,6 +1,6 @@
-// shell: answers the registry's REST requests on one broker. A schema that it knows by id or version is
-// answered from memory. For everything else it first catches up with the leader, and if it cannot, the answer
-// is 503, never 404. A request that changes something is forwarded to the leader, which decides it again.
+// shell: serves the registry's REST requests on one broker. A schema that it knows by id or version is served
+// from memory. For everything else it first catches up with the leader, and if it cannot, the response is
+// 503, never 404. A request that changes something is forwarded to the leader, which decides it again.
 
 import { InvariantError } from "../../base/assert.ts";
 import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
@@ -20,7 +20,7 @@ import { RecordCheck, type Verdict } from "./record-check.ts";
 import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
-import { askLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
+import { callLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
 import { registryApi as api, type RegistryAcls, SubjectRights } from "./subject-rights.ts";
 import type { PartRule } from "./validation-rules.ts";
 
@@ -126,7 +126,7 @@ export class RegistryService {
     if (written.status !== 200) return written;
     const what = `${request.method} ${request.path.slice(0, 1_000)}`;
     this.#deps.audit.add({ kind: "change", listener: registryListenerName, ...caller, api, what });
-    // So that this broker stops answering from memory with what it has just deleted.
+    // So that this broker stops serving from memory what it has just deleted.
     const applied = view.catchUpOnce().catch(() => {});
     await withTimeout(this.#deps.env.clock, forwardMarginMs, applied);
     return written;
@@ -155,7 +155,7 @@ export class RegistryService {
         const leader = leaderOf(topic);
         const write: SchemaWriteRequest = { method, path, query, body, ...types, timeoutMs: leftMs() };
         isSent = true;
-        const response = await askLeader(leader, () =>
+        const response = await callLeader(leader, () =>
           leader === config.nodeId
             ? this.leader.write(write)
             : connect(leader).writeSchemas(write, { timeoutMs: write.timeoutMs + forwardMarginMs }),
@@ -168,7 +168,7 @@ export class RegistryService {
       } catch (error) {
         const { errorName, message } = expectedError(error);
         mayBeWritten ||= isSent && (errorName === "REQUEST_TIMED_OUT" || errorName === "NETWORK_EXCEPTION");
-        // Only a registration gives the same answer twice. A repeated DELETE could remove a second version.
+        // Only a registration gives the same response twice. A repeated DELETE could remove a second version.
         if (leftMs() <= retryMs || errorName === "INVALID_CONFIG" || (mayBeWritten && method !== "POST")) {
           const outcome = mayBeWritten ? "the change may still take effect" : "nothing was changed";
           throw new BrokerError(errorName, `${message}; ${outcome}`);

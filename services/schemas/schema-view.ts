@@ -16,7 +16,7 @@ import { emptyState, type RegistryState } from "../../registry/core/state.ts";
 import type { SlicedDecisions } from "../../registry/decisions/sliced-decisions.ts";
 import { expectedError } from "../broker/lookups.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
-import { askLeader, leaderOf, usableTopic } from "./schemas-topic.ts";
+import { callLeader, leaderOf, usableTopic } from "./schemas-topic.ts";
 
 const followMs = 1_000;
 const readTimeoutMs = 2_000;
@@ -102,7 +102,7 @@ export class SchemaView {
       const leader = leaderOf(topic);
       const before = this.#read;
       const request = before.next.topicId === topicId ? before.next : { ...nothingRead.next, topicId };
-      const { records, isFromStart, isAtEnd, offset, lastEpoch, purgedEnd } = await askLeader(leader, () =>
+      const { records, isFromStart, isAtEnd, offset, lastEpoch, purgedEnd } = await callLeader(leader, () =>
         leader === config.nodeId
           ? this.#readLocally(request)
           : connect(leader).readSchemas(request, { timeoutMs: readTimeoutMs }),

@@ -42,7 +42,7 @@ export function leaderOf({ partitions }: TopicImage): number {
 }
 
 /** Rejects with BrokerError: the response's error, or NETWORK_EXCEPTION if there was no response. */
-export async function askLeader<Response extends { errorCode: number; errorMessage: string }>(
+export async function callLeader<Response extends { errorCode: number; errorMessage: string }>(
   leader: number,
   call: () => Promise<Response>,
 ): Promise<Response> {

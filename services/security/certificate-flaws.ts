@@ -59,8 +59,8 @@ export function flawsOf(
 }
 
 /**
- * The flaws for which new stores must not replace the previous ones. A flaw that both have has been lived
- * with, as on a single node, and an expired certificate is no better than any other.
+ * The flaws for which new stores must not replace the previous ones. A flaw that both have was tolerated
+ * before, as on a single node, and an expired certificate is no better than any other.
  */
 export function newFlaws(before: readonly Flaw[], after: readonly Flaw[]): Flaw[] {
   if (before.some(({ kind }) => kind === "validity")) return [];

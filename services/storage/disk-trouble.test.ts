@@ -19,7 +19,7 @@ function fixture() {
   });
   const first = directoryOf("a");
   const all = [first, directoryOf("b")] as unknown as LogDirectory[];
-  const trouble = new DiskTrouble({ clock, log, directories: { all, data: all }, patienceMs: 5_000 });
+  const trouble = new DiskTrouble({ clock, log, directories: { all, data: all }, graceMs: 5_000 });
   const after = async (ms: number) => {
     await world.runFor(ms);
     return { stalled: trouble.stalledIds.join(), strained: trouble.strainedIds.join() };

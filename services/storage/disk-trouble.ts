@@ -12,7 +12,7 @@ import type { LogDirectories } from "./log-directories.ts";
 
 /** With less room, a batch of the default maximum size is refused. */
 const roomBytesMin = 1024 * 1024;
-const checksPerPatience = 5;
+const checksPerGracePeriod = 5;
 /** A directory stays strained for this many checks after the one that last found a reason. */
 const strainedChecks = 2;
 const checkMsMin = 100;
@@ -23,7 +23,7 @@ interface DiskTroubleOptions {
   readonly log: Log;
   readonly directories: Pick<LogDirectories, "all" | "data">;
   /** replica.lag.time.max.ms. */
-  readonly patienceMs: number;
+  readonly graceMs: number;
 }
 
 export class DiskTrouble {
@@ -47,8 +47,8 @@ export class DiskTrouble {
   }
 
   #schedule(): Timer {
-    const { clock, patienceMs } = this.#options;
-    const delayMs = Math.max(checkMsMin, Math.min(checkMsMax, patienceMs / checksPerPatience));
+    const { clock, graceMs } = this.#options;
+    const delayMs = Math.max(checkMsMin, Math.min(checkMsMax, graceMs / checksPerGracePeriod));
     return clock.after(delayMs, () => {
       this.#timer = this.#schedule();
       this.#check();
@@ -56,18 +56,18 @@ export class DiskTrouble {
   }
 
   #check(): void {
-    const { directories, patienceMs } = this.#options;
+    const { directories, graceMs } = this.#options;
     const stalled = new Set<LogDirectory>();
     this.#checks += 1;
     for (const directory of directories.all) {
       const { path, failure, syncStalledMs, backlog } = directory;
       const fullMs = failure === null ? this.#fullForMs(directory) : null;
-      const isHung = failure === null && syncStalledMs >= patienceMs;
-      const isFull = fullMs !== null && fullMs >= patienceMs;
+      const isHung = failure === null && syncStalledMs >= graceMs;
+      const isFull = fullMs !== null && fullMs >= graceMs;
       // Only a leader is asked to append, so a former one would otherwise forget that the batch does not fit.
       const refusedBytes = failure === null ? directory.lastRefusal?.bytes : undefined;
       const isTight = refusedBytes !== undefined && !directory.room.has(refusedBytes, false);
-      if (fullMs !== null || isTight || (failure === null && syncStalledMs >= patienceMs / 2))
+      if (fullMs !== null || isTight || (failure === null && syncStalledMs >= graceMs / 2))
         this.#lastStrainedCheck.set(directory, this.#checks);
       if (isHung || isFull) stalled.add(directory);
       // A full backlog stops the producers of all directories.
@@ -84,11 +84,11 @@ export class DiskTrouble {
 
   /** Null if it has room. */
   #fullForMs(directory: LogDirectory): number | null {
-    const { clock, patienceMs } = this.#options;
+    const { clock, graceMs } = this.#options;
     const nowMs = clock.monotonicMs();
     // Without inodes, or beyond a quota, writes are refused although space is free.
     const refusedMs = directory.lastRefusal?.atMs ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - refusedMs > patienceMs / 2 && directory.room.has(roomBytesMin, false)) {
+    if (nowMs - refusedMs > graceMs / 2 && directory.room.has(roomBytesMin, false)) {
       this.#fullSinceMs.delete(directory);
       return null;
     }

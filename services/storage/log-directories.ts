@@ -234,7 +234,7 @@ export function logDirStates(
   }));
 }
 
-/** -1 where the disk does not answer (KIP-827). The next write finds out whether it has failed. */
+/** -1 where the disk reports nothing (KIP-827). The next write finds out whether it has failed. */
 function spaceOf(
   directory: LogDirectory,
   disk: Pick<Disk, "freeBytes" | "totalBytes">,

@@ -41,7 +41,7 @@ export const metadataLogConfig: LogConfig = {
 };
 
 const partitionsPerTurn = 20;
-const turnPauseMs = 1;
+const yieldMs = 1;
 const salvageRetryMs = 30_000;
 const newerThanMetadata =
   "have higher leader epochs than the metadata: they are damaged, or the metadata is from an older backup";
@@ -341,7 +341,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   #setAside(stored: StoredLog, reason: string): void {
     const { id, directory } = stored;
     this.#remove(stored);
-    // An empty log is the last copy of nothing.
+    // An empty log has nothing worth setting aside.
     const isEmpty = directory.opened(id)?.sizeBytes === 0 && markOf(stored) === undefined;
     if (isEmpty) directory.deleteLog(id, { mayReturn: true });
     else directory.setAside(id, reason);
@@ -353,13 +353,13 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     const path = `${stored.directory.path}/${folderOf(stored.id)}`;
     this.#obsolete.set(path, stored);
     if (this.#isStopped) this.#deleteObsolete(path);
-    else this.#timer ??= this.#options.clock.after(turnPauseMs, () => this.#deleteSome());
+    else this.#timer ??= this.#options.clock.after(yieldMs, () => this.#deleteSome());
   }
 
   #deleteSome(): void {
     for (const path of [...this.#obsolete.keys()].slice(0, partitionsPerTurn)) this.#deleteObsolete(path);
     const isDone = this.#obsolete.size === 0;
-    this.#timer = isDone ? null : this.#options.clock.after(turnPauseMs, () => this.#deleteSome());
+    this.#timer = isDone ? null : this.#options.clock.after(yieldMs, () => this.#deleteSome());
   }
 
   #deleteObsolete(path: string): void {

@@ -105,7 +105,7 @@ export class NodeTimeline {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #nodeId: number;
-  /** Of this turn. */
+  /** The events of this turn. */
   readonly #unlogged = new Map<TimelineKind, Detail[]>();
 
   constructor(env: { clock: Clock; log: Log }, nodeId: number) {

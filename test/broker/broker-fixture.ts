@@ -29,7 +29,7 @@ export class Fixture {
   /** Whether the brokers can confirm that they lead. */
   confirmsLeaders = true;
   /** Answers as the coordinator of transactions. */
-  confirm: BrokerDeps["transactionPartitions"]["ask"] = async ({ partitions }) =>
+  confirm: BrokerDeps["transactionPartitions"]["confirm"] = async ({ partitions }) =>
     partitions.map((at) => ({ ...at, errorCode: ErrorCode.NONE, errorMessage: "" }));
   /** Replaces fields of the cluster's image. */
   changes: Partial<MetadataImage> = {};
@@ -142,7 +142,7 @@ export class Fixture {
         find: noCoordinator,
         all: function* () {},
       },
-      transactionPartitions: { ask: (request) => this.confirm(request) },
+      transactionPartitions: { confirm: (request) => this.confirm(request) },
       markerWriter: { write: refuse },
     };
     return createBroker(deps);

@@ -107,7 +107,7 @@ export class PageCacheLog implements RaftLogView {
     this.durable = Math.min(this.durable, this.end);
   }
 
-  startAnewAt(offset: number): void {
+  restartEmptyAt(offset: number): void {
     this.cache = { start: offset, batches: [] };
     this.durable = offset;
   }

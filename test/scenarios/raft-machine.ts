@@ -116,7 +116,7 @@ export class RaftMachine {
     const mark = { end: snapshot?.end ?? 0, epoch: snapshot?.epoch ?? -1 };
     const { log } = this;
     const holds = mark.end === log.startOffset || log.epochAt(mark.end - 1) === mark.epoch;
-    if (mark.end > log.end || !holds) log.startAnewAt(mark.end);
+    if (mark.end > log.end || !holds) log.restartEmptyAt(mark.end);
     this.applied = snapshot === null ? [] : decodeState(snapshot.bytes);
     this.appliedEnd = mark.end;
     this.core = new RaftCore({
@@ -244,7 +244,7 @@ export class RaftMachine {
         this.storePiece(effect);
         break;
       case "installSnapshot":
-        this.log.startAnewAt(effect.end);
+        this.log.restartEmptyAt(effect.end);
         this.applied = decodeState(this.disk.snapshot!.bytes);
         this.appliedEnd = effect.end;
         break;

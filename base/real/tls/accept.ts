@@ -107,7 +107,7 @@ class Handshake {
     this.#isSilent = false;
     this.#raw.pause().unshift(first);
     const { onPlain } = this.#events;
-    if (first[0] === handshakeRecord) takeTurn(() => this.#begin());
+    if (first[0] === handshakeRecord) queueHandshake(() => this.#begin());
     else if (onPlain === undefined)
       this.#refuse(alerts.protocolVersion, "it sent plain text to a TLS port; turn on TLS in the client");
     else if (this.#settle()) onPlain(this.#raw);
@@ -190,7 +190,7 @@ function verifyErrorOf(secure: TLSSocket): Error | null {
 /** Shared by all listeners, since they share the thread. */
 const waiting: (() => void)[] = [];
 
-function takeTurn(begin: () => void): void {
+function queueHandshake(begin: () => void): void {
   if (waiting.push(begin) === 1) setImmediate(beginSome);
 }
 

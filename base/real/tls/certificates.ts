@@ -1,4 +1,4 @@
-// adapter: reads what a certificate says.
+// adapter: reads the names and the validity period of a certificate.
 import type { X509Certificate } from "node:crypto";
 import { certificateNames } from "../../formats/certificate-names.ts";
 import type { CertificateInfo } from "../../ports/tls.ts";

@@ -23,7 +23,7 @@ interface HandshakeOptions extends ConnectOptions {
 
 interface SecureConnection {
   readonly node: TLSSocket;
-  /** Of the server's certificate, if it was verified. */
+  /** The subject of the server's certificate, if it was verified. */
   readonly subject: string | null;
   /** Recognizes a later error of `node` as the server's refusal of this end's certificate. */
   refusalIn(error: Error): TlsError | null;

@@ -68,7 +68,10 @@ export function loadTlsSource(spec: TlsSpec, checkEveryMs: number = limits.tlsRe
   };
 }
 
-/** A valid certificate is not replaced by one that is expired, or not valid yet. The latter gets its turn. */
+/**
+ * A valid certificate is not replaced by one that is expired, or not valid yet. The latter is used once it
+ * becomes valid.
+ */
 function checkSuccessor(old: TlsMaterial, next: TlsMaterial): void {
   const before = old.details?.chain[0];
   const after = next.details?.chain[0];

@@ -150,19 +150,21 @@ function keepOwned(share: Share, assigned: AssignedMember["assigned"], taken: Ta
   }
 }
 
-/** Topic by topic, one partition to each member in turn, so that each topic is spread over many members. */
+/**
+ * Topic by topic, one partition to each member round-robin, so that each topic is spread over many members.
+ */
 function assignRest(shares: readonly Share[], topicIds: readonly Uuid[], taken: TakenPartitions): void {
   let open = shares.filter((share) => share.count < share.quota);
-  let turn = 0;
+  let next = 0;
   for (const topicId of topicIds) {
     const ofTopic = taken.get(topicId)!;
     for (let number = 0; number < ofTopic.length; number++) {
       if (ofTopic[number] === 1) continue;
-      if (turn >= open.length) {
+      if (next >= open.length) {
         open = open.filter((share) => share.count < share.quota);
-        turn = 0;
+        next = 0;
       }
-      const share = open[turn++]!;
+      const share = open[next++]!;
       const numbers = share.partitions.get(topicId);
       if (numbers === undefined) share.partitions.set(topicId, [number]);
       else numbers.push(number);

@@ -1,4 +1,4 @@
-// shell: answers the requests of members of classic groups, for one shard. The functions on ClassicGroup
+// shell: serves the requests of members of classic groups, for one shard. The functions on ClassicGroup
 // decide; the handler carries out their effects. They see a waiting request as a token, which the handler
 // maps to a promise.
 //
@@ -18,7 +18,7 @@ import {
   type Token,
 } from "./classic-group.ts";
 import { type JoinRequest, joinGroup } from "./join.ts";
-import { answerSync, joinError, passTime, refuseJoin, startRebalance, syncError } from "./rebalance.ts";
+import { joinError, passTime, refuseJoin, respondToSync, startRebalance, syncError } from "./rebalance.ts";
 import {
   acceptHeartbeat,
   type ClassicSender,
@@ -218,7 +218,7 @@ export class ClassicHandler {
     if (group === undefined) return;
     for (const member of group.members.values()) {
       refuseJoin(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
-      answerSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
+      respondToSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
     }
     this.#carryOutEffects(group);
     this.forget(groupId);

@@ -14,12 +14,12 @@ import {
 } from "./classic-group.ts";
 import {
   afterJoin,
-  answerJoin,
-  answerSync,
   completeJoinIfAll,
   joinError,
   joinReply,
   refuseJoin,
+  respondToJoin,
+  respondToSync,
   startRebalance,
   writeGroup,
 } from "./rebalance.ts";
@@ -133,7 +133,7 @@ function rejoin(group: ClassicGroup, request: JoinRequest, time: DecisionTime): 
   }
   // The client missed the reply for this generation.
   applyRequest(member, request);
-  answerJoin(group, member, joinReply(group, member));
+  respondToJoin(group, member, joinReply(group, member));
   group.renewSession(member, time.nowMs);
 }
 
@@ -164,7 +164,7 @@ function joinStatic(
   }
   const member = group.members.get(oldMemberId)!;
   refuseJoin(group, member, ErrorCode.FENCED_INSTANCE_ID);
-  answerSync(group, member, ErrorCode.FENCED_INSTANCE_ID);
+  respondToSync(group, member, ErrorCode.FENCED_INSTANCE_ID);
   const { protocol, leader: oldLeader } = group;
   const oldSubscription = protocol === null ? null : member.metadataFor(protocol);
   group.changeMemberId(member, newMemberId);
@@ -179,14 +179,14 @@ function joinStatic(
     protocol !== null &&
     group.chooseProtocol() === protocol &&
     isSameSubscription(group.protocolType, oldSubscription!, member.metadataFor(protocol));
-  if (keepsAssignment) answerReturned(group, member, request, oldLeader);
+  if (keepsAssignment) respondToReturningMember(group, member, request, oldLeader);
   else startRebalance(group, time);
 }
 
 /**
  * Its assignment stays, so there is no rebalance. The new member id has to be in the log before the reply.
  */
-function answerReturned(
+function respondToReturningMember(
   group: ClassicGroup,
   member: ClassicMember,
   { token, apiVersion }: JoinRequest,

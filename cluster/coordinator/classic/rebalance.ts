@@ -43,7 +43,7 @@ export function joinReply(group: ClassicGroup, member: ClassicMember): JoinReply
   };
 }
 
-export function answerJoin(group: ClassicGroup, member: ClassicMember, reply: JoinReply): void {
+export function respondToJoin(group: ClassicGroup, member: ClassicMember, reply: JoinReply): void {
   const { joining } = member;
   if (joining === null) return;
   member.joining = null;
@@ -58,11 +58,11 @@ export function refuseJoin(group: ClassicGroup, member: ClassicMember, errorCode
     group.addEffect({ ...effect, reply: { ...effect.reply, errorCode, members: [] } });
   }
   if (member.joining === null) return;
-  answerJoin(group, member, joinError(errorCode, member.memberId, member.joining.apiVersion));
+  respondToJoin(group, member, joinError(errorCode, member.memberId, member.joining.apiVersion));
 }
 
 /** Responds with the assignment or with an error. */
-export function answerSync(group: ClassicGroup, member: ClassicMember, errorCode: number): void {
+export function respondToSync(group: ClassicGroup, member: ClassicMember, errorCode: number): void {
   const { syncing, assignment } = member;
   if (syncing === null) return;
   member.syncing = null;
@@ -98,7 +98,7 @@ function cancelSyncs(group: ClassicGroup, { nowMs }: DecisionTime): void {
   for (const member of group.members.values()) {
     member.assignment = noBytes;
     if (member.syncing === null) continue;
-    answerSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
+    respondToSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
     group.renewSession(member, nowMs);
   }
 }
@@ -120,10 +120,10 @@ export function completeJoinIfAll(group: ClassicGroup, time: DecisionTime): void
     completeJoin(group, time);
 }
 
-/** Its waiting requests are answered with UNKNOWN_MEMBER_ID. */
+/** Its waiting requests fail with UNKNOWN_MEMBER_ID. */
 export function removeMember(group: ClassicGroup, member: ClassicMember): void {
   refuseJoin(group, member, ErrorCode.UNKNOWN_MEMBER_ID);
-  answerSync(group, member, ErrorCode.UNKNOWN_MEMBER_ID);
+  respondToSync(group, member, ErrorCode.UNKNOWN_MEMBER_ID);
   group.remove(member);
 }
 
@@ -154,7 +154,7 @@ function completeJoin(group: ClassicGroup, time: DecisionTime): void {
   for (const member of group.members.values()) {
     member.assignment = noBytes;
     if (member.joining === null) continue;
-    answerJoin(group, member, joinReply(group, member));
+    respondToJoin(group, member, joinReply(group, member));
     member.isNew = false;
     group.unsynced.add(member.memberId);
     group.renewSession(member, time.nowMs);

@@ -7,9 +7,9 @@ import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { ClassicGroup, ClassicMember, DecisionTime, Token } from "./classic-group.ts";
 import {
   afterLeave,
-  answerSync,
   completeJoinIfAll,
   removeMember,
+  respondToSync,
   startRebalance,
   writeGroup,
 } from "./rebalance.ts";
@@ -40,7 +40,7 @@ export function syncGroup(group: ClassicGroup, request: SyncRequest, time: Decis
       throw rebalanceInProgress(group);
     case "CompletingRebalance":
       // If an earlier request from this member is still waiting, the client has abandoned it.
-      answerSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
+      respondToSync(group, member, ErrorCode.REBALANCE_IN_PROGRESS);
       member.syncing = token;
       group.unsynced.delete(memberId);
       if (memberId === group.leader && group.assignmentWrite === null) setAssignments(group, request);
@@ -48,7 +48,7 @@ export function syncGroup(group: ClassicGroup, request: SyncRequest, time: Decis
     case "Stable":
       group.unsynced.delete(memberId);
       member.syncing = token;
-      answerSync(group, member, ErrorCode.NONE);
+      respondToSync(group, member, ErrorCode.NONE);
       group.renewSession(member, time.nowMs);
       return;
     default:
@@ -78,7 +78,7 @@ export function writeCommitted(group: ClassicGroup, number: number, time: Decisi
   group.assignmentWrite = null;
   if (group.state !== "CompletingRebalance") return;
   group.enter("Stable", time.wallMs);
-  answerSyncs(group, ErrorCode.NONE, time);
+  respondToSyncs(group, ErrorCode.NONE, time);
 }
 
 /** A refused record of an empty group is written again after this time. */
@@ -107,14 +107,14 @@ export function writeFailed(
   if (group.assignmentWrite !== number) return;
   group.assignmentWrite = null;
   if (group.state !== "CompletingRebalance") return;
-  answerSyncs(group, errorCode, time);
+  respondToSyncs(group, errorCode, time);
   startRebalance(group, time);
 }
 
-function answerSyncs(group: ClassicGroup, errorCode: number, { nowMs }: DecisionTime): void {
+function respondToSyncs(group: ClassicGroup, errorCode: number, { nowMs }: DecisionTime): void {
   for (const member of group.members.values()) {
     if (member.syncing === null) continue;
-    answerSync(group, member, errorCode);
+    respondToSync(group, member, errorCode);
     group.renewSession(member, nowMs);
   }
 }

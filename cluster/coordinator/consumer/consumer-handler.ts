@@ -1,4 +1,4 @@
-// shell: answers the requests of members of consumer groups, for one shard: proposes what the functions of
+// shell: serves the requests of members of consumer groups, for one shard: proposes what the functions of
 // this folder decide, keeps the timers of the members, and hands groups that change their protocol to the
 // other handler.
 import { BrokerError } from "../../../proto/errors.ts";
@@ -119,7 +119,7 @@ export class ConsumerHandler {
     return [...(this.#store.group(groupId)?.consumer?.regexes.keys() ?? [])];
   }
 
-  /** Whether this handler answers the requests of classic members of the group. */
+  /** Whether this handler serves the requests of classic members of the group. */
   hasGroup(groupId: string): boolean {
     return this.#store.group(groupId)?.consumer != null;
   }

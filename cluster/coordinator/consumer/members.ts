@@ -1,4 +1,4 @@
-// core: which member of a consumer group sent a request, and whether the request may be answered: the rules
+// core: which member of a consumer group sent a request, and whether the request may be served: the rules
 // of member epochs, static members and offset requests.
 //
 // Source: KIP-848, "Member Epoch", "Static Membership", "OffsetCommit", "OffsetFetch"

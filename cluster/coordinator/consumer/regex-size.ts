@@ -20,7 +20,7 @@ const tokens = new RegExp(
 export function expandedSize(regex: string): number {
   const outer: number[] = [];
   let size = 0;
-  /** Of what a repetition here would repeat. */
+  /** The size of the item that a repetition at this position would repeat. */
   let last = 0;
   for (const [token] of regex.matchAll(tokens)) {
     if (token === "(") {
@@ -35,7 +35,7 @@ export function expandedSize(regex: string): number {
       last *= times;
     } else {
       size += token.startsWith("\\Q") ? token.length : 1;
-      // These bring nothing of their own to repeat.
+      // These tokens add nothing that a repetition could repeat.
       if (!/^(?:[*+?]|\(\?.*|\\Q\\E)$/.test(token)) last = 1;
     }
   }

@@ -1,4 +1,4 @@
-// shell: answers the offset requests for the groups of one shard, and deletes offsets that have expired or
+// shell: serves the offset requests for the groups of one shard, and deletes offsets that have expired or
 // whose topic was deleted.
 import { BrokerError } from "../../../proto/errors.ts";
 import { consumerProtocolType } from "../../../proto/kafka/consumer-protocol.ts";

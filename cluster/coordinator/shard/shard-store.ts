@@ -1,8 +1,8 @@
 // shell: the state of one shard: what a coordinator knows from one partition of its topic, during one
-// leadership. Requests are decided on the speculative state, which has all proposed records; a reply is given
+// leadership. Requests are decided on the speculative state, which has all proposed records; a reply is sent
 // once its records are committed.
 //
-// Invariants: no request is answered before all records of the log are loaded. When the leadership is over,
+// Invariants: no request is served before all records of the log are loaded. When the leadership is over,
 // or the log fails, every waiting request gets NOT_COORDINATOR, and the store is not used again.
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
@@ -14,7 +14,7 @@ import type { Decision, Moment, StateMachine } from "../../machine/state-machine
 import { type LedLog, type LoadStats, PartitionJournal } from "./partition-journal.ts";
 
 export interface ShardEvents {
-  /** The state has all records of the log; requests are answered from now on. */
+  /** The state has all records of the log; requests are served from now on. */
   onLoaded(stats: LoadStats): void;
   /** The leadership is over, and the speculative state is gone. */
   onUnloaded(): void;

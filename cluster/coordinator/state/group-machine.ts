@@ -204,7 +204,7 @@ class GroupDraft {
     return isEmpty ? null : this.#group;
   }
 
-  /** `recordOffset`: of the record in __consumer_offsets. */
+  /** `recordOffset` is the record's offset in __consumer_offsets. */
   replay(record: WrittenRecord, recordOffset: number): void {
     if (record.kind === "offset") {
       const { topic, partition, value, producer } = record;

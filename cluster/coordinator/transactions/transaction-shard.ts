@@ -65,7 +65,7 @@ interface PartitionsRequest extends ProducerIdentity {
 
 /** A request to add partitions that waits for the previous transaction to end. */
 interface BlockedAdd {
-  /** Includes those of the requests that have joined it. */
+  /** Includes the partitions of later requests that share this one's record. */
   readonly partitions: TxnPartition[];
   /** Each passes the outcome to one of those requests. */
   readonly joined: ((outcome: Promise<unknown>) => void)[];
@@ -330,7 +330,7 @@ export class TransactionShard implements Shard {
     for (const ending of this.#ending.values()) ending.isDropped = true;
     this.#ending.clear();
     for (const transactionalId of [...this.#timeoutsById.keys()]) this.#forgetTimeout(transactionalId);
-    // Each then finds that this broker does not coordinate the id.
+    // The waiting requests wake up and find that this broker does not coordinate the id.
     for (const transactionalId of [...this.#waiting.keys()]) this.#wake(transactionalId);
   }
 

@@ -103,7 +103,7 @@ export class BatchCleaner {
     if (!isControl) stats.recordsRead += filter.recordCount;
     let needsHorizon = isControl && (isObsolete || hasHorizon);
     if (isControl && isExpired) this.purgedEnd = end;
-    // Without a run the filter keeps no record.
+    // `run` was not called, so the filter keeps no record.
     if (!isObsolete || (isControl && !isExpired)) {
       filter.run((record, offset) => {
         const isKept = isControl || this.#keepsRecord(record, offset, isExpired);

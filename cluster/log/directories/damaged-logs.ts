@@ -82,7 +82,7 @@ export class DamagedLogs {
     this.#marks.set(name, { state: hasLost ? "salvaging" : "found" });
     this.#orFail(() => {
       const file = this.#options.env.disk.open(`${this.#folder(name)}/${markFile}`, { create: true });
-      // A cut word reads as "salvaging".
+      // A word that a crash has truncated is read as "salvaging".
       file.truncate(hasLost ? 1 : 0);
       file.close();
     });

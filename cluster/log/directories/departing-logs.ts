@@ -34,7 +34,7 @@ export class DepartingLogs {
   /** Runs `writeCheckpoints`, and removes the folders of the logs that it has forgotten. */
   async around(writeCheckpoints: () => Promise<void>): Promise<void> {
     const { disk, path, aside, deletion, isBusy } = this.#options;
-    // Without its checkpoint entries, recovery could take all of a log for a torn tail. The loop also meets
+    // Without its checkpoint entries, recovery could take all of a log for a torn tail. The loop also visits
     // the logs that are added while it waits.
     for (const [name, log] of this.#logs) {
       if (log.keptBecause === null || log.isCondemned) continue;

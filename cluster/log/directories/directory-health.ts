@@ -130,21 +130,22 @@ export class DiskRoom {
   readonly #options: DiskRoomOptions;
   #freeBytes = 0;
   #usedBytes = 0;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #queriedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: DiskRoomOptions) {
     this.#options = options;
   }
 
   /**
-   * Whether `bytes` more fit, counting the writer's share of the reserve. A writer of `false` has no share.
+   * Whether `bytes` more fit, counting the writer's share of the reserve. If `writer` is false, it has no
+   * share.
    */
   has(bytes: number, user: ReserveUser | false): boolean {
     const reserved = bytesLeftFree(this.#options.reserveBytes, user);
     const nowMs = this.#options.nowMs();
     const isFresh =
-      nowMs - this.#askedMs < freshForMs && this.#usedBytes + bytes <= (this.#freeBytes - reserved) / 2;
-    if (!isFresh) this.#ask(nowMs);
+      nowMs - this.#queriedMs < freshForMs && this.#usedBytes + bytes <= (this.#freeBytes - reserved) / 2;
+    if (!isFresh) this.#query(nowMs);
     return this.#usedBytes + bytes <= this.#freeBytes - reserved;
   }
 
@@ -154,11 +155,11 @@ export class DiskRoom {
 
   /** Records that a write found the disk full, regardless of the last query. */
   wasFull(): void {
-    this.#askedMs = Number.NEGATIVE_INFINITY;
+    this.#queriedMs = Number.NEGATIVE_INFINITY;
   }
 
-  #ask(nowMs: number): void {
-    this.#askedMs = nowMs;
+  #query(nowMs: number): void {
+    this.#queriedMs = nowMs;
     this.#freeBytes = this.#options.freeBytes();
     this.#usedBytes = 0;
   }

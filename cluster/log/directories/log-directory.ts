@@ -68,7 +68,7 @@ interface DirectoryOptions {
   onFailed: (reason: string) => void;
   /** The folder's lock, if the caller has taken it. The directory releases it. */
   lock?: DiskLock;
-  /** Of this process, if it will register as a broker with this directory. */
+  /** The id of this process, if it will register as a broker with this directory. */
   incarnationId?: Uuid | null;
   /** Default: limits.segmentFilesOpenMax. */
   segmentFilesOpenMax?: number;
@@ -132,7 +132,7 @@ export class LogDirectory implements ParentDirectory {
     });
     this.backlog = new DiskBacklog<Syncable>({
       requestSync: (one) => this.rounds.requestInBackground(one),
-      onSyncOfAll: () => this.journal.turn(),
+      onSyncOfAll: () => this.journal.rotate(),
       nowMs,
       after: (delayMs, run) => clock.after(delayMs, run),
     });
@@ -180,10 +180,10 @@ export class LogDirectory implements ParentDirectory {
     this.#withDamagedTopicId = folders.withDamagedTopicId;
     const aside = new SetAside(env, path, folders.aside);
     this.aside = aside;
-    const parts = { env, path, offsets, aside, onFailed: onDiskFailed };
-    this.integrity = new DirectoryIntegrity({ ...parts, folders });
+    const deps = { env, path, offsets, aside, onFailed: onDiskFailed };
+    this.integrity = new DirectoryIntegrity({ ...deps, folders });
     offsets.addFound(folders.logs, this.wasClean);
-    this.damaged = new DamagedLogs({ ...parts, wasClean: this.wasClean }, folders.logs.map(folderName));
+    this.damaged = new DamagedLogs({ ...deps, wasClean: this.wasClean }, folders.logs.map(folderName));
     const isBusy = (name: string): boolean => this.damaged.isSalvaging(name);
     this.#departing = new DepartingLogs({ disk, path, aside, deletion, isBusy });
     for (const name of folders.condemned) {

@@ -90,7 +90,7 @@ export class OffsetCheckpoints {
       if (firstBase > 0) this.set("start", name, firstBase);
     }
     if (this.#lacksStarts) this.#dirty.add("start");
-    // If it is missing later, files have vanished.
+    // If the file is missing at a later start, that shows that files have vanished.
     if (this.lacksRecoveryPoints) this.#dirty.add("recovery");
   }
 

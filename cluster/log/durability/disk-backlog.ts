@@ -23,9 +23,12 @@ const gatheredBytesMinOfSlowDisk = 4 * MiB;
  * for groups and transactions.
  */
 const smallRoundBytes = 4 * MiB;
-/** Small rounds are this many times further apart than the fixed cost of their syncs. */
-const timesOfSyncs = 10;
-/** The duration of a smaller round does not show how fast the disk is. */
+/**
+ * A small round is requested only after this many times the fixed cost of syncing all logs (`syncMs` each)
+ * has passed since the last round. That keeps the fixed cost to a tenth of the disk's time.
+ */
+const smallRoundIntervalFactor = 10;
+/** A round that syncs less than this is too short to show how fast the disk is. */
 const measuredBytesMin = 2 * MiB;
 const gatherMs = 500;
 /** Extra time per log, so that syncing many logs does not take up most of the disk's time. */
@@ -35,7 +38,9 @@ const syncMs = 0.5;
 /** A write that takes longer has waited for the disk, and the next ones may have to wait too. */
 const slowWriteMs = 50;
 const slowForMs = 1_000;
-/** On a slower disk any write may wait for seconds, without a warning. In bytes per ms: 48 MB/s. */
+/**
+ * The rate below which any write may block for seconds without warning: 48 MB/s, in bytes per millisecond.
+ */
 const slowBytesPerMs = 48_000;
 /**
  * The rate assumed before the first measurement. It is low, so that the first round does not take minutes on
@@ -82,21 +87,21 @@ export class DiskBacklog<Log> {
   /** Logs with bytes that are not on stable storage. */
   readonly #logs = new Set<Log>();
   #bytes = 0;
-  /** Appended since all logs were asked to sync. */
+  /** Bytes appended since the last request to sync all logs. */
   #gatheredBytes = 0;
   /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs. */
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
   #measuredAtMs = 0;
-  /** When all logs were asked to sync. */
-  #askedMs = 0;
+  /** The time of the last request to sync all logs. */
+  #syncRequestedMs = 0;
   readonly #throttle: AppendThrottle;
   #isClosed = false;
   /**
-   * Shrinks only as fast as the backlog does, so that a disk which turns out to be slower does not stop the
-   * producers.
+   * The backlog at which appends stop altogether. It shrinks only as fast as the backlog does, so that a disk
+   * which turns out to be slower than measured does not stop the producers.
    */
   #fullBytes = throttledBytesMin;
-  /** 0: writes are not slow. */
+  /** Until this time writes count as slow; 0 if they do not. */
   #slowUntilMs = 0;
   #listener: () => void = () => {};
 
@@ -200,7 +205,7 @@ export class DiskBacklog<Log> {
 
   requestSyncOfAll(): void {
     this.#gatheredBytes = 0;
-    this.#askedMs = this.nowMs();
+    this.#syncRequestedMs = this.nowMs();
     for (const log of this.#logs) this.#options.requestSync(log);
     this.#options.onSyncOfAll?.();
   }
@@ -209,7 +214,7 @@ export class DiskBacklog<Log> {
 
   #isSmallRoundDue(): boolean {
     if (this.#gatheredBytes < smallRoundBytes) return false;
-    return this.nowMs() - this.#askedMs >= timesOfSyncs * syncMs * this.#logs.size;
+    return this.nowMs() - this.#syncRequestedMs >= smallRoundIntervalFactor * syncMs * this.#logs.size;
   }
 
   #measure({ bytes, ms, logs }: SyncRound): void {

@@ -2,8 +2,8 @@
 // copying them into one file. The logs' own files are synced later, and much less often. After a crash,
 // journal-replay.ts restores what they lack.
 //
-// Two files take turns. Blocks go to the current one. The previous one is retired once all of its logs have
-// synced their own files. A log that the journal cannot take goes through the sync rounds.
+// It alternates between two files. Blocks go to the current one. The previous one is retired once all of its
+// logs have synced their own files. A log that the journal cannot take goes through the sync rounds.
 //
 // Invariants: one block is written at a time; a file is invalid on stable storage before it is overwritten;
 // the older file is always retired first, so a cancellation outlives the entries that it cancels.
@@ -29,10 +29,12 @@ import { SlowSyncLog, type Syncable, type SyncRounds } from "./sync-rounds.ts";
 const MiB = 1024 * 1024;
 /** Bounds the disk space of a file, and what a start after a crash has to read. */
 const fileBytesMax = 64 * MiB;
-/** The files take turns early enough for the current one to last until the other is retired. */
-const turnBytes = fileBytesMax - 8 * MiB;
+/**
+ * The journal rotates at this size, which leaves the current file enough room until the other one is retired.
+ */
+const rotationBytes = fileBytesMax - 8 * MiB;
 /** The journal of a quiet directory is retired after this long. */
-const turnMs = 10_000;
+const rotationMs = 10_000;
 /** A block is built and written in one turn of the event loop. */
 const blockBytesMax = 2 * MiB;
 const retryMs = 200;
@@ -176,7 +178,7 @@ export class SyncJournal {
         if (isDurable) log.journaled(to);
         else this.#options.rounds.request(log);
       }
-      if (this.#current.position >= turnBytes && this.#previous === null) this.#syncAllLogs();
+      if (this.#current.position >= rotationBytes && this.#previous === null) this.#syncAllLogs();
       this.#retire();
       if (this.#waiting.size > 0 || this.#cancellations.length > 0) this.#schedule();
     };
@@ -230,7 +232,7 @@ export class SyncJournal {
       generation.names.add(log.tail.name);
       generation.unsynced.set(log, this.#blocks);
     }
-    this.#timer ??= env.clock.after(turnMs, () => this.#onTimer());
+    this.#timer ??= env.clock.after(rotationMs, () => this.#onTimer());
     const beganMs = env.clock.monotonicMs();
     this.#slowSyncs.began(entries.length);
     try {
@@ -281,13 +283,13 @@ export class SyncJournal {
     return this.#files[index];
   }
 
-  // ---- Taking turns ----
+  // ---- Rotation ----
 
   #onTimer(): void {
     this.#timer = null;
     this.#syncAllLogs();
     if (this.#state === "open" && this.#isCurrentUsed)
-      this.#timer = this.#options.env.clock.after(turnMs, () => this.#onTimer());
+      this.#timer = this.#options.env.clock.after(rotationMs, () => this.#onTimer());
   }
 
   get #isCurrentUsed(): boolean {
@@ -295,14 +297,16 @@ export class SyncJournal {
     return position > 0 || names.size > 0 || refusesRecords;
   }
 
-  /** Through the backlog, so that it does not ask for the same syncs again a moment later. */
+  /**
+   * This goes through the backlog, so that the backlog does not request the same syncs again a moment later.
+   */
   #syncAllLogs(): void {
     if (this.#current.unsynced.size > 0) this.#options.backlog.requestSyncOfAll();
-    this.turn();
+    this.rotate();
   }
 
   /** Switches to the other file, if that is free. Called whenever all logs are about to be synced. */
-  turn(): void {
+  rotate(): void {
     if (this.#state !== "open" || this.#previous !== null || !this.#isCurrentUsed) return;
     this.#timer?.cancel();
     this.#timer = null;

@@ -20,7 +20,7 @@ interface OpenTransaction {
   readonly producerId: number;
   readonly firstOffset: number;
   readonly producerEpoch: number;
-  /** Of its last intact batch so far. */
+  /** The last offset of its last intact batch so far. */
   readonly lastOffset: number;
 }
 
@@ -34,7 +34,7 @@ interface Interruption {
 export class InterruptedTransactions {
   lastTimestamp = 0;
   readonly #open = new Map<number, OpenTransaction>();
-  /** Of the current segment, by producer id. */
+  /** The transactions of the current segment, by producer id. */
   #interruptions = new Map<number, Interruption[]>();
 
   note(bytes: Uint8Array, baseOffset: number): void {

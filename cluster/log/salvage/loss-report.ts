@@ -1,4 +1,4 @@
-// core: says in words what the repairs of a log lose.
+// core: describes what the repairs of a log lose.
 import { paddedOffset } from "../file-names.ts";
 import type { SegmentRepair } from "./repair-plan.ts";
 

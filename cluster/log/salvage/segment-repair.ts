@@ -42,7 +42,7 @@ export class SegmentRepairPlanner {
   /** The end of the last accepted batch or hole, as an offset and as a position. */
   #end: number;
   #position = 0;
-  /** Judged when the next batch is known. */
+  /** A batch that is accepted or rejected once the next batch is known. */
   #pending: IntactBatch | null = null;
 
   /** Updates `intact` and `transactions`, which carry over from segment to segment. */

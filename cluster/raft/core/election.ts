@@ -6,7 +6,7 @@
 //     |  ^------------------------------------------------'                          |
 //     '---------------------- higher term, or no majority heard --------------------'
 //
-// Invariants: a node casts one vote per term, and the vote is on disk before the answer is sent, including
+// Invariants: a node casts one vote per term, and the vote is on disk before the response is sent, including
 // its vote for itself. No node is elected whose log lacks a committed entry. A pre-vote changes nothing, so
 // that a node that was cut off does not disturb the others with its term when it returns. While a node hears
 // from a leader, it refuses votes and pre-votes, except in a leadership transfer. Source: Raft paper 5.2,
@@ -14,7 +14,7 @@
 import { assert } from "../../../base/assert.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { VoterRefusal } from "./events.ts";
-import { idsToAsk } from "./leader-discovery.ts";
+import { discoveryTargets } from "./leader-discovery.ts";
 import { isUpToDate } from "./log-matching.ts";
 import { FollowerProgress } from "./progress.ts";
 import type { RaftState } from "./state.ts";
@@ -89,7 +89,7 @@ export function tickHello(state: RaftState): void {
   if (state.heartbeatElapsed < state.ticks.heartbeat) return;
   state.heartbeatElapsed = 0;
   const { isVoter, voterSet } = state;
-  for (const id of idsToAsk(state)) {
+  for (const id of discoveryTargets(state)) {
     if (id === state.nodeId || id === state.leaderId || (isVoter && voterSet.get(id) !== null)) continue;
     state.send({ kind: "hello", toId: id, term: state.term, granted: state.mayVote });
   }
@@ -103,23 +103,23 @@ function startPreVote(state: RaftState): void {
   }
   becomePreCandidate(state);
   if (countVotes(state) >= state.voterSet.majority) startElection(state, { transfer: false });
-  else askForVotes(state, { kind: "preVote", term: state.term + 1, transfer: false });
+  else requestVotes(state, { kind: "preVote", term: state.term + 1, transfer: false });
 }
 
 function startElection(state: RaftState, options: { transfer: boolean }): void {
   becomeCandidate(state);
   // The vote for itself counts once it is on disk (onPersisted), and the requests are sent only then.
-  askForVotes(state, { kind: "vote", term: state.term, transfer: options.transfer });
+  requestVotes(state, { kind: "vote", term: state.term, transfer: options.transfer });
 }
 
-function askForVotes(
+function requestVotes(
   state: RaftState,
-  ask: { kind: "vote" | "preVote"; term: number; transfer: boolean },
+  request: { kind: "vote" | "preVote"; term: number; transfer: boolean },
 ): void {
   const { end, epoch } = state.lastPoint();
   for (const id of state.voterSet.ids) {
     if (id === state.nodeId) continue;
-    state.send({ ...ask, toId: id, previousEnd: end, previousEpoch: epoch });
+    state.send({ ...request, toId: id, previousEnd: end, previousEpoch: epoch });
   }
 }
 
@@ -139,15 +139,15 @@ export function onPersisted(state: RaftState, number: number): void {
 }
 
 /** A request for a vote or pre-vote, of any term. */
-export function onAskedForVote(state: RaftState, message: RaftMessage): void {
+export function onVoteRequest(state: RaftState, message: RaftMessage): void {
   const isPreVote = message.kind === "preVote";
   if (message.term >= state.term && state.hearsLeader && !message.transfer) {
-    if (isPreVote) answer(state, message, false);
+    if (isPreVote) replyToVote(state, message, false);
     return;
   }
   if (message.term > state.term && !isPreVote) becomeFollower(state, message.term, -1);
   const isGranted = mayVoteFor(state, message);
-  answer(state, message, isGranted);
+  replyToVote(state, message, isGranted);
   if (isPreVote || !isGranted) return;
   state.electionElapsed = 0;
   state.vote ??= { id: message.fromId, directoryId: message.fromDirectoryId };
@@ -162,20 +162,20 @@ function mayVoteFor(state: RaftState, message: RaftMessage): boolean {
   // log. A node never votes in place of a voter with the same id and another directory.
   if (voterSet.get(nodeId) !== null && !state.isVoter) return false;
   const own = state.lastPoint();
-  const asked = { end: message.previousEnd, epoch: message.previousEpoch };
+  const candidateLog = { end: message.previousEnd, epoch: message.previousEpoch };
   // A voter with a new directory has lost its votes and its log, unless it has a voter record that this node
   // lacks.
   const isTwin = voterSet.get(fromId) !== null && !voterSet.has(fromId, fromDirectoryId);
-  if (isTwin && isUpToDate(own, asked)) return false;
+  if (isTwin && isUpToDate(own, candidateLog)) return false;
   const { vote } = state;
   const isSame = vote !== null && vote.id === fromId && vote.directoryId === fromDirectoryId;
   const isFree = vote === null && state.leaderId < 0;
   const isLater = message.kind === "preVote" && term > state.term;
   if (!isSame && !isFree && !isLater) return false;
-  return isUpToDate(asked, own);
+  return isUpToDate(candidateLog, own);
 }
 
-function answer(state: RaftState, message: RaftMessage, granted: boolean): void {
+function replyToVote(state: RaftState, message: RaftMessage, granted: boolean): void {
   const kind = message.kind === "preVote" ? "preVoteReply" : "voteReply";
   const term = granted ? message.term : state.term;
   state.send({ kind, toId: message.fromId, term, granted });
@@ -320,7 +320,7 @@ export function startTransfer(state: RaftState): void {
     state.emit({ kind: "transferFailed" });
     return;
   }
-  state.transfer = { target: target.id, ticks: 0, isAsked: false };
+  state.transfer = { target: target.id, ticks: 0, isTimeoutNowSent: false };
   state.note("info", "transferring leadership", { to: target.id });
   advanceTransfer(state, target);
 }
@@ -352,9 +352,9 @@ function mostCaughtUp(state: RaftState): FollowerProgress | undefined {
 /** After an acknowledgement: asks the chosen voter to take over once it has the whole log. */
 export function advanceTransfer(state: RaftState, progress: FollowerProgress): void {
   const { transfer } = state;
-  if (transfer === null || transfer.target !== progress.id || transfer.isAsked) return;
+  if (transfer === null || transfer.target !== progress.id || transfer.isTimeoutNowSent) return;
   if (progress.match < state.log.end) return;
-  transfer.isAsked = true;
+  transfer.isTimeoutNowSent = true;
   state.send({ kind: "timeoutNow", toId: progress.id, term: state.term });
 }
 

@@ -5,7 +5,7 @@
 // agree with the leader's. Entries are committed up to the smaller of `agreedEnd` and the leader's commit
 // end.
 //
-// A snapshot comes in pieces, in order, and each answer says which piece is next. The pieces already received
+// A snapshot comes in pieces, in order, and each reply says which piece is next. The pieces already received
 // stay valid if the stream breaks or the leader changes, as long as the same node continues with the same
 // snapshot. The log is replaced when the whole snapshot is verified and stored. Source: Raft paper 5.3, 7;
 // KIP-101, KIP-595, KIP-630.
@@ -92,8 +92,8 @@ export function onFollowerAppended(state: RaftState, append: FollowerAppend): vo
 }
 
 function refuse(state: RaftState, message: RaftMessage): void {
-  const asked = { end: message.previousEnd, epoch: message.previousEpoch };
-  const hint = largestAgreement(state.log, state.snapshot, asked);
+  const requested = { end: message.previousEnd, epoch: message.previousEpoch };
+  const hint = largestAgreement(state.log, state.snapshot, requested);
   state.send({
     kind: "appendReply",
     toId: message.fromId,
@@ -136,8 +136,8 @@ export function onFollowerDurable(state: RaftState): void {
   }
 }
 
-/** An answer with the current term makes the old leader step down. */
-export function answerOldLeader(state: RaftState, message: RaftMessage): void {
+/** A reply with the current term makes the old leader step down. */
+export function replyToOldLeader(state: RaftState, message: RaftMessage): void {
   state.send({ kind: "appendReply", toId: message.fromId, term: state.term, round: message.round });
 }
 
@@ -145,14 +145,14 @@ export function answerOldLeader(state: RaftState, message: RaftMessage): void {
 export function onSnapshotPiece(state: RaftState, message: RaftMessage): void {
   const { snapshotEnd: end, snapshotEpoch: epoch } = message;
   if (state.receiving?.isWhole) {
-    // The snapshot is being stored, and is answered after that.
+    // The snapshot is being stored, and the reply follows after that.
     if (isSame(state.receiving, message)) state.receiving.round = message.round;
     return;
   }
   if (end <= state.commitEnd || state.epochBefore(end) === epoch) {
     state.receiving = null;
     if (end > state.commitEnd) commitUpTo(state, end);
-    answerPiece(state, message, { granted: true, piecePosition: 0 });
+    replyToPiece(state, message, { granted: true, piecePosition: 0 });
     return;
   }
   const receiving = receivingOf(state, message);
@@ -166,7 +166,7 @@ export function onSnapshotPiece(state: RaftState, message: RaftMessage): void {
       return;
     }
   }
-  answerPiece(state, message, { granted: false, piecePosition: receiving.position });
+  replyToPiece(state, message, { granted: false, piecePosition: receiving.position });
 }
 
 function isSame(receiving: SnapshotReceiving, message: RaftMessage): boolean {
@@ -199,13 +199,13 @@ function commitUpTo(state: RaftState, end: number): void {
   state.emit({ kind: "commit", end });
 }
 
-function answerPiece(
+function replyToPiece(
   state: RaftState,
   message: Pick<RaftMessage, "fromId" | "snapshotEnd" | "snapshotEpoch" | "round">,
-  answer: { granted: boolean; piecePosition: number; durableEnd?: number },
+  reply: { granted: boolean; piecePosition: number; durableEnd?: number },
 ): void {
-  const { granted, piecePosition } = answer;
-  const durableEnd = answer.durableEnd ?? (granted ? Math.min(state.log.durableEnd, state.agreedEnd) : 0);
+  const { granted, piecePosition } = reply;
+  const durableEnd = reply.durableEnd ?? (granted ? Math.min(state.log.durableEnd, state.agreedEnd) : 0);
   state.send({
     kind: "snapshotReply",
     toId: message.fromId,
@@ -245,8 +245,8 @@ export function onSnapshotReceived(
   const { fromId, round } = receiving;
   // The snapshot is on disk, and replaces the entries below its end.
   state.acknowledgedEnd = end;
-  const answered = { fromId, round, snapshotEnd: end, snapshotEpoch: epoch };
-  answerPiece(state, answered, { granted: true, piecePosition: 0, durableEnd: end });
+  const request = { fromId, round, snapshotEnd: end, snapshotEpoch: epoch };
+  replyToPiece(state, request, { granted: true, piecePosition: 0, durableEnd: end });
 }
 
 export function onSnapshotDamaged(state: RaftState): void {
@@ -254,6 +254,6 @@ export function onSnapshotDamaged(state: RaftState): void {
   state.receiving = null;
   if (receiving === null || state.leaderId !== receiving.fromId) return;
   const { fromId, round, end, epoch } = receiving;
-  const answered = { fromId, round, snapshotEnd: end, snapshotEpoch: epoch };
-  answerPiece(state, answered, { granted: false, piecePosition: 0 });
+  const request = { fromId, round, snapshotEnd: end, snapshotEpoch: epoch };
+  replyToPiece(state, request, { granted: false, piecePosition: 0 });
 }

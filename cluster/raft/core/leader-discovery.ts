@@ -1,6 +1,6 @@
 // core: how a node finds the leader if the voters have changed while it was away, or if it starts with an old
-// configuration. It asks every node that it knows. A node that does not lead answers with the voters in its
-// own log, and these are asked next. Such an answer never decides who votes; only the node's own log does.
+// configuration. It asks every node that it knows. A node that does not lead replies with the voters in its
+// own log, and these are asked next. Such a reply never decides who votes; only the node's own log does.
 //
 // An observer that keeps asking although there is a leader cannot reach it. Followers report how many do.
 import { limits } from "../../../base/limits.ts";
@@ -9,7 +9,7 @@ import type { RaftState } from "./state.ts";
 import { decodeVoters, encodeVoters } from "./voters.ts";
 
 /** All nodes that may lead or know the leader. */
-export function idsToAsk(state: RaftState): number[] {
+export function discoveryTargets(state: RaftState): number[] {
   const { voterSet, hint, configuredIds } = state;
   const hinted = hint?.voters.map(({ id }) => id) ?? [];
   return [...new Set([...voterSet.ids, ...hinted, ...configuredIds])].sort((a, b) => a - b);

@@ -72,7 +72,7 @@ function heartbeat(state: RaftState, progress: FollowerProgress): void {
   } else if (state.canSendFrom(progress.next)) {
     sendOne(state, progress, noBytes);
   } else {
-    // The log start has passed the entries that a probe was sent for, so its answer would not help.
+    // The log start has passed the entries that a probe was sent for, so its reply would not help.
     progress.isPaused = false;
     sendEntries(state, progress, { evenEmpty: true });
   }
@@ -332,7 +332,7 @@ function sendPiece(state: RaftState, progress: FollowerProgress): void {
   state.emit({ kind: "sendPiece", message });
 }
 
-/** Sends the piece again if there is no answer within an election timeout. */
+/** Sends the piece again if there is no reply within an election timeout. */
 function tickSnapshot(state: RaftState, progress: FollowerProgress): void {
   const { sending } = progress;
   if (sending === null) return;
@@ -357,7 +357,7 @@ export function onSnapshotReply(state: RaftState, progress: FollowerProgress, me
     state.note("info", "a snapshot has arrived", { id: progress.id, snapshotEnd: sending.end });
     return true;
   }
-  // An answer to a piece that was sent twice must not start a second transfer.
+  // A reply to a piece that was sent twice must not start a second transfer.
   if (message.round !== sending.round) return false;
   sending.position = message.piecePosition;
   sendPiece(state, progress);

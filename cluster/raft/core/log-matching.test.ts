@@ -8,7 +8,7 @@ const noSnapshot = { end: 0, epoch: -1 };
 
 function logOf(epochs: readonly number[], start = 0): PageCacheLog {
   const log = new PageCacheLog();
-  log.startAnewAt(start);
+  log.restartEmptyAt(start);
   for (const epoch of epochs) log.appendAsLeader(dataBatch(["x"]), epoch);
   return log;
 }

@@ -40,22 +40,23 @@ export function isUpToDate(candidate: LogPoint, own: LogPoint): boolean {
 }
 
 /**
- * For a follower whose log does not have `asked`, a point of the leader's log: the last point up to which the
- * two logs can agree. The follower's records of later epochs, and those above `asked`, are not the leader's.
+ * For a follower whose log does not have `requested`, a point of the leader's log: the last point up to which
+ * the two logs can agree. The follower's records of later epochs, and those above `requested`, are not the
+ * leader's.
  */
-export function largestAgreement(log: RaftLogView, snapshot: SnapshotMark, asked: LogPoint): LogPoint {
-  const { epoch, end } = log.endOfEpoch(asked.epoch);
+export function largestAgreement(log: RaftLogView, snapshot: SnapshotMark, requested: LogPoint): LogPoint {
+  const { epoch, end } = log.endOfEpoch(requested.epoch);
   // The log has no record of that epoch or an earlier one. What the snapshot covers is committed, so every
   // leader has it.
   if (epoch < 0 || end <= snapshot.end)
     return { end: snapshot.end, epoch: snapshot.end > 0 ? snapshot.epoch : -1 };
-  return { end: Math.min(end, asked.end), epoch };
+  return { end: Math.min(end, requested.end), epoch };
 }
 
 /**
- * For a leader: up to where its log agrees with that of a follower which answered `hint`. All records of an
- * epoch come from one leader, so two logs that both have the epoch agree up to where the shorter one ends it.
- * 0 if the logs differ below the start of this log, so the follower needs the snapshot.
+ * For a leader: up to where its log agrees with that of a follower which replied with `hint`. All records of
+ * an epoch come from one leader, so two logs that both have the epoch agree up to where the shorter one ends
+ * it. 0 if the logs differ below the start of this log, so the follower needs the snapshot.
  */
 export function agreementWith(log: RaftLogView, snapshot: SnapshotMark, hint: LogPoint): number {
   const own = log.endOfEpoch(hint.epoch);

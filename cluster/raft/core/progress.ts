@@ -22,7 +22,7 @@ interface InFlight {
 
 interface SnapshotSending extends SnapshotMark {
   position: number;
-  /** Round of the last piece; answers to earlier ones are ignored. */
+  /** Round of the last piece; replies to earlier ones are ignored. */
   round: number;
   ticksSinceSent: number;
 }
@@ -114,7 +114,7 @@ export class FollowerProgress {
     return this.sending;
   }
 
-  /** In state replicate, a message was sent without waiting for the answers before it. */
+  /** In state replicate, a message was sent without waiting for the replies to earlier ones. */
   sent(end: number, bytes: number): void {
     this.inFlight.push({ end, bytes });
     this.bytesInFlight += bytes;

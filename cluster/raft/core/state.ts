@@ -46,7 +46,7 @@ interface LeaderTransfer {
   readonly target: number;
   ticks: number;
   /** True once the target has been asked to take over. */
-  isAsked: boolean;
+  isTimeoutNowSent: boolean;
 }
 
 /** A snapshot that arrives from another node in pieces. */
@@ -102,7 +102,7 @@ export class RaftState {
   persistedNumber = 0;
   private held: { number: number; message: RaftMessage }[] = [];
 
-  /** For a campaign: the answers by node id. */
+  /** For a campaign: the vote responses by node id. */
   readonly ballots = new Map<number, boolean>();
 
   /** Leader: the other nodes, voters and observers. */

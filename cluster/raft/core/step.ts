@@ -10,13 +10,13 @@ import { assert, unreachable } from "../../../base/assert.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import {
   becomeFollower,
-  onAskedForVote,
   onBallot,
   onLeaderRefused,
   onLeaderUnreachable,
   onNoRoom,
   onPersisted,
   onTimeoutNow,
+  onVoteRequest,
   onVoterConnected,
   startTransfer,
   tickElection,
@@ -24,13 +24,13 @@ import {
 } from "./election.ts";
 import type { RaftCoreOptions, RaftEffect, RaftEvent } from "./events.ts";
 import {
-  answerOldLeader,
   onAppend,
   onFollowerAppended,
   onFollowerDurable,
   onSnapshotDamaged,
   onSnapshotPiece,
   onSnapshotReceived,
+  replyToOldLeader,
 } from "./follower.ts";
 import {
   advanceCommit,
@@ -182,11 +182,11 @@ export class RaftCore {
       state.note("warn", `ignoring a message: ${why}`, fields);
     } else if (message.kind === "vote" || message.kind === "preVote") {
       // Bypasses `receiveInTerm`, because a node that hears from a leader ignores a candidate's term.
-      onAskedForVote(state, message);
+      onVoteRequest(state, message);
       const isVoter = state.voterSet.has(message.fromId, message.fromDirectoryId);
-      if (message.kind === "preVote" && !isVoter) this.answerHello(message);
+      if (message.kind === "preVote" && !isVoter) this.replyToHello(message);
     } else if (message.kind === "hello") {
-      this.answerHello(message);
+      this.replyToHello(message);
       noteSeeker(state, message.fromId);
       onVoterConnected(state, message);
     } else if (message.kind === "voters") {
@@ -200,7 +200,7 @@ export class RaftCore {
   }
 
   /** A node opened a stream or looks for the leader. A removed voter does so by asking for pre-votes. */
-  private answerHello(message: RaftMessage): void {
+  private replyToHello(message: RaftMessage): void {
     const { state } = this;
     if (state.role === "leader") onHello(state, message);
     else sendVoters(state, message.fromId);
@@ -209,7 +209,7 @@ export class RaftCore {
   private receiveInTerm(message: RaftMessage): void {
     const { state } = this;
     if (message.term < state.term) {
-      if (message.kind === "append" || message.kind === "snapshot") answerOldLeader(state, message);
+      if (message.kind === "append" || message.kind === "snapshot") replyToOldLeader(state, message);
       return;
     }
     // A pre-vote carries the term of an election that has not started.
@@ -242,12 +242,12 @@ export class RaftCore {
         onAppendReply(state, message);
         break;
       case "snapshotReply":
-        this.snapshotAnswered(message);
+        this.receiveSnapshotReply(message);
         break;
     }
   }
 
-  private snapshotAnswered(message: RaftMessage): void {
+  private receiveSnapshotReply(message: RaftMessage): void {
     const { state } = this;
     const progress = state.role === "leader" ? noteMessage(state, message) : null;
     if (progress === null) return;

@@ -21,8 +21,8 @@ import type { VoterSet } from "./voters.ts";
 
 const roundsMax = 10;
 
-export function onChangeVoters(state: RaftState, asked: { number: number; change: VoterChange }): void {
-  const { number, change } = asked;
+export function onChangeVoters(state: RaftState, request: { number: number; change: VoterChange }): void {
+  const { number, change } = request;
   const refusal = refuseChange(state) ?? (change.kind === "add" ? refuseAdding(state, change) : null);
   if (refusal !== null) {
     state.emit({ kind: "voterChangeEnded", number, refusal });
@@ -152,13 +152,13 @@ function remove(state: RaftState, { id, directoryId }: VoterChange & { kind: "re
 // ---- Adding and removing ----
 
 function appendVoters(state: RaftState, set: VoterSet): void {
-  const heard = set.voters.filter(({ id }) => {
+  const reachable = set.voters.filter(({ id }) => {
     const progress = state.progress.get(id);
     return id === state.nodeId || (progress !== undefined && state.isReachable(progress));
   });
-  if (heard.length < set.majority) {
+  if (reachable.length < set.majority) {
     // Neither this record nor any later entry could be committed.
-    const text = `only ${heard.length} of the resulting voters ${set.ids.join(", ")} are reachable`;
+    const text = `only ${reachable.length} of the resulting voters ${set.ids.join(", ")} are reachable`;
     endChange(state, { error: "INVALID_REQUEST", text: `${text}; a majority is required` });
     return;
   }

@@ -28,10 +28,10 @@ interface EffectRunnerDeps {
 }
 
 export class EffectRunner {
-  private readonly parts: EffectRunnerDeps;
+  private readonly deps: EffectRunnerDeps;
 
-  constructor(parts: EffectRunnerDeps) {
-    this.parts = parts;
+  constructor(deps: EffectRunnerDeps) {
+    this.deps = deps;
   }
 
   /**
@@ -41,7 +41,7 @@ export class EffectRunner {
   step(first: RaftEvent): void {
     const events = [first];
     for (let event = events.shift(); event !== undefined; event = events.shift()) {
-      for (const effect of this.parts.core.step(event)) {
+      for (const effect of this.deps.core.step(event)) {
         const appended = this.carryOut(effect);
         if (appended !== null) events.push(appended);
       }
@@ -49,7 +49,7 @@ export class EffectRunner {
   }
 
   private carryOut(effect: RaftEffect): RaftEvent | null {
-    const { transport, applyQueue, voteWriter, snapshots, log, env } = this.parts;
+    const { transport, applyQueue, voteWriter, snapshots, log, env } = this.deps;
     switch (effect.kind) {
       case "send":
         transport.send(effect.message);
@@ -79,7 +79,7 @@ export class EffectRunner {
         applyQueue.add(effect);
         return null;
       case "campaign":
-        this.parts.onTimelineEvent({ kind: effect.isPre ? "pre-candidate" : "candidate", term: effect.term });
+        this.deps.onTimelineEvent({ kind: effect.isPre ? "pre-candidate" : "candidate", term: effect.term });
         return null;
       case "sendPiece":
         snapshots.sendPiece(effect.message);
@@ -92,10 +92,10 @@ export class EffectRunner {
         this.install({ end: effect.end, epoch: effect.epoch });
         return null;
       case "transferFailed":
-        this.parts.onTransferFailed();
+        this.deps.onTransferFailed();
         return null;
       case "voterChangeEnded":
-        this.parts.onVoterChangeEnded(effect.number, effect.refusal);
+        this.deps.onVoterChangeEnded(effect.number, effect.refusal);
         return null;
       case "note":
         env.log[effect.level](effect.fields, effect.text);
@@ -108,7 +108,7 @@ export class EffectRunner {
    * log's recovery point does not, and this may be the last copy of the metadata.
    */
   private checkKeepsCommitted(offset: number): void {
-    const committedEnd = this.parts.log.recoveryPoint ?? 0;
+    const committedEnd = this.deps.log.recoveryPoint ?? 0;
     if (offset >= committedEnd) return;
     throw new Error(
       `the leader lacks the metadata from offset ${offset} to ` +
@@ -128,14 +128,14 @@ export class EffectRunner {
   }
 
   private appendAsLeader(term: number, content: LeaderContent): RaftEvent {
-    const { log } = this.parts;
+    const { log } = this.deps;
     const { baseOffset, end } = log.appendAsLeader(this.build(content), { leaderEpoch: term });
     log.requestSync();
     return { kind: "appended", baseOffset, end, content };
   }
 
   private build(content: LeaderContent): Uint8Array {
-    const { env, nodeId } = this.parts;
+    const { env, nodeId } = this.deps;
     const { codecs } = env;
     const timestamp = env.clock.wallMs();
     if (content.kind === "batches") return content.batches;
@@ -145,7 +145,7 @@ export class EffectRunner {
   }
 
   private install(mark: SnapshotMark): void {
-    const { log, applyQueue, snapshots, env } = this.parts;
+    const { log, applyQueue, snapshots, env } = this.deps;
     log.truncateFullyAndStartAt(mark.end);
     log.requestSync();
     applyQueue.add({ kind: "snapshot", ...mark, bytes: snapshots.takeReceived(mark) });

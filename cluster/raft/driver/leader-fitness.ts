@@ -1,15 +1,15 @@
-// core: decides when a Raft leader that still has its quorum should hand over anyway. Raft is content as long
-// as messages flow in any way, but brokers have to open connections to the active controller. And while its
-// disk hangs, the log is one failure closer to a standstill.
+// core: decides when a Raft leader that still has its quorum should transfer its leadership anyway. Raft
+// works as long as messages flow in either direction, but brokers have to open connections to the active
+// controller. And while the leader's disk hangs, one more failure would stop the metadata log.
 import type { RaftTicks } from "../core/events.ts";
 
 /** In election timeouts: how long the leader's disk may lack committed entries without making progress. */
 const hungTimeouts = 5;
-/** The patience doubles with each handover, in case no voter is better off. */
+/** The grace period doubles with each handover, in case no voter is better off. */
 const doublingsMax = 6;
-/** In election timeouts without a reason to hand over: the patience is back to normal. */
+/** After this many election timeouts without a reason to hand over, the grace period is back to normal. */
 const forgetTimeouts = 30;
-/** In election timeouts after the handover was due: the leader stops waiting for it. */
+/** The leader stops waiting for a handover this many election timeouts after it was due. */
 const handoverTimeouts = 2;
 
 export type Unfitness = "unreachable" | "hungDisk";

@@ -104,7 +104,7 @@ export class VoterRequests {
     this.post = post;
   }
 
-  ask(change: VoterChange): Promise<void> {
+  request(change: VoterChange): Promise<void> {
     const number = ++this.lastNumber;
     return new Promise((resolve, reject) => {
       this.waiters.set(number, { resolve, reject });

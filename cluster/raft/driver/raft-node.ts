@@ -148,7 +148,7 @@ export class RaftNode {
       isNeeded: (id) => core.state.leaderId < 0 || core.state.voterSet.get(id) !== null,
       hello: (toId) => core.hello(toId),
       onMessage: (message) => this.received(message),
-      intercept: (message, stream) => twinCheck.answer(message, stream),
+      intercept: (message, stream) => twinCheck.respond(message, stream),
       onBroken: (id) => this.post({ kind: "unreachable", id }),
       onRefused: (id) => this.post({ kind: "refused", id }),
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
@@ -256,7 +256,7 @@ export class RaftNode {
     return this.running?.core.state.term ?? 0;
   }
 
-  /** True if this node leads and its state machine has been told. */
+  /** True if this node leads and its state machine has been notified. */
   isLeader(): boolean {
     return this.running !== null && this.running.applyQueue.leadingTerm !== null;
   }
@@ -302,7 +302,7 @@ export class RaftNode {
    * lost.
    */
   async changeVoters(change: VoterChange): Promise<void> {
-    if (this.isLeader() && !this.isStopped) return this.voterRequests.ask(change);
+    if (this.isLeader() && !this.isStopped) return this.voterRequests.request(change);
     throw new BrokerError("NOT_CONTROLLER", `node ${this.options.nodeId} does not lead the metadata log`);
   }
 
@@ -431,7 +431,7 @@ export class RaftNode {
     this.post({ kind: "transfer" });
   }
 
-  /** For a leader. Followers answer each heartbeat, on their own streams if those work. */
+  /** For a leader. Followers reply to each heartbeat, on their own streams if those work. */
   private isReachable(): boolean {
     const { core, transport } = this.running!;
     const { voterSet, nodeId } = core.state;

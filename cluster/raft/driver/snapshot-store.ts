@@ -311,7 +311,7 @@ export class SnapshotExchange {
       return;
     }
     const save = (): Promise<void> => store.save(mark, bytes);
-    // While the disk is full the leader gets no answer, and repeats the last piece.
+    // While the disk is full the leader gets no reply, and repeats the last piece.
     retryWhileDiskFull(clock, save, () => this.isClosed).then(() => {
       this.received = snapshot;
       post({ kind: "snapshotReceived", end, epoch, voters });

@@ -21,7 +21,7 @@ interface Inbound {
   id: number | null;
   /** Its first message asked for an echo, so the node sends echoes too. */
   echoes: boolean;
-  heardMs: number;
+  lastMessageMs: number;
 }
 
 interface TransportOptions {
@@ -47,7 +47,7 @@ interface TransportOptions {
 }
 
 /** A stream that stays silent for this many election timeouts is reopened. */
-const timeoutsWithoutAnswer = 3;
+const silentTimeoutsMax = 3;
 
 export class RaftTransport {
   private readonly options: TransportOptions;
@@ -73,7 +73,7 @@ export class RaftTransport {
         random,
         pauseMsMax: Math.max(20, electionTimeoutMs / 2),
         echoMsMax: electionTimeoutMs / 2,
-        silenceMsMax: timeoutsWithoutAnswer * electionTimeoutMs,
+        silenceMsMax: silentTimeoutsMax * electionTimeoutMs,
         hello: () => ({ ...this.options.hello(id), echo: true }),
         onMessage: (message) => this.received(message, message.echo),
         onBroken: () => this.options.onBroken(id),
@@ -94,7 +94,7 @@ export class RaftTransport {
     );
   }
 
-  /** The address at which this voter answers, or else the one that is being tried. Null for other nodes. */
+  /** The address at which this voter responds, or else the one that is being tried. Null for other nodes. */
   addressOf(id: number): PeerAddress | null {
     return this.links.get(id)?.address ?? null;
   }
@@ -106,7 +106,7 @@ export class RaftTransport {
   /** True if a message has arrived within `ms` on a stream that this voter has opened. */
   hasConnected(id: number, ms: number): boolean {
     const inbound = this.inbound.get(id);
-    return inbound !== undefined && this.options.clock.monotonicMs() - inbound.heardMs <= ms;
+    return inbound !== undefined && this.options.clock.monotonicMs() - inbound.lastMessageMs <= ms;
   }
 
   /**
@@ -136,7 +136,7 @@ export class RaftTransport {
 
   /** A peer has opened a stream. */
   accept(stream: RaftStream): void {
-    const inbound: Inbound = { stream, id: null, echoes: false, heardMs: 0 };
+    const inbound: Inbound = { stream, id: null, echoes: false, lastMessageMs: 0 };
     this.inboundCount += 1;
     stream.start({
       onMessage: (message) => this.receivedOn(inbound, message),
@@ -167,7 +167,7 @@ export class RaftTransport {
       inbound.stream.close();
       return;
     }
-    inbound.heardMs = this.options.clock.monotonicMs();
+    inbound.lastMessageMs = this.options.clock.monotonicMs();
     if (message.echo) inbound.stream.send({ ...this.options.hello(message.fromId), echo: true });
     if (inbound.id === message.fromId) return;
     inbound.echoes = message.echo;
@@ -186,7 +186,7 @@ export class RaftTransport {
       this.options.log.warn(fields, `ignoring a consensus message: ${why}`);
       return false;
     }
-    this.links.get(message.fromId)?.heard();
+    this.links.get(message.fromId)?.noteMessage();
     if (message.kind === "append") this.lastLeaderId = message.fromId;
     if (!isEcho) this.options.onMessage(message);
     return true;

@@ -50,7 +50,7 @@ export class TwinCheck {
   /** While this is true, the node must connect only to configured addresses. */
   mayBeCopy: boolean;
   readonly #options: TwinCheckOptions;
-  readonly #stopLooking: (() => void) | null;
+  readonly #stopProbing: (() => void) | null;
   #copyProblem: string | null = null;
   #callers: PeerCaller[] = [];
   #timer: Timer;
@@ -60,7 +60,7 @@ export class TwinCheck {
     this.#options = options;
     this.#timer = options.clock.after(checkEveryMs, () => this.#call());
     this.mayBeCopy = options.originalAddress !== null;
-    this.#stopLooking = options.originalAddress && this.#lookForOriginal(options.originalAddress);
+    this.#stopProbing = options.originalAddress && this.#findOriginal(options.originalAddress);
   }
 
   /** Null unless a second process was noticed a moment ago. */
@@ -70,15 +70,15 @@ export class TwinCheck {
     return this.#copyProblem ?? (isRecent ? this.#seen!.text : null);
   }
 
-  /** Answers the first message on a stream if it is such a call. Returns false for any other message. */
-  answer(message: RaftMessage, stream: RaftStream): boolean {
+  /** Responds to the first message on a stream if it is such a call. Returns false for any other message. */
+  respond(message: RaftMessage, stream: RaftStream): boolean {
     if (!this.#isOwnHello(message)) return false;
     this.#note(message, "has started, and takes this node's place if it stops");
     stream.send(this.#hello());
     return true;
   }
 
-  /** Makes no more calls, but still answers them. */
+  /** Makes no more calls, but still responds to them. */
   stop(): void {
     this.#timer.cancel();
     for (const caller of this.#callers.splice(0)) caller.close();
@@ -86,7 +86,7 @@ export class TwinCheck {
 
   close(): void {
     this.stop();
-    this.#stopLooking?.();
+    this.#stopProbing?.();
   }
 
   #call(): void {
@@ -95,11 +95,11 @@ export class TwinCheck {
     this.#timer = clock.after(checkEveryMs, () => this.#call());
     for (const address of new Map(addresses().map((one) => [textOf(one), one])).values())
       this.#callers.push(
-        this.#ask(address, (answer) => answer && this.#note(answer, `is running at ${textOf(address)}`)),
+        this.#sendHello(address, (reply) => reply && this.#note(reply, `is running at ${textOf(address)}`)),
       );
   }
 
-  #lookForOriginal(address: PeerAddress): () => void {
+  #findOriginal(address: PeerAddress): () => void {
     const { clock, log, processId, onNoOriginal } = this.#options;
     let isOver = false;
     const end = (): void => {
@@ -107,10 +107,10 @@ export class TwinCheck {
       timer.cancel();
       caller.close();
     };
-    const decide = (answer: RaftMessage | null): void => {
+    const decide = (reply: RaftMessage | null): void => {
       if (isOver) return;
       end();
-      if (answer === null || answer.fromDirectoryId === processId) {
+      if (reply === null || reply.fromDirectoryId === processId) {
         this.mayBeCopy = false;
         onNoOriginal();
         return;
@@ -121,19 +121,19 @@ export class TwinCheck {
       log.error({}, this.#copyProblem);
     };
     const timer = clock.after(originalMsMax, () => decide(null));
-    const caller = this.#ask(address, (answer) => clock.after(0, () => decide(answer)));
+    const caller = this.#sendHello(address, (reply) => clock.after(0, () => decide(reply)));
     return end;
   }
 
-  /** `onAnswer` gets null when the stream closes. */
-  #ask(address: PeerAddress, onAnswer: (answer: RaftMessage | null) => void): PeerCaller {
+  /** `onReply` gets null when the stream closes. */
+  #sendHello(address: PeerAddress, onReply: (reply: RaftMessage | null) => void): PeerCaller {
     const caller = this.#options.peers.connect(address);
     const stream = caller.openRaft();
     stream.start({
       onMessage: (message) => {
-        if (this.#isOwnHello(message)) onAnswer(message);
+        if (this.#isOwnHello(message)) onReply(message);
       },
-      onClose: () => onAnswer(null),
+      onClose: () => onReply(null),
     });
     stream.send(this.#hello());
     return caller;

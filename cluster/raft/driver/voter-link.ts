@@ -60,14 +60,14 @@ export class VoterLink {
   private openedMs = 0;
   /** When the last message arrived on the current stream; null if none has. */
   private receivedMs: number | null = null;
-  /** When an echo was asked for; null if a message has arrived on the stream since. */
-  private askedMs: number | null = null;
+  /** When an echo was requested; null if a message has arrived on the stream since. */
+  private echoRequestedMs: number | null = null;
   /** The voter has sent an echo on the current stream. Older releases send none. */
   private echoes = false;
   private warnAtMs: number;
   private timer: Timer | null = null;
-  private unansweredSinceMs: number | null = null;
-  private heardMs = Number.NEGATIVE_INFINITY;
+  private awaitingReplySinceMs: number | null = null;
+  private lastMessageMs = Number.NEGATIVE_INFINITY;
   private isHeard = false;
   private isLost = false;
   /** A wrong address or a firewall refuses every attempt, so only one refusal counts per lasting stream. */
@@ -90,7 +90,7 @@ export class VoterLink {
 
   /** Infinite before the first message. */
   get silentMs(): number {
-    return this.options.clock.monotonicMs() - this.heardMs;
+    return this.options.clock.monotonicMs() - this.lastMessageMs;
   }
 
   get isOpen(): boolean {
@@ -99,24 +99,27 @@ export class VoterLink {
 
   get isWorking(): boolean {
     if (this.receivedMs === null) return false;
-    return this.askedMs === null || this.options.clock.monotonicMs() - this.askedMs <= this.options.echoMsMax;
+    return (
+      this.echoRequestedMs === null ||
+      this.options.clock.monotonicMs() - this.echoRequestedMs <= this.options.echoMsMax
+    );
   }
 
   send(message: RaftMessage): void {
     if (this.stream === null) return;
     const { clock, echoMsMax, hello } = this.options;
     const nowMs = clock.monotonicMs();
-    this.unansweredSinceMs ??= nowMs;
+    this.awaitingReplySinceMs ??= nowMs;
     this.stream.send(message);
-    if (!this.echoes || this.askedMs !== null || nowMs - this.receivedMs! < echoMsMax / 2) return;
-    this.askedMs = nowMs;
+    if (!this.echoes || this.echoRequestedMs !== null || nowMs - this.receivedMs! < echoMsMax / 2) return;
+    this.echoRequestedMs = nowMs;
     this.stream?.send(hello());
   }
 
   /** A message came from this voter, on any stream. */
-  heard(): void {
-    this.unansweredSinceMs = null;
-    this.heardMs = this.options.clock.monotonicMs();
+  noteMessage(): void {
+    this.awaitingReplySinceMs = null;
+    this.lastMessageMs = this.options.clock.monotonicMs();
     this.isLost = false;
     this.isGone = false;
     if (this.isHeard || this.stream === null) return;
@@ -130,7 +133,7 @@ export class VoterLink {
    */
   check(expectsEcho: boolean): void {
     const { clock, silenceMsMax } = this.options;
-    const since = (expectsEcho ? this.askedMs : null) ?? this.unansweredSinceMs;
+    const since = (expectsEcho ? this.echoRequestedMs : null) ?? this.awaitingReplySinceMs;
     if (this.stream === null || since === null || clock.monotonicMs() - since < silenceMsMax) return;
     this.broken(this.stream, { isClosedByPeer: false, error: null });
   }
@@ -145,8 +148,8 @@ export class VoterLink {
     const { peers, clock, hello, onMessage } = this.options;
     this.timer = null;
     this.openedMs = clock.monotonicMs();
-    this.askedMs = this.openedMs;
-    this.unansweredSinceMs = null;
+    this.echoRequestedMs = this.openedMs;
+    this.awaitingReplySinceMs = null;
     this.caller = peers.connect(this.address);
     const stream = this.caller.openRaft();
     this.stream = stream;
@@ -154,7 +157,7 @@ export class VoterLink {
       onMessage: (message) => {
         if (this.stream !== stream || !onMessage(message)) return;
         this.receivedMs = clock.monotonicMs();
-        this.askedMs = null;
+        this.echoRequestedMs = null;
         this.echoes ||= message.echo;
       },
       onClose: (error) => this.broken(stream, { isClosedByPeer: true, error }),

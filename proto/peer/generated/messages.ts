@@ -99,9 +99,9 @@ export interface RegisterBrokerRequest {
   peerPort: number;
   rack: string | null;
   directoryIds: string[];
-  /** Log directories that may have lost records: they are empty, replaced or damaged, or were not synced before a power cut. / */
+  /** Log directories that may have lost records: they are empty, replaced or damaged, or were not synced before a power cut. */
   uncleanDirectoryIds: string[];
-  /** The range of metadata.version that this broker supports; 0 from the first release, which does not send it. / */
+  /** The range of metadata.version that this broker supports; 0 from builds before release 0.1, which do not send it. */
   versionMin: number;
   versionMax: number;
   /** Those of them in which only `damagedLogs` are affected. Older controllers distrust all their logs. */
@@ -110,7 +110,7 @@ export interface RegisterBrokerRequest {
   damagedLogs: string[];
   /** Of an extra broker: the id of the first broker of its node. Null for all others. */
   parentId: number | null;
-  /** One for each of `directoryIds`. Empty from earlier releases, which do not wait for a missing directory. / */
+  /** One for each of `directoryIds`. Empty from earlier releases, which do not wait for a missing directory. */
   directoryUses: DirectoryUse[];
   /** Those of them whose losses an operator has accepted with `ottla log salvage`. */
   salvagedLogs: string[];
@@ -319,7 +319,7 @@ export const sessionBeatTable: MessageTable<SessionBeat> = {
 };
 
 export interface SessionAnswer {
-  /** After NOT_CONTROLLER the broker looks for another controller, after STALE_BROKER_EPOCH and BROKER_ID_NOT_REGISTERED it registers again. / */
+  /** After NOT_CONTROLLER the broker looks for another controller, after STALE_BROKER_EPOCH and BROKER_ID_NOT_REGISTERED it registers again. */
   errorCode: number;
   fenced: boolean;
   /** The broker asked to shut down, and may do so: it leads no partition, and the other brokers know that. */
@@ -405,10 +405,10 @@ export interface TxnMarker {
   /** Leader epoch of the coordinator's partition of __transaction_state. */
   coordinatorEpoch: number;
   isCommit: boolean;
-  /** The epoch is higher than that of the transaction (KIP-890), so a marker that arrives late cannot end the next transaction of the producer. Older clients keep their epoch. / */
+  /** The epoch is higher than that of the transaction (KIP-890), so a marker that arrives late cannot end the next transaction of the producer. Older clients keep their epoch. */
   raisesEpoch: boolean;
   partitions: TxnPartition[];
-  /** Rises with each transaction that this coordinator ends, so that a late marker is recognized although the epoch is the same. 0: an administrator ends the transaction. / */
+  /** Rises with each transaction that this coordinator ends, so that a late marker is recognized although the epoch is the same. 0: an administrator ends the transaction. */
   endNumber: number;
 }
 
@@ -622,7 +622,7 @@ export interface RaftMessage {
   fromDirectoryId: string;
   toId: number;
   term: number;
-  /** append: the entry before the payload. vote: the end and last epoch of the candidate's log. Replies: those of the follower's log. / */
+  /** append: the entry before the payload. vote: the end and last epoch of the candidate's log. Replies: those of the follower's log. */
   previousEnd: number;
   previousEpoch: number;
   /** append: record batches, whose leader epoch is the term. snapshot: a part of it. */
@@ -630,7 +630,7 @@ export interface RaftMessage {
   commitEnd: number;
   /** append, appendReply: number of the append, for check-quorum and linearizable reads. */
   round: number;
-  /** Replies: the vote was granted or the entries accepted. hello: the sender could be a leader if it were a voter. / */
+  /** Replies: the vote was granted or the entries accepted. hello: the sender could be a leader if it were a voter. */
   granted: boolean;
   /** appendReply: the follower has the leader's entries up to here on disk. */
   durableEnd: number;
@@ -640,11 +640,11 @@ export interface RaftMessage {
   /** snapshot: position of the payload in it, in bytes. */
   piecePosition: number;
   lastPiece: boolean;
-  /** vote: the leader transfers its leadership, so voters grant it although they still hear from the leader. / */
+  /** vote: the leader transfers its leadership, so voters grant it although they still hear from the leader. */
   transfer: boolean;
-  /** The highest metadata.version that the sender supports; 0 from the first release, which does not send it. / */
+  /** The highest metadata.version that the sender supports; 0 from builds before release 0.1. */
   versionMax: number;
-  /** hello: the node that opened the stream asks for a hello on the same stream, which has this flag too. Older releases neither ask nor answer. / */
+  /** hello: the node that opened the stream asks for a hello on the same stream, which has this flag too. Older releases neither ask nor answer. */
   echo: boolean;
   /** appendReply: the number of observers that keep asking the sender for the leader, so cannot reach it. */
   seekers: number;
@@ -725,7 +725,7 @@ export interface PullPosition {
   /** End of its log on disk. */
   durableOffset: number;
   logStartOffset: number;
-  /** Grows each time the follower starts or restarts this partition on this stream. In a new round, the leader sends records from `readOffset` on. Further positions of the same round only report how far the follower is. / */
+  /** Grows each time the follower starts or restarts this partition on this stream. In a new round, the leader sends records from `readOffset` on. Further positions of the same round only report how far the follower is. */
   round: number;
   /** The follower wants no further records of this partition. */
   stop: boolean;
@@ -774,7 +774,7 @@ export interface PullPart {
   errorCode: number;
   highWatermark: number;
   logStartOffset: number;
-  /** If not -1, the logs differ: the follower truncates its log to the end of this epoch and sends a new position. With OFFSET_OUT_OF_RANGE, the epoch is -1 and `divergingEnd` is the end of the leader's log. / */
+  /** If not -1, the logs differ: the follower truncates its log to the end of this epoch and sends a new position. With OFFSET_OUT_OF_RANGE, the epoch is -1 and `divergingEnd` is the end of the leader's log. */
   divergingEpoch: number;
   divergingEnd: number;
   /** From the position to which this is a response. The follower ignores other rounds. */
@@ -783,7 +783,7 @@ export interface PullPart {
   readOffset: number;
   /** Complete record batches in Kafka's format (magic 2). A view that is valid as long as the message. */
   records: Uint8Array;
-  /** Tombstones and transaction markers below this offset may be missing from the leader's log; 0 if the follower is past it. With OFFSET_OUT_OF_RANGE it is the reason: the follower must copy the log again. / */
+  /** Tombstones and transaction markers below this offset may be missing from the leader's log; 0 if the follower is past it. With OFFSET_OUT_OF_RANGE it is the reason: the follower must copy the log again. */
   purgedEnd: number;
 }
 

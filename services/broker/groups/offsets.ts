@@ -62,8 +62,8 @@ export async function handleTxnOffsetCommit(
       const partition = await offsetsPartitionOf(deps, groupId, context);
       const partitions = [{ topic: offsetsTopic, partition }];
       const verifyOnly = apiVersion < firstTxnVersionThatAdds;
-      const asked = { transactionalId, ...producer, verifyOnly, partitions };
-      const [result] = await deps.transactionPartitions.ask(asked);
+      const toConfirm = { transactionalId, ...producer, verifyOnly, partitions };
+      const [result] = await deps.transactionPartitions.confirm(toConfirm);
       const code = result?.errorCode ?? ErrorCode.COORDINATOR_NOT_AVAILABLE;
       if (code !== ErrorCode.NONE) throw transactionError(errorName(code), result?.errorMessage);
     }

@@ -1,5 +1,5 @@
 // shell: DescribeAcls, CreateAcls and DeleteAcls.
-import { deletedAclRow } from "../../../cluster/controller/acls.ts";
+import { deletedAclEntry } from "../../../cluster/controller/acls.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../../proto/kafka/apis.ts";
@@ -56,14 +56,14 @@ export async function handleDeleteAcls(
   response.filterResults.forEach((result, index) => {
     const filter = filterFromFields(request.filters[index]!);
     if (result.errorCode !== ErrorCode.NONE || typeof filter === "string") return;
-    const rows = [...result.matchingAcls, ...findGone(filter).map(deletedAclRow)];
-    result.matchingAcls = [...new Map(rows.map((row) => [rowKey(row), row])).values()];
+    const entries = [...result.matchingAcls, ...findGone(filter).map(deletedAclEntry)];
+    result.matchingAcls = [...new Map(entries.map((entry) => [entryKey(entry), entry])).values()];
   });
   return response;
 }
 
-function rowKey(row: ReturnType<typeof aclToFields>): string {
-  const { resourceType, resourceName, patternType, principal, host, operation, permissionType } = row;
+function entryKey(entry: ReturnType<typeof aclToFields>): string {
+  const { resourceType, resourceName, patternType, principal, host, operation, permissionType } = entry;
   return JSON.stringify([
     resourceType,
     resourceName,

@@ -45,11 +45,11 @@ export async function handleAlterUsers(
   const deleted = new Map(
     request.deletions.map(({ name, mechanism }) => [name, scramMechanismOf(mechanism)]),
   );
-  for (const row of response.results) {
-    const mechanism = deleted.get(row.user);
-    const wasThere = mechanism !== undefined && before.get(row.user)?.has(mechanism);
-    if (row.errorCode === ErrorCode.RESOURCE_NOT_FOUND && wasThere)
-      Object.assign(row, { errorCode: ErrorCode.NONE, errorMessage: null });
+  for (const result of response.results) {
+    const mechanism = deleted.get(result.user);
+    const wasThere = mechanism !== undefined && before.get(result.user)?.has(mechanism);
+    if (result.errorCode === ErrorCode.RESOURCE_NOT_FOUND && wasThere)
+      Object.assign(result, { errorCode: ErrorCode.NONE, errorMessage: null });
   }
   return response;
 }

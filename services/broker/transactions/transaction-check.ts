@@ -19,7 +19,7 @@ interface KnownConfirmation {
 }
 
 /**
- * Further writes to the same partition wait for the same answer, and then proceed in order. A guard without
+ * Further writes to the same partition wait for the same response, and then proceed in order. A guard without
  * an entry has to be confirmed, or was refused.
  */
 const confirmations = new WeakMap<TransactionGuard, KnownConfirmation>();
@@ -68,8 +68,8 @@ export class TransactionCheck {
   }
 
   /**
-   * Asks for all partitions that need it, in one request. `verifyOnly`: the client has added them. Afterwards
-   * each guard has a confirmation.
+   * Requests confirmation for all partitions that need it, in one request. `verifyOnly`: the client has added
+   * them. Afterwards each guard has a confirmation.
    */
   start(deps: Pick<BrokerDeps, "transactionPartitions">, verifyOnly: boolean): void {
     const transactionalId = this.#transactionalId;
@@ -80,9 +80,9 @@ export class TransactionCheck {
     const { producerId, producerEpoch } = unconfirmed[0]!.guard;
     const partitions = unconfirmed.map(({ at }) => at);
     const request = { transactionalId, producerId, producerEpoch, verifyOnly, partitions };
-    const asked = deps.transactionPartitions.ask(request);
+    const response = deps.transactionPartitions.confirm(request);
     for (const [index, { guard }] of unconfirmed.entries()) {
-      const confirmed = asked.then((results) => problemOf(results[index]));
+      const confirmed = response.then((results) => problemOf(results[index]));
       confirmations.set(guard, { transactionalId, confirmed });
       // The next write asks again.
       const forget = (): void => {

@@ -33,7 +33,7 @@ export const clusterRules = {
       to: "results",
       denial: (resource) => {
         // Like the addresses of the brokers, that of the schema registry is for every client.
-        if (asksOnlyFor(schemasUrlSetting.name, resource)) return null;
+        if (requestsOnly(schemasUrlSetting.name, resource)) return null;
         return isProbe(resource)
           ? probeDenial(call)
           : configDenial(call.rights, "DESCRIBE_CONFIGS", resource);
@@ -104,16 +104,16 @@ function configDenial(
 }
 
 /**
- * Ottla's client asks for `node.id` to learn which broker is behind an address, and works without the answer.
- * If that were recorded, every application would seem to need DESCRIBE_CONFIGS on the cluster.
+ * Ottla's client asks for `node.id` to learn which broker is behind an address, and works without the
+ * response. If that were recorded, every application would seem to need DESCRIBE_CONFIGS on the cluster.
  */
 function isProbe(resource: DescribedResource): boolean {
-  return asksOnlyFor("node.id", resource);
+  return requestsOnly("node.id", resource);
 }
 
 type DescribedResource = RequestOf<"DescribeConfigs">["resources"][number];
 
-function asksOnlyFor(name: string, { resourceType, configurationKeys: keys }: DescribedResource): boolean {
+function requestsOnly(name: string, { resourceType, configurationKeys: keys }: DescribedResource): boolean {
   return resourceType === configResources.broker && keys?.length === 1 && keys[0] === name;
 }
 

@@ -1,4 +1,4 @@
-// shell: the rights of one request's sender. Each answer uses the latest ACLs, and denials are recorded.
+// shell: the rights of one request's sender. Each decision uses the latest ACLs, and denials are recorded.
 import type { RequestContext, Rights } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";

@@ -66,7 +66,7 @@ export class LoginBounds {
     };
   }
 
-  /** Counts a failure, and returns how long its answer waits. */
+  /** Counts a failure, and returns how long its response is delayed. */
   failed(address: string, nowMs: number): number {
     const before = this.#failures.get(address);
     const count = before !== undefined && nowMs - before.lastMs < forgetFailuresMs ? before.count + 1 : 1;

@@ -19,7 +19,7 @@ export interface Refused {
   readonly message: string;
   /** For the broker's logs. Default: `message`. */
   readonly reason?: string;
-  /** Sent first, without an error code; the refusal then answers the client's next message. */
+  /** Sent first, without an error code; the refusal is then the response to the client's next message. */
   readonly challenge?: Uint8Array;
   /** True if the user's credentials have changed since they were checked. */
   readonly isOutdated?: () => boolean;
@@ -29,7 +29,7 @@ export type Step =
   | Accepted
   | Refused
   | { readonly kind: "challenge"; readonly bytes: Uint8Array }
-  /** The broker cannot tell now. Clients take a refusal as final, so it closes without an answer. */
+  /** The broker cannot decide now. Clients take a refusal as final, so it closes without a response. */
   | { readonly kind: "undecided"; readonly reason: string };
 
 /** One login. It is called with each message of the client, for as long as it returns challenges. */

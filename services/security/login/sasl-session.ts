@@ -3,14 +3,14 @@
 //   greeting -- SaslHandshake --> exchanging -- accepted --> ready -- SaslHandshake --> exchanging ...
 //
 // Only "ready" lets requests through, apart from ApiVersions in "greeting". Whatever else goes wrong ends in
-// "closed". The connection starts no frame before the previous answer, so one step runs at a time.
+// "closed". The connection starts no frame before the previous response, so one step runs at a time.
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { apiKeyOf, type RequestHead } from "../../../proto/kafka/frames.ts";
 import { anonymousPrincipal } from "../../../proto/security/acl.ts";
-import type { LoginAnswer, Session, SessionOwner } from "../../kafka/session.ts";
+import type { LoginResponse, Session, SessionOwner } from "../../kafka/session.ts";
 import type { PendingLogin } from "./login-bounds.ts";
 import {
   bareToken,
@@ -61,7 +61,7 @@ type State = Exchanging | { readonly kind: "greeting" | "ready" | "closed" };
 /** A client asks again, in an older version, if the broker does not know its first. */
 const apiVersionsMax = 2;
 const reauthenticationIntervalMs = 1_000;
-const silentClose: LoginAnswer = { response: [], closes: true };
+const silentClose: LoginResponse = { response: [], closes: true };
 
 export class SaslSession implements Session {
   principal = anonymousPrincipal;
@@ -99,7 +99,7 @@ export class SaslSession implements Session {
     return false;
   }
 
-  intercept(frame: Uint8Array): Promise<LoginAnswer> | null {
+  intercept(frame: Uint8Array): Promise<LoginResponse> | null {
     const state = this.#state;
     const apiKey = apiKeyOf(frame);
     if (state.kind === "ready") {
@@ -120,7 +120,7 @@ export class SaslSession implements Session {
     } else if (state.kind === "greeting" && apiKey === apis.ApiVersions.key) {
       if (++this.#apiVersions <= apiVersionsMax) return null;
     }
-    const step = this.#answer(frame).catch((error: unknown) => {
+    const step = this.#handleFrame(frame).catch((error: unknown) => {
       this.#events.dropped("undecided", `the login failed unexpectedly: ${(error as Error).name}`);
       return this.#end(silentClose);
     });
@@ -154,7 +154,7 @@ export class SaslSession implements Session {
     });
   }
 
-  async #answer(bytes: Uint8Array): Promise<LoginAnswer> {
+  async #handleFrame(bytes: Uint8Array): Promise<LoginResponse> {
     const state = this.#state;
     if (state.kind === "closed") return silentClose;
     const frame = state.kind === "exchanging" && state.isBare ? bareToken(bytes) : readLoginFrame(bytes);
@@ -167,7 +167,7 @@ export class SaslSession implements Session {
     return this.#refuseFrame(state.mechanism, reason, response);
   }
 
-  async #greet(frame: LoginFrame): Promise<LoginAnswer> {
+  async #greet(frame: LoginFrame): Promise<LoginResponse> {
     const { mechanisms } = this.#listener;
     const names = [...mechanisms.keys()];
     if (frame.kind !== "handshake") {
@@ -178,8 +178,8 @@ export class SaslSession implements Session {
     const { head, mechanism } = frame;
     const offered = mechanisms.get(mechanism);
     if (offered === undefined) {
-      const asked = /^[A-Z0-9_-]{1,20}$/i.test(mechanism) ? mechanism : "another mechanism";
-      const reason = `the client asked for ${asked}; sasl.enabled.mechanisms has ${names.join(", ")}`;
+      const requested = /^[A-Z0-9_-]{1,20}$/i.test(mechanism) ? mechanism : "another mechanism";
+      const reason = `the client asked for ${requested}; sasl.enabled.mechanisms has ${names.join(", ")}`;
       const response = handshakeResponse(head, ErrorCode.UNSUPPORTED_SASL_MECHANISM, names);
       return this.#refuseFrame("none", reason, response);
     }
@@ -191,9 +191,9 @@ export class SaslSession implements Session {
   async #exchange(
     state: Exchanging,
     { head, message }: LoginFrame & { kind: "token" },
-  ): Promise<LoginAnswer> {
+  ): Promise<LoginResponse> {
     if (state.refusal !== null) return this.#end(refusalOf(head, state.refusal));
-    const refuse = (text: string, user: string | null = null): Promise<LoginAnswer> =>
+    const refuse = (text: string, user: string | null = null): Promise<LoginResponse> =>
       this.#refuse(state, head, { kind: "refused", user, message: text });
     const before = this.#login?.mechanism ?? state.mechanism;
     if (before !== state.mechanism) return refuse(`this connection must log in with ${before} again`);
@@ -215,11 +215,11 @@ export class SaslSession implements Session {
     return this.#accept(state.mechanism, head, step);
   }
 
-  #accept(mechanism: string, head: RequestHead | null, step: Accepted): LoginAnswer {
+  #accept(mechanism: string, head: RequestHead | null, step: Accepted): LoginResponse {
     const { clock, mechanisms } = this.#listener;
     const limitMs = mechanisms.get(mechanism)!.lifetimeMs || Number.POSITIVE_INFINITY;
     const leftMs = Math.min(limitMs, (step.expiresAtMs ?? Number.POSITIVE_INFINITY) - clock.wallMs());
-    // 0 means "no end", so a token that only the allowed clock skew saves gets 1.
+    // 0 means unlimited, so a token that is valid only because of the allowed clock skew gets 1 ms.
     const lifetimeMs = Number.isFinite(leftMs) ? Math.max(1, Math.floor(Math.min(leftMs, 2 ** 42))) : 0;
     this.#endsAtMs = lifetimeMs === 0 ? null : clock.monotonicMs() + lifetimeMs;
     this.principal = `User:${step.user}`;
@@ -231,7 +231,7 @@ export class SaslSession implements Session {
     return { response: tokenResponse(head, step.bytes, lifetimeMs), closes: false };
   }
 
-  async #refuse(state: Exchanging, head: RequestHead | null, step: Refused): Promise<LoginAnswer> {
+  async #refuse(state: Exchanging, head: RequestHead | null, step: Refused): Promise<LoginResponse> {
     const { user, message, reason = message, challenge } = step;
     await sleep(this.#listener.clock, this.#events.refused({ user, mechanism: state.mechanism, reason }));
     // A user who was just created through another broker gets to try again.
@@ -242,19 +242,19 @@ export class SaslSession implements Session {
   }
 
   /** Refuses a frame that does not belong at this point of a login. */
-  async #refuseFrame(mechanism: string, reason: string, response: Uint8Array[]): Promise<LoginAnswer> {
+  async #refuseFrame(mechanism: string, reason: string, response: Uint8Array[]): Promise<LoginResponse> {
     this.#state = { kind: "closed" };
     await sleep(this.#listener.clock, this.#events.refused({ user: null, mechanism, reason }));
     return { response, closes: true };
   }
 
-  #end(answer: LoginAnswer): LoginAnswer {
+  #end(response: LoginResponse): LoginResponse {
     this.#state = { kind: "closed" };
-    return answer;
+    return response;
   }
 }
 
-function refusalOf(head: RequestHead | null, message: string): LoginAnswer {
+function refusalOf(head: RequestHead | null, message: string): LoginResponse {
   const text = `Authentication failed: ${message}`;
   return { response: errorResponse(head, ErrorCode.SASL_AUTHENTICATION_FAILED, text), closes: true };
 }

@@ -1,6 +1,6 @@
 // shell: limits how fast connections are accepted, before TLS and before the login. A connection over the
-// rate of the broker or of its listener waits its turn. One over the rate of its own address waits for up to
-// a window, and is closed if the address is still over it.
+// rate of the broker or of its listener waits in a queue. One over the rate of its own address waits for up
+// to a window, and is closed if the address is still over it.
 //
 // Source: KIP-612
 import { limits } from "../../../base/limits.ts";

@@ -38,7 +38,7 @@ export class LivenessCheck {
   #probe(node: SimNode): void {
     const life = node.lives;
     this.#probes.set(node, { life, dueMs: this.#nowMs + probeEveryMs });
-    node.machine.inTurn(probeEveryMs, () => {
+    node.machine.runAfter(probeEveryMs, () => {
       this.#noteLate(node);
       this.#probe(node);
     });

@@ -34,7 +34,7 @@ interface GroupRequest {
 }
 
 type Handler = (deps: BrokerDeps, request: never, context: RequestContext) => Promise<object>;
-type PartitionsOfTransaction = Parameters<BrokerDeps["transactionPartitions"]["ask"]>[0];
+type PartitionsOfTransaction = Parameters<BrokerDeps["transactionPartitions"]["confirm"]>[0];
 
 const handlers: Partial<Record<ApiName, Handler>> = {
   JoinGroup: members.handleJoinGroup,
@@ -224,7 +224,7 @@ export class FakeGroups {
       replicas: { partition: () => replica },
       leadership: { confirm: async () => new Set([replica]) },
       transactionPartitions: {
-        ask: async (request: PartitionsOfTransaction) => [{ errorCode: this.checkTransaction(request) }],
+        confirm: async (request: PartitionsOfTransaction) => [{ errorCode: this.checkTransaction(request) }],
       },
     } as unknown as BrokerDeps;
   }

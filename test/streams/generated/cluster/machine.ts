@@ -120,7 +120,7 @@ export class Machine {
 
   close(): void {
     this.isClosing = true;
-    this.#node.inTurn(0, () => void this.running?.close());
+    this.#node.runAfter(0, () => void this.running?.close());
   }
 
   /** Ends the instance until `startAfter` is called again. */
