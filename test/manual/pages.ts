@@ -33,7 +33,7 @@ export function readPages(glob: string): Page[] {
 
 /** The pages for developers. */
 export function guidePages(): Page[] {
-  return readPages("{README.md,docs/guide/**/*.md}");
+  return readPages("{README.md,docs/tutorial.md,docs/guide/**/*.md}");
 }
 
 /** The pages for operators, and the reference. */

@@ -1,6 +1,6 @@
 // test: the samples of the README and the guides compile and run with the packed package. Connect's pages
-// need databases and other servers, so test/connect/manual runs those.
-import { basename, dirname, join } from "node:path";
+// and the tutorial need databases and other servers, so test/connect/manual runs those.
+import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { InstalledProject, type PackageFolder, pack } from "../package/installed-project.ts";
 import { followPage, tools } from "./follow-page.ts";
@@ -62,7 +62,7 @@ describe("the samples", () => {
 
 describe.concurrent("the samples", { timeout: 200_000 }, () => {
   const runnable = pages.filter(
-    (page) => dirname(page.path) !== "docs/guide/connect" && blocksOf(page).some(isRun),
+    (page) => !/^docs\/(guide\/connect\/|tutorial)/.test(page.path) && blocksOf(page).some(isRun),
   );
 
   it.for(byPath(runnable))("in %s run", ([, page], test) => followPage(page, packed, test));

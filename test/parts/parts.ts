@@ -173,10 +173,10 @@ export const parts: readonly Part[] = [
   },
   {
     name: "connect-manual",
-    about: "the examples in Connect's manual, from the packed package, and those in examples/connect",
-    files: ["test/connect/manual/manual.test.ts", "test/connect/examples.test.ts"],
+    about: "the tutorial and Connect's manual, from the packed package, and examples/connect",
+    files: ["test/connect/manual/{manual,tutorial}.test.ts", "test/connect/examples.test.ts"],
     needs: ["package", "databases", "servers"],
-    covers: ["docs/guide/connect/", "examples/connect/", "cli/connect/"],
+    covers: ["docs/tutorial.md", "docs/guide/connect/", "examples/connect/", "cli/connect/"],
   },
   {
     name: "samples",
@@ -362,10 +362,10 @@ export const parts: readonly Part[] = [
   },
   {
     name: "containers",
-    about: "the image, compose files and OttlaContainer with a Docker daemon",
+    about: "the image, compose files, OttlaContainer and the end of the tutorial, with a Docker daemon",
     files: ["test/containers/*.test.ts"],
-    needs: ["containers", "kcat"],
-    covers: ["deploy/", "testcontainers/", "services/config/"],
+    needs: ["containers", "kcat", "databases"],
+    covers: ["docs/tutorial.md", "deploy/", "testcontainers/", "services/config/"],
   },
   {
     name: "regression-seeds",
