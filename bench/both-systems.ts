@@ -1,23 +1,39 @@
 // adapter: the two systems of a comparison. Ottla is restarted for each number of brokers and flush
 // policy. Apache Kafka is started once for each number of brokers and keeps running. Both are warmed up
-// before the first measurement.
-import type { Bench, BenchSide } from "./compare.ts";
-import type { Measurement } from "./measure/row.ts";
-import type { BenchCluster, BenchClusterOptions, StartBenchCluster } from "./systems/bench-cluster.ts";
-import { type WarmLoad, type WarmOptions, warmCluster } from "./warm-cluster.ts";
-import { warmUpText } from "./warm-up.ts";
+// before the first measurement, in windows that each write to a new topic, so that the disk does not fill.
+import { type Bench, inSequence } from "./compare.ts";
+import type { LoadResult, ProduceLoad } from "./load/load-spec.ts";
+import { megabytesPerSecond } from "./load/results.ts";
+import { readAheadKiBOf } from "./measure/machine.ts";
+import { type BatchName, type LoadTimes, produceOnce } from "./produce.ts";
+import type {
+  BenchCluster,
+  BenchClusterOptions,
+  StartBenchCluster,
+  SystemName,
+} from "./systems/bench-cluster.ts";
+import {
+  limitOf,
+  nextWindowSeconds,
+  type RateWindow,
+  secondsOf,
+  type WarmedLoad,
+  warmUpOf,
+  warmUpText,
+  warmUpVerdict,
+} from "./warm-up.ts";
 
-export interface Systems {
-  startOttla: StartBenchCluster;
-  /** Null when only Ottla is measured. */
-  startKafka: StartBenchCluster | null;
-  /**
-   * Time limit for the warm-up. Both systems are slow until their JIT compilers have optimized the hot code.
-   */
-  warmupMs: Readonly<Record<"ottla" | "kafka", number>>;
-  /** Names for the reports, if they differ from the names of the systems. */
-  names?: Readonly<Record<"ottla" | "kafka", string>>;
+export interface System {
+  name: SystemName;
+  /** Its name in the report, if that differs. */
+  label?: string;
+  start: StartBenchCluster;
+  /** Time limit for the warm-up. Both systems are slow until their JIT compilers have done their work. */
+  warmupMs: number;
 }
+
+/** Ottla, and the system that it is compared with, if any. */
+export type Systems = readonly [System] | readonly [System, System];
 
 export interface SystemRound {
   brokers: number;
@@ -25,85 +41,98 @@ export interface SystemRound {
   clusters: readonly BenchCluster[];
 }
 
-export interface WantedRounds {
+export interface WantedRounds extends Omit<BenchClusterOptions, "brokers"> {
   brokers: readonly number[];
   flush: readonly string[];
   warmReplicas?: number;
   warmLoads?: readonly WarmLoad[];
-  /** Server settings that exist in both systems. */
-  settings?: Readonly<Record<string, string>>;
-  connection?: BenchClusterOptions["connection"];
+  /** Further settings, which only Kafka knows. */
+  kafkaSettings?: Readonly<Record<string, string>>;
 }
 
-export async function withSystems(
+/** Calls `work` with warm clusters for each number of brokers and each flush policy. */
+export function withSystems<Result>(
   bench: Bench,
-  systems: Systems,
+  [ottla, other]: Systems,
   wanted: WantedRounds,
-  work: (round: SystemRound) => Promise<void>,
-): Promise<void> {
-  const { names, warmupMs } = systems;
-  const { connection } = wanted;
-  for (const brokers of wanted.brokers) {
-    const warm = {
-      brokers,
-      replicas: wanted.warmReplicas ?? brokers,
-      ...(wanted.warmLoads === undefined ? {} : { loads: wanted.warmLoads }),
-    };
-    const startKafka = systems.startKafka?.bind(null, {
-      brokers,
-      settings: wanted.settings ?? {},
-      connection,
+  work: (round: SystemRound) => Promise<Result[]>,
+): Promise<Result[]> {
+  const start = (system: System, brokers: number, settings = wanted.kafkaSettings) => {
+    bench.warming(`${system.label ?? system.name} starts`);
+    return system.start({ ...wanted, brokers, settings: { ...wanted.settings, ...settings } });
+  };
+  return inSequence(wanted.brokers, async (brokers) => {
+    await using kafka = other && (await start(other, brokers));
+    if (other && kafka) await warmUp(bench, other, kafka, { ...wanted, brokers, flush: null });
+    return await inSequence(wanted.flush, async (flush) => {
+      bench.progress(`${brokers} broker(s), flush ${flush}`);
+      await using cluster = await start(ottla, brokers, { "ottla.flush.policy": flush });
+      await warmUp(bench, ottla, cluster, { ...wanted, brokers, flush });
+      return await work({ brokers, flush, clusters: kafka ? [cluster, kafka] : [cluster] });
     });
-    const ofKafka = { ...warm, system: names?.kafka ?? "kafka", flush: null, limitMs: warmupMs.kafka };
-    const kafka = startKafka ? await startWarm(bench, ofKafka, startKafka) : null;
-    try {
-      for (const flush of wanted.flush) {
-        bench.progress(`${brokers} broker(s), flush ${flush}`);
-        const settings = { ...wanted.settings, "ottla.flush.policy": flush };
-        const startOttla = systems.startOttla.bind(null, { brokers, settings, connection });
-        const ofOttla = { ...warm, system: names?.ottla ?? "ottla", flush, limitMs: warmupMs.ottla };
-        const ottla = await startWarm(bench, ofOttla, startOttla);
-        try {
-          await work({ brokers, flush, clusters: kafka === null ? [ottla] : [ottla, kafka] });
-        } finally {
-          await ottla.stop();
-        }
-      }
-    } finally {
-      await kafka?.stop();
-    }
-  }
+  });
 }
 
-async function startWarm(
-  bench: Bench,
-  options: Omit<WarmOptions, "connections" | "depth" | "progress">,
-  start: () => Promise<BenchCluster>,
+/** Starts a cluster without warm-up. The flush policy is Ottla's; Kafka runs with its defaults. */
+export function startCold(
+  system: System,
+  flush: string,
+  options: BenchClusterOptions,
 ): Promise<BenchCluster> {
-  const { connections, depth, warming: progress } = bench;
-  progress(`${options.system} starts`);
-  const cluster = await start();
-  try {
-    const warmUp = await warmCluster(cluster, { ...options, connections, depth, progress });
-    bench.warmUps.push(warmUp);
-    bench.progress(warmUpText(warmUp));
-    return cluster;
-  } catch (error) {
-    await cluster.stop();
-    throw error;
-  }
+  const own = system.name === "ottla" ? { "ottla.flush.policy": flush } : {};
+  return system.start({ ...options, settings: { ...own, ...options.settings } });
 }
 
-/** `settings` are for Ottla; Kafka runs with its defaults. */
-export function sidesOf<Key extends string>(
-  { startOttla, startKafka }: Systems,
-  settings: Readonly<Record<string, string>>,
-  measure: (
-    start: StartBenchCluster,
-    settings: Readonly<Record<string, string>>,
-  ) => Promise<Record<Key, Measurement>>,
-): BenchSide<Key>[] {
-  const sides: BenchSide<Key>[] = [{ name: "ottla", measure: () => measure(startOttla, settings) }];
-  if (startKafka !== null) sides.push({ name: "kafka", measure: () => measure(startKafka, {}) });
-  return sides;
+export interface WarmLoad {
+  name: string;
+  /** Runs one window of the load, on a topic that is deleted afterwards. */
+  run(times: LoadTimes, cluster: BenchCluster, replicas: number): Promise<LoadResult>;
+}
+
+/** `more` contains the differences from the default load of `batch`. */
+export function writing(name: string, batch: BatchName, more: Partial<ProduceLoad> = {}): WarmLoad {
+  const run: WarmLoad["run"] = (times, cluster, replicas) =>
+    produceOnce(times, cluster, { batch, replicas, partitions: 6, flush: "os" }, more);
+  return { name, run };
+}
+
+/** Large batches and small requests use different code. */
+const usualLoads = [writing("16 KiB batches", "16"), writing("one record a request", "single")];
+
+/** Runs each load until the cluster's rate has settled, or the load has used its share of the time. */
+async function warmUp(
+  bench: Bench,
+  { name, label: system = name, warmupMs }: System,
+  cluster: BenchCluster,
+  round: Pick<WantedRounds, "warmLoads" | "warmReplicas"> & { brokers: number; flush: string | null },
+): Promise<void> {
+  const { brokers, flush, warmLoads = usualLoads, warmReplicas = brokers } = round;
+  const limitSeconds = warmupMs / 1_000;
+  const loads: WarmedLoad[] = [];
+  let spent = 0;
+  for (const [index, load] of warmLoads.entries()) {
+    if (spent >= limitSeconds) break;
+    const ownLimit = limitOf(limitSeconds - spent, warmLoads.length - 1 - index);
+    const windows: RateWindow[] = [];
+    let ended = warmUpVerdict(windows, ownLimit);
+    for (; ended === "continue"; ended = warmUpVerdict(windows, ownLimit)) {
+      const last = windows.at(-1)?.megabytesPerSecond;
+      const rate = last === undefined ? "" : `, ${Number(last.toPrecision(3))} MB/s`;
+      const time = `${Math.round(spent + secondsOf(windows))} s of at most ${limitSeconds} s`;
+      bench.warming(`${system} warms up with ${load.name}: ${time}${rate}`);
+      const seconds = nextWindowSeconds(windows, ownLimit);
+      const result = await load.run(
+        { ...bench, warmupMs: 0, measureMs: seconds * 1_000 },
+        cluster,
+        warmReplicas,
+      );
+      windows.push({ seconds, megabytesPerSecond: megabytesPerSecond(result) });
+    }
+    loads.push({ name: load.name, windows, ended });
+    spent += secondsOf(windows);
+  }
+  const readAheadKiB = readAheadKiBOf(cluster.dataFolder ?? cluster.diskFolder ?? null);
+  const warmed = warmUpOf({ system, brokers, flush, limitSeconds, loads, readAheadKiB });
+  bench.warmUps.push(warmed);
+  bench.progress(warmUpText(warmed));
 }

@@ -1,25 +1,13 @@
 // adapter: a worker of Ottla Connect compared with Kafka Connect, each on its own system's broker: file to
 // topic and back, memory, startup, and the time until a killed worker's tasks resume.
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import {
-  closeSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-  writeSync,
-} from "node:fs";
+import { spawn, spawnSync } from "node:child_process";
+import { appendFileSync, existsSync, globSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../base/real/free-ports.ts";
 import { pause } from "../base/real/pause.ts";
 import { Admin, Consumer } from "../client/index.ts";
-import { type Bench, compareSides } from "./compare.ts";
+import { Child, scratchFolder } from "./child.ts";
+import { type Bench, compare, compareRows, inSequence } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
 import { kafkaLibs } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
@@ -35,81 +23,56 @@ export interface ConnectShape {
 }
 
 const lineBytes = 200;
-const lookMs = 10;
+const pollMs = 10;
+const timeoutMs = 180_000;
 const manyTasks = 10;
 const stringConverter = "org.apache.kafka.connect.storage.StringConverter";
 
-async function until(
-  isReached: () => boolean | Promise<boolean>,
-  what: string,
-  limitMs = 180_000,
-): Promise<void> {
-  const endMs = performance.now() + limitMs;
+/** Polls more often than the other benchmarks, because the time of the wait is the result. */
+async function until(isReached: () => boolean | Promise<boolean>, what: string): Promise<void> {
+  const deadline = performance.now() + timeoutMs;
   while (!(await isReached())) {
-    if (performance.now() > endMs)
-      throw new Error(`timed out after ${limitMs / 1_000} s waiting for ${what}`);
-    await pause(lookMs);
+    if (performance.now() > deadline)
+      throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${what}`);
+    await pause(pollMs);
   }
 }
 
-class Worker implements AsyncDisposable {
-  readonly #child: ChildProcess;
+class Worker extends Child {
   readonly #url: string;
 
-  private constructor(child: ChildProcess, url: string) {
-    this.#child = child;
-    this.#url = url;
+  constructor([command, ...args]: readonly string[], port: number, isBuilt: boolean) {
+    const env = { ...process.env, ...(isBuilt && { OTTLA_BUILT: "1" }), OTTLA_CHILD: "1" };
+    super("the worker", spawn(command!, args, { stdio: "ignore", env }));
+    this.#url = `http://127.0.0.1:${port}/connectors`;
   }
 
-  /** Resolves when the worker answers requests. */
-  static async start(
-    command: string,
-    args: readonly string[],
-    port: number,
-    environment: Readonly<Record<string, string>> = {},
-  ): Promise<Worker> {
-    const env = { ...process.env, ...environment, OTTLA_CHILD: "1" };
-    const child = spawn(command, args, { stdio: "ignore", env });
-    const worker = new Worker(child, `http://127.0.0.1:${port}`);
-    const isUp = async (): Promise<boolean> => {
-      if (child.exitCode !== null) throw new Error(`the worker exited with code ${child.exitCode}`);
-      const answer = await fetch(`${worker.#url}/connectors`).catch(() => null);
-      return answer?.ok === true;
-    };
-    await until(isUp, "the worker's first answer");
-    return worker;
-  }
-
-  async #ask(method: string, path: string, body?: object): Promise<void> {
-    const headers = { "content-type": "application/json" };
-    const init = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
-    const answer = await fetch(this.#url + path, init);
-    if (!answer.ok) throw new Error(`${method} ${path}: ${await answer.text()}`);
+  async isUp(): Promise<boolean> {
+    this.ended.throwIfAborted();
+    return (await fetch(this.#url).catch(() => null))?.ok === true;
   }
 
   create(name: string, config: object): Promise<void> {
-    return this.#ask("PUT", `/connectors/${name}/config`, config);
+    return this.#request("PUT", `/${name}/config`, JSON.stringify(config));
   }
 
   delete(name: string): Promise<void> {
-    return this.#ask("DELETE", `/connectors/${name}`);
+    return this.#request("DELETE", `/${name}`, null);
   }
 
-  get megabytes(): number {
-    const status = readFileSync(`/proc/${this.#child.pid}/status`, "utf8");
-    return Math.round(Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1_024);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const exited = once(this.#child, "exit");
-    this.#child.kill("SIGKILL");
-    await exited;
+  async #request(method: string, path: string, body: string | null): Promise<void> {
+    const response = await fetch(this.#url + path, {
+      method,
+      body,
+      headers: { "content-type": "application/json" },
+    });
+    if (!response.ok) throw new Error(`${method} /connectors${path}: ${await response.text()}`);
   }
 }
 
+/** Resolves when the worker serves requests. */
 async function startWorker(
-  { system, connection }: BenchCluster,
+  { name: system, connection }: BenchCluster,
   folder: string,
   { command, isBuilt }: ConnectShape,
   group: string | null = null,
@@ -121,27 +84,19 @@ async function startWorker(
     "value.converter": stringConverter,
     listeners: `http://127.0.0.1:${port}`,
     ...(group === null ? {} : { "group.id": group }),
-    "offset.storage.file.filename": join(folder, `offsets-${port}`),
+    "offset.storage.file.filename": join(folder, `offsets-${system}-${port}`),
   };
   const file = join(folder, `worker-${port}.properties`);
   const text = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`);
   writeFileSync(file, text.join(""));
-  if (system === "ottla") {
-    const environment: Record<string, string> = isBuilt ? { OTTLA_BUILT: "1" } : {};
-    return await Worker.start(
-      process.execPath,
-      [command, "connect", "run", "--worker", file],
-      port,
-      environment,
-    );
-  }
-  const classes = javaClasses(await kafkaLibs(), folder);
-  const heap = ["-Xms256M", "-Xmx2G"];
-  return await Worker.start(
-    "java",
-    [...heap, "-cp", classes, "org.apache.kafka.connect.cli.ConnectStandalone", file],
-    port,
-  );
+  const java = ["java", "-Xms256M", "-Xmx2G", "-cp"];
+  const program =
+    system === "ottla"
+      ? [process.execPath, command, "connect", "run", "--worker"]
+      : [...java, javaClasses(await kafkaLibs(), folder), "org.apache.kafka.connect.cli.ConnectStandalone"];
+  const worker = new Worker([...program, file], port, isBuilt);
+  await until(() => worker.isUp(), "the worker's first response");
+  return worker;
 }
 
 /** Kafka's class path. A broker does not need the file connectors' jar, so it is fetched if missing. */
@@ -164,24 +119,17 @@ function javaClasses(libs: string, folder: string): string {
 }
 
 function writeLines(file: string, lines: number): void {
-  const target = openSync(file, "w");
   const padding = "x".repeat(lineBytes);
   const atATime = 10_000;
   for (let at = 0; at < lines; at += atATime) {
     const some = Array.from({ length: Math.min(atATime, lines - at) }, (_, index) => {
       return `${`${at + index} ${padding}`.slice(0, lineBytes - 1)}\n`;
     });
-    writeSync(target, some.join(""));
+    appendFileSync(file, some.join(""));
   }
-  closeSync(target);
 }
 
 let passes = 0;
-
-interface Pass {
-  readonly read: Measurement;
-  readonly write: Measurement;
-}
 
 /** Copies the lines of a file to a new topic, and from there to another file. */
 async function pass(
@@ -189,7 +137,7 @@ async function pass(
   { connection }: BenchCluster,
   input: string,
   lines: number,
-): Promise<Pass> {
+): Promise<Record<"read" | "write", Measurement>> {
   const name = `pass-${passes++}`;
   const output = `${input}-${name}`;
   await using admin = new Admin(connection);
@@ -197,27 +145,17 @@ async function pass(
   await admin.waitForTopic(name);
   const perSecond = (startMs: number): Measurement => ({
     value: lines / ((performance.now() - startMs) / 1_000),
-    also: { "memory MB": worker.megabytes },
+    also: { "memory MB": worker.mebibytes },
   });
   const readMs = performance.now();
-  await worker.create(`${name}-in`, {
-    "connector.class": "FileStreamSource",
-    file: input,
-    topic: name,
-    "tasks.max": "1",
-  });
+  await worker.create(`${name}-in`, { "connector.class": "FileStreamSource", file: input, topic: name });
   const isRead = async (): Promise<boolean> =>
     (await admin.listOffsets({ topic: name, at: "latest" }))[0]!.offset >= lines;
   await until(isRead, "the last line in the topic");
   const read = perSecond(readMs);
   await worker.delete(`${name}-in`);
   const writeMs = performance.now();
-  await worker.create(`${name}-out`, {
-    "connector.class": "FileStreamSink",
-    file: output,
-    topics: name,
-    "tasks.max": "1",
-  });
+  await worker.create(`${name}-out`, { "connector.class": "FileStreamSink", file: output, topics: name });
   const isWritten = (): boolean =>
     (statSync(output, { throwIfNoEntry: false })?.size ?? 0) >= lines * lineBytes;
   await until(isWritten, "the last line in the file");
@@ -236,30 +174,30 @@ async function memory(
 ): Promise<Record<"one" | "ten" | "start", Measurement>> {
   const startMs = performance.now();
   await using worker = await startWorker(cluster, folder, shape);
-  const start = { value: performance.now() - startMs, also: {} };
+  const start = { value: performance.now() - startMs };
   const file = join(folder, "idle.txt");
   writeFileSync(file, "a line\n");
   const add = (index: number): Promise<void> =>
     worker.create(`idle-${index}`, { "connector.class": "FileStreamSource", file, topic: "idle" });
   await add(0);
   await pause(2_000);
-  const one = { value: worker.megabytes, also: {} };
+  const one = { value: worker.mebibytes };
   for (let index = 1; index < manyTasks; index++) await add(index);
   await pause(3_000);
-  return { start, one, ten: { value: worker.megabytes, also: {} } };
+  return { start, one, ten: { value: worker.mebibytes } };
 }
 
 /**
  * Time from killing a worker until another one produces a record for its task. Not measured for Kafka
  * Connect, which by default waits five minutes for the worker to return.
  */
-async function takeover(cluster: BenchCluster, folder: string, shape: ConnectShape): Promise<number> {
+async function takeover(cluster: BenchCluster, folder: string, shape: ConnectShape): Promise<Measurement> {
   const group = `takeover-${passes++}`;
   await using first = await startWorker(cluster, folder, shape, group);
   await using second = await startWorker(cluster, folder, shape, group);
   const topic = `${group}-records`;
   const config = { "connector.class": "generator", "max.interval": "1", "kafka.topic": topic };
-  // Two connectors with a task each: both workers have one.
+  // With two connectors of one task each, each worker runs a task.
   await first.create(`${group}-a`, config);
   await first.create(`${group}-b`, { ...config, "kafka.topic": `${topic}-b` });
   await using admin = new Admin(cluster.connection);
@@ -270,7 +208,7 @@ async function takeover(cluster: BenchCluster, folder: string, shape: ConnectSha
     "records of both tasks",
   );
   const killedMs = Date.now();
-  await second[Symbol.asyncDispose]();
+  await second.stop();
   await pause(5_000);
   await using consumer = new Consumer(cluster.connection);
   await consumer.assign(
@@ -282,7 +220,7 @@ async function takeover(cluster: BenchCluster, folder: string, shape: ConnectSha
     longest = Math.max(longest, record.timestamp - (last.get(record.topic) ?? record.timestamp));
     last.set(record.topic, record.timestamp);
   }
-  return longest;
+  return { value: longest };
 }
 
 export async function measureConnect(
@@ -290,52 +228,32 @@ export async function measureConnect(
   clusters: readonly BenchCluster[],
   shape: ConnectShape,
 ): Promise<BenchRow[]> {
-  const folder = mkdtempSync(join(clusters[0]!.dataFolder ?? "/tmp", "connect-"));
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.use(scratchFolder(clusters[0]!.dataFolder ?? "/tmp", "connect-")).path;
   const input = join(folder, "lines.txt");
-  const open: Worker[] = [];
-  try {
-    writeLines(input, shape.lines);
-    const sides = [];
-    for (const cluster of clusters) {
-      const own = join(folder, cluster.system);
-      mkdirSync(own);
-      const worker = await startWorker(cluster, own, shape);
-      open.push(worker);
-      for (let done = 1; done <= shape.warmPasses; done++) {
-        const { read, write } = await pass(worker, cluster, input, shape.lines);
-        const rates = `source ${Math.round(read.value / 1_000)}, sink ${Math.round(write.value / 1_000)}`;
-        bench.warming(`${cluster.system} warms up: ${rates} thousand lines/s`);
-      }
-      const measure = async () => ({
-        ...(await pass(worker, cluster, input, shape.lines)),
-        ...(await memory(cluster, own, shape)),
-      });
-      sides.push({ name: cluster.system, measure });
+  writeLines(input, shape.lines);
+  const sides = await inSequence(clusters, async (cluster) => {
+    const worker = stack.use(await startWorker(cluster, folder, shape));
+    for (let done = 1; done <= shape.warmPasses; done++) {
+      const { read, write } = await pass(worker, cluster, input, shape.lines);
+      const rates = `source ${Math.round(read.value / 1_000)}, sink ${Math.round(write.value / 1_000)}`;
+      bench.warming(`${cluster.name} warms up: ${rates} thousand lines/s`);
     }
-    // Both systems run with their defaults, and the row names Ottla's.
-    const rate = { unit: "lines/s", flush: "durable", isLowerBetter: false };
-    const size = { unit: "MB", flush: "", isLowerBetter: true };
-    const heads = {
-      read: { ...rate, name: "a file to a topic, one task" },
-      write: { ...rate, name: "a topic to a file, one task" },
-      one: { ...size, name: "memory of a worker with one task" },
-      ten: { ...size, name: "memory of a worker with ten tasks" },
-      start: { name: "start of a worker", unit: "ms", flush: "", isLowerBetter: true },
-    };
-    const rows = await compareSides(bench, heads, sides);
-    const head = {
-      name: "takeover of a killed worker's task",
-      unit: "ms",
-      flush: "",
-      isLowerBetter: true,
-    };
-    const ottla = clusters[0]!;
-    const measure = async () => ({
-      row: { value: await takeover(ottla, join(folder, ottla.system), shape), also: {} },
-    });
-    return [...rows, ...(await compareSides(bench, { row: head }, [{ name: ottla.system, measure }]))];
-  } finally {
-    await Promise.all(open.map((worker) => worker[Symbol.asyncDispose]()));
-    rmSync(folder, { recursive: true, force: true });
-  }
+    return { name: cluster.name, cluster, worker };
+  });
+  // Both systems run with their default flush policy, and the row names Ottla's.
+  const heads = {
+    read: { name: "a file to a topic, one task", unit: "lines/s", flush: "durable" },
+    write: { name: "a topic to a file, one task", unit: "lines/s", flush: "durable" },
+    one: { name: "memory of a worker with one task", unit: "MB" },
+    ten: { name: "memory of a worker with ten tasks", unit: "MB" },
+    start: { name: "start of a worker", unit: "ms" },
+  };
+  const rows = await compareRows(bench, sides, heads, async ({ cluster, worker }) => ({
+    ...(await pass(worker, cluster, input, shape.lines)),
+    ...(await memory(cluster, folder, shape)),
+  }));
+  const head = { name: "takeover of a killed worker's task", unit: "ms" };
+  const last = await compare(bench, [clusters[0]!], head, (ottla) => takeover(ottla, folder, shape));
+  return [...rows, ...last];
 }

@@ -1,12 +1,11 @@
 // adapter: the web console on a cluster with many topics and groups: how soon its lists arrive, how fast it
-// searches, and how long the overview waits meanwhile. Each turn starts a new console, so nothing is cached.
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+// searches, and how long the overview waits meanwhile. Each run starts a new console, so nothing is cached.
+import { type StdioOptions, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Admin, Producer } from "../client/index.ts";
-import { type Bench, compareSides } from "./compare.ts";
-import { residentMiBOf } from "./measure/machine.ts";
+import { Child } from "./child.ts";
+import { type Bench, compareRows } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
@@ -20,7 +19,7 @@ export interface ConsoleShape {
 }
 
 const searched = "searched";
-/** About as many rows as a page asks figures for. */
+/** About as many rows as a page requests figures for. */
 const screenful = 40;
 /** None of them matches a record. */
 const conditions = {
@@ -38,21 +37,18 @@ export async function measureConsole(
 ): Promise<BenchRow[]> {
   for (const cluster of clusters) {
     bench.progress(
-      `${cluster.system}: creating ${shape.names} topics and groups, and ${shape.records} records`,
+      `${cluster.name}: creating ${shape.names} topics and groups, and ${shape.records} records`,
     );
     await fill(cluster, shape);
   }
-  const time = { unit: "ms", flush: "", isLowerBetter: true };
-  const speed = { unit: "MB/s", flush: "", isLowerBetter: false };
   const heads = {
-    topics: { ...time, name: `first list of ${shape.names} topics` },
-    groups: { ...time, name: `first list of ${shape.names} groups` },
-    text: { ...speed, name: "search for a text" },
-    path: { ...speed, name: "search by a JSON path" },
-    pattern: { ...speed, name: "search by a regular expression" },
+    topics: { name: `first list of ${shape.names} topics`, unit: "ms" },
+    groups: { name: `first list of ${shape.names} groups`, unit: "ms" },
+    text: { name: "search for a text", unit: "MB/s" },
+    path: { name: "search by a JSON path", unit: "MB/s" },
+    pattern: { name: "search by a regular expression", unit: "MB/s" },
   };
-  const sides = clusters.map((cluster) => ({ name: cluster.system, measure: () => turn(cluster, shape) }));
-  return await compareSides(bench, heads, sides);
+  return await compareRows(bench, clusters, heads, (cluster) => runOnce(cluster, shape));
 }
 
 async function fill({ connection }: BenchCluster, { names, records }: ConsoleShape): Promise<void> {
@@ -90,44 +86,29 @@ function orderOf(n: number): string {
 type Figure = "topics" | "groups" | keyof typeof conditions;
 type Call = (path: string, body?: object) => Promise<string>;
 
-async function turn(
+async function runOnce(
   { connection, metrics }: BenchCluster,
   shape: ConsoleShape,
 ): Promise<Record<Figure, Measurement>> {
   const flags = ["--bootstrap", connection.bootstrap, "--listen", "127.0.0.1:0"];
   if (metrics !== undefined) flags.push("--http", [...metrics.values()].join(","));
   const env = { ...process.env, OTTLA_CONSOLE_TOKEN: "", ...(shape.isBuilt && { OTTLA_BUILT: "1" }) };
-  const child = spawn(process.execPath, [shape.command, "console", ...flags], {
-    stdio: ["ignore", "pipe", "inherit"],
-    env,
-  });
-  const exited = once(child, "exit");
-  const stop = (): void => void child.kill();
-  process.once("exit", stop);
-  try {
-    const call = await callerOf(child.stdout);
-    await call("session");
-    const names = Array.from({ length: Math.min(screenful, shape.names) }, (_, at) => nameAt(at));
-    // The names come first, because loading the figures of one list also caches the other.
-    const topicNames = await listMs(call, "topics/list", shape.names);
-    const groupNames = await listMs(call, "groups/list", shape.names);
-    const topics = await withFigures(
-      call,
-      topicNames,
-      ["read/topics/figures", "read/groups/of-topics"],
-      names,
-    );
-    const groups = await withFigures(call, groupNames, ["read/groups/summaries"], names);
-    const text = await search(call, conditions.text, shape.records);
-    const path = await search(call, conditions.path, shape.records);
-    const pattern = await search(call, conditions.pattern, shape.records);
-    const also = { ...pattern.also, "console MiB": residentMiBOf(child.pid!) };
-    return { topics, groups, text, path, pattern: { ...pattern, also } };
-  } finally {
-    process.off("exit", stop);
-    stop();
-    await exited;
-  }
+  const args = [shape.command, "console", ...flags];
+  const stdio: StdioOptions = ["ignore", "pipe", "inherit"];
+  await using child = new Child("the console", spawn(process.execPath, args, { stdio, env }));
+  const call = await callerOf(child.process.stdout!);
+  await call("session");
+  const names = Array.from({ length: Math.min(screenful, shape.names) }, (_, at) => nameAt(at));
+  // The names come first, because loading the figures of one list also caches the other.
+  const topicsMs = await listMs(call, "topics/list", shape.names);
+  const groupsMs = await listMs(call, "groups/list", shape.names);
+  const topics = await withFigures(call, topicsMs, ["read/topics/figures", "read/groups/of-topics"], names);
+  const groups = await withFigures(call, groupsMs, ["read/groups/summaries"], names);
+  const text = await search(call, conditions.text, shape.records);
+  const path = await search(call, conditions.path, shape.records);
+  const pattern = await search(call, conditions.pattern, shape.records);
+  const also = { ...pattern.also, "console MiB": child.mebibytes };
+  return { topics, groups, text, path, pattern: { ...pattern, also } };
 }
 
 async function callerOf(output: NodeJS.ReadableStream): Promise<Call> {
@@ -140,9 +121,9 @@ async function callerOf(output: NodeJS.ReadableStream): Promise<Call> {
         headers,
         ...(body && { method: "POST", body: JSON.stringify(body) }),
       });
-      const answer = await response.text();
-      if (!response.ok) throw new Error(`${path}: ${answer}`);
-      return answer;
+      const text = await response.text();
+      if (!response.ok) throw new Error(`${path}: ${text}`);
+      return text;
     };
   }
   throw new Error("the console ended before it printed its link");
@@ -172,9 +153,9 @@ async function search(call: Call, condition: object, records: number): Promise<M
   let slowestMs = 0;
   const poll = async (): Promise<void> => {
     for (; !isOver; await sleep(100)) {
-      const askedMs = performance.now();
+      const sentMs = performance.now();
       await call("cluster/overview");
-      slowestMs = Math.max(slowestMs, performance.now() - askedMs);
+      slowestMs = Math.max(slowestMs, performance.now() - sentMs);
     }
   };
   const read = async (): Promise<number> => {

@@ -1,15 +1,15 @@
-// adapter: reading from the page cache: one consumer with one connection and one request at a time reads a
-// partition that was just written, repeatedly.
+// adapter: reading from the page cache, where one consumer reads a partition that was just written again and
+// again; and the time from writing a record until a consumer has it.
 import { realCodecs } from "../base/real/codecs.ts";
+import { makeBatch } from "../operations/canary/produce-frame.ts";
+import type { WarmLoad } from "./both-systems.ts";
 import { type Bench, compare } from "./compare.ts";
-import { makeBatch } from "./load/frames.ts";
-import type { LoadResult } from "./load/load-spec.ts";
-import { runLoad } from "./load/run-load.ts";
+import { costs, megabytesPerSecond } from "./load/results.ts";
+import { runLoad, targetOf } from "./load/run-load.ts";
 import type { BenchRow } from "./measure/row.ts";
-import { batches, costs, type LoadTimes, produceTo } from "./produce.ts";
+import { acksText, batches, fillTopic, latency } from "./produce.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { type BenchTopic, withTopic } from "./topics.ts";
-import type { WarmLoad } from "./warm-cluster.ts";
 
 interface FetchShape {
   /** Largest size of a response. A batch that is cut off at its end does not count. */
@@ -19,47 +19,34 @@ interface FetchShape {
   flush: string;
 }
 
-/** Four of these batches fit into a response of 64 KiB. */
-const batch = batches[16];
+/** The measured load. It also warms the brokers, because writing would not warm the code for reading. */
+export function fetching({ bytesMax, mebibytes, flush }: FetchShape): WarmLoad {
+  // Four of these batches fit into a response of 64 KiB.
+  const { recordsPerBatch, valueBytes } = batches[16];
+  const batchBytes = makeBatch({ records: recordsPerBatch, valueBytes }, realCodecs, 0).length;
+  return {
+    name: `cached fetch, ${bytesMax / 1_024} KiB requests`,
+    run: (times, cluster) =>
+      withTopic(cluster, { partitions: 1, replicas: 1, flush }, async (topic) => {
+        await fillTopic(times, cluster, topic, mebibytes);
+        const target = targetOf(times, cluster, topic);
+        return await runLoad({ kind: "fetch", ...target, bytesMax, batchBytes, recordsPerBatch });
+      }),
+  };
+}
 
 export function measureFetch(
   bench: Bench,
   clusters: readonly BenchCluster[],
-  { bytesMax, mebibytes, flush }: FetchShape,
+  shape: FetchShape,
 ): Promise<BenchRow[]> {
-  const name = `cached fetch, ${bytesMax / 1_024} KiB requests, one consumer`;
-  const head = { name, unit: "MB/s", flush, isLowerBetter: false };
+  const load = fetching(shape);
+  const head = { name: `${load.name}, one consumer`, unit: "MB/s", flush: shape.flush };
   return compare(bench, clusters, head, async (cluster) => {
-    const result = await fetchOnce(bench, cluster, { bytesMax, mebibytes, flush });
-    return { value: result.bytes / result.seconds / 1e6, also: costs(result) };
+    const result = await load.run(bench, cluster, 1);
+    return { value: megabytesPerSecond(result), also: costs(result) };
   });
 }
-
-/** The load that warms the brokers before this measurement: writing would not warm the code for reading. */
-export function fetching(shape: FetchShape): WarmLoad {
-  const name = `cached fetch, ${shape.bytesMax / 1_024} KiB requests`;
-  return { name, run: (times, cluster) => fetchOnce(times, cluster, shape) };
-}
-
-function fetchOnce(
-  times: LoadTimes,
-  cluster: BenchCluster,
-  { bytesMax, mebibytes, flush }: FetchShape,
-): Promise<LoadResult> {
-  const { recordsPerBatch, valueBytes } = batch;
-  const batchBytes = makeBatch({ records: recordsPerBatch, valueBytes }, realCodecs, 0).length;
-  return withTopic(cluster, { partitions: 1, replicas: 1, flush }, async (topic) => {
-    const { connection } = cluster;
-    const serverPids = [...cluster.pids().values()];
-    const { warmupMs, measureMs } = times;
-    const requestsMax = Math.ceil((mebibytes * 2 ** 20) / batchBytes);
-    await produceTo(times, cluster, topic, { batch: "16", replicas: 1 }, { requestsMax });
-    const target = { connection, topic, warmupMs, measureMs, serverPids };
-    return await runLoad({ kind: "fetch", ...target, bytesMax, batchBytes, recordsPerBatch });
-  });
-}
-
-const valueBytes = 1_024;
 
 export function measureEndToEnd(
   bench: Bench,
@@ -68,19 +55,17 @@ export function measureEndToEnd(
   recordsPerSecond: number,
 ): Promise<BenchRow[]> {
   const { replicas, partitions, flush } = shape;
-  const acks = replicas === 1 ? 1 : -1;
-  const shown = acks === 1 ? "1 replica acks=1" : `${replicas} replicas acks=all`;
-  const name = `end to end, ${shown}, ${recordsPerSecond} records/s of 1 KiB, ${partitions} partitions`;
-  const head = { name, unit: "ms p99", flush, isLowerBetter: true };
-  return compare(bench, clusters, head, (cluster) =>
-    withTopic(cluster, shape, async (topic) => {
-      const { connection } = cluster;
-      const { warmupMs, measureMs } = bench;
-      const serverPids = [...cluster.pids().values()];
-      const target = { connection, topic, warmupMs, measureMs, serverPids };
-      const result = await runLoad({ kind: "end-to-end", ...target, acks, valueBytes, recordsPerSecond });
-      const { p99Ms, p999Ms, maxMs } = result.waits;
-      return { value: p99Ms, also: { "p99.9 ms": p999Ms, "max ms": maxMs, ...costs(result) } };
-    }),
+  const rate = `${recordsPerSecond} records/s of 1 KiB`;
+  const name = `end to end, ${acksText(replicas)}, ${rate}, ${partitions} partitions`;
+  const load = {
+    kind: "end-to-end",
+    acks: replicas === 1 ? 1 : -1,
+    valueBytes: 1_024,
+    recordsPerSecond,
+  } as const;
+  return compare(bench, clusters, { name, unit: "ms p99", flush }, (cluster) =>
+    withTopic(cluster, shape, async (topic) =>
+      latency(await runLoad({ ...load, ...targetOf(bench, cluster, topic) })),
+    ),
   );
 }

@@ -1,6 +1,6 @@
 // adapter: handles Ctrl-C during a benchmark. Usually the process exits at once, which also stops everything
 // that it started. On a cluster that it did not start, it first aborts its loads and deletes its topics.
-import { setTimeout as sleep } from "node:timers/promises";
+import { pollUntil } from "../operations/canary/failover.ts";
 
 /** Cleanup timeout. After it, the process exits and lists what it could not delete. */
 const removalMs = 5_000;
@@ -22,16 +22,14 @@ export function toBeRemoved(what: string): () => void {
   };
 }
 
-/**
- * Turns signals into a normal exit, so that the exit handlers run and remove the clusters.
- */
+/** Turns signals into a normal exit, so that the exit handlers run and remove the clusters. */
 export function endOnSignals(): void {
-  let askedMs = Number.NaN;
+  let interruptedMs = Number.NaN;
   const onSignal = (): void => {
-    const isAskedAgain = interruption.aborted && performance.now() - askedMs > sameKeyMs;
-    if (toRemove.size === 0 || isAskedAgain) process.exit(1);
+    const isRepeated = interruption.aborted && performance.now() - interruptedMs > sameKeyMs;
+    if (toRemove.size === 0 || isRepeated) process.exit(1);
     if (interruption.aborted) return;
-    askedMs = performance.now();
+    interruptedMs = performance.now();
     process.stderr.write(`\nstopping and removing ${namesToRemove()}; press Ctrl-C again to exit now\n`);
     setTimeout(() => process.exit(1), removalMs);
     controller.abort(new Error("interrupted"));
@@ -46,28 +44,7 @@ function namesToRemove(): string {
   return [...toRemove].join(", ");
 }
 
-/**
- * Polls `check` until it returns true; a check that throws counts as false. Rejects on timeout, or with the
- * reason of `signal` when it aborts.
- */
-export async function until(
-  what: string,
-  withinMs: number,
-  check: () => Promise<boolean>,
-  signal: AbortSignal = interruption,
-): Promise<void> {
-  const deadline = performance.now() + withinMs;
-  let last = "";
-  for (;;) {
-    signal.throwIfAborted();
-    try {
-      if (await check()) return;
-      last = "still false";
-    } catch (error) {
-      last = error instanceof Error ? error.message : String(error);
-    }
-    if (performance.now() > deadline)
-      throw new Error(`timed out after ${withinMs} ms waiting until ${what} (${last})`);
-    await sleep(20);
-  }
+/** Polls `check` until it returns true, the time is up, or the benchmark is interrupted. */
+export function until(what: string, withinMs: number, check: () => Promise<boolean>): Promise<void> {
+  return pollUntil(what, withinMs, check, interruption);
 }

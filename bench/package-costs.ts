@@ -1,30 +1,28 @@
 // adapter: what importing the package costs in CPU time, and how long test clusters and groups inside a test
 // process take to start.
-import { execFile, fork } from "node:child_process";
+import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type Bench, compareSides } from "./compare.ts";
-import { interruption } from "./interruption.ts";
+import { Child } from "./child.ts";
+import { type Bench, compareRows } from "./compare.ts";
 import type { BenchRow, Measurement, RowHead } from "./measure/row.ts";
 
 const runProcess = promisify(execFile);
+const alone = [{ name: "ottla" }] as const;
 
 /** What a program can import, with the module that it stands for. */
-type PackageEntry = "ottla" | "ottla/testing";
-export type PackageEntries = Readonly<Record<PackageEntry, URL>>;
+export type PackageEntries = Readonly<Record<"ottla" | "ottla/testing", URL>>;
 
 /** `what` names the package in the report. */
 export function measureImport(bench: Bench, entries: PackageEntries, what: string): Promise<BenchRow[]> {
-  const head = { unit: "ms of CPU", flush: "", isLowerBetter: true };
   const heads = {
-    ottla: { ...head, name: `import "ottla", ${what}` },
-    "ottla/testing": { ...head, name: `import "ottla/testing", ${what}` },
+    client: { name: `import "ottla", ${what}`, unit: "ms of CPU" },
+    testing: { name: `import "ottla/testing", ${what}`, unit: "ms of CPU" },
   };
-  const measure = async (): Promise<Record<PackageEntry, Measurement>> => ({
-    ottla: await importOnce(entries.ottla),
-    "ottla/testing": await importOnce(entries["ottla/testing"]),
-  });
-  return compareSides(bench, heads, [{ name: "ottla", measure }]);
+  return compareRows(bench, alone, heads, async () => ({
+    client: await importOnce(entries.ottla),
+    testing: await importOnce(entries["ottla/testing"]),
+  }));
 }
 
 async function importOnce(module: URL): Promise<Measurement> {
@@ -43,48 +41,21 @@ const main = fileURLToPath(
   new URL(`./test-cluster-main.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url),
 );
 
-const names: Record<keyof TestClusterTimes, string> = {
-  firstStart: "Cluster.start() of 3 brokers, the first of its process",
-  start: "Cluster.start() of 3 brokers, once more",
-  classicRead: "classic group: a new member has read 2 records",
-  consumerRead: "consumer group: a new member has read 2 records",
-  classicShare: "classic group: one more member has its share",
-  consumerShare: "consumer group: one more member has its share",
+const inTest = (name: string): RowHead => ({ name: `in a test's process: ${name}`, unit: "ms" });
+const testHeads = {
+  firstStart: inTest("Cluster.start() of 3 brokers, the first of its process"),
+  start: inTest("Cluster.start() of 3 brokers, once more"),
+  classicRead: inTest("classic group: a new member has read 2 records"),
+  consumerRead: inTest("consumer group: a new member has read 2 records"),
+  classicShare: inTest("classic group: one more member has its share"),
+  consumerShare: inTest("consumer group: one more member has its share"),
 };
 
+export type TestClusterTimes = Record<keyof typeof testHeads, Measurement>;
+
 export function measureTestCluster(bench: Bench): Promise<BenchRow[]> {
-  const keys = Object.keys(names) as (keyof TestClusterTimes)[];
-  const headOf = (key: keyof TestClusterTimes): RowHead => {
-    return { name: `in a test's process: ${names[key]}`, unit: "ms", flush: "", isLowerBetter: true };
-  };
-  const each = <Value>(of: (key: keyof TestClusterTimes) => Value): Record<keyof TestClusterTimes, Value> =>
-    Object.fromEntries(keys.map((key) => [key, of(key)])) as Record<keyof TestClusterTimes, Value>;
-  const measure = async (): Promise<Record<keyof TestClusterTimes, Measurement>> => {
-    const times = await timesOnce();
-    return each((key) => ({ value: times[key], also: {} }));
-  };
-  return compareSides(bench, each(headOf), [{ name: "ottla", measure }]);
-}
-
-async function timesOnce(): Promise<TestClusterTimes> {
-  const child = fork(main, { stdio: ["ignore", "inherit", "inherit", "ipc"], signal: interruption });
-  const result = await new Promise<TestClusterTimes | { failed: string }>((resolve, reject) => {
-    child.once("message", (message) => resolve(message as TestClusterTimes));
-    child.once("error", reject);
-    child.once("exit", (code, signal) => reject(new Error(`the process ended with ${signal ?? code}`)));
+  return compareRows(bench, alone, testHeads, async () => {
+    await using child = Child.fork<TestClusterTimes | { failed: string }>("the test's process", main);
+    return await child.next((message) => "start" in message);
   });
-  if ("failed" in result) throw new Error(result.failed);
-  return result;
-}
-
-export interface TestClusterTimes {
-  /** Time to start three brokers: the first ones of the process, and three more. */
-  firstStart: number;
-  start: number;
-  /** Time until a new member has read two existing records, in a group without other members. */
-  classicRead: number;
-  consumerRead: number;
-  /** Time until a second member has its share of the partitions. */
-  classicShare: number;
-  consumerShare: number;
 }

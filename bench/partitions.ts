@@ -2,52 +2,46 @@
 // partitions, compared with the smallest number; how fast partitions are created; and what partitions cost
 // that nobody uses. Each partition is written before the clock starts.
 import { setTimeout as sleep } from "node:timers/promises";
-import { Admin } from "../client/index.ts";
+import { BrokerWire, bootstrapAddresses } from "../operations/canary/wire.ts";
 import { ErrorCode, errorName } from "../proto/errors.ts";
 import { apis } from "../proto/kafka/apis.ts";
-import { type Bench, compareSides } from "./compare.ts";
+import { type Bench, compareRows, inSequence } from "./compare.ts";
 import { interruption, until } from "./interruption.ts";
-import { bootstrapAddresses } from "./load/open-socket.ts";
-import { BrokerWire } from "./load/wire.ts";
+import { costs } from "./load/results.ts";
 import { cpuSecondsOfAll } from "./measure/machine.ts";
-import { type BenchRow, type Measurement, type RowHead, withShares } from "./measure/row.ts";
-import { costs, nameOf, produceOnce, produceTo, throughput } from "./produce.ts";
+import type { BenchRow, Measurement, RowHead } from "./measure/row.ts";
+import { produceOnce, produceTo, throughput, throughputHead } from "./produce.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { type BenchTopic, benchTopicSettings, withDeleted, withTopic } from "./topics.ts";
 
 const batch = "16";
 const replicas = 3;
 
-/**
- * Each turn of a side measures all numbers of partitions, so that drifts in the machine's speed affect them
- * alike.
- */
+/** Each run measures all partition counts, so that a drift in the machine's speed affects them alike. */
 export function measurePartitions(
   bench: Bench,
   clusters: readonly BenchCluster[],
   { partitions: counts, flush }: { partitions: readonly number[]; flush: string },
 ): Promise<BenchRow[]> {
+  const [first = 0, ...others] = counts;
   const heads: Record<string, RowHead> = {};
-  for (const partitions of counts) {
-    const name = nameOf({ batch, replicas, partitions, flush });
-    heads[partitions] = { name, unit: "MB/s", flush, isLowerBetter: false };
+  for (const partitions of counts) heads[partitions] = throughputHead({ batch, replicas, partitions, flush });
+  for (const count of others) {
+    const name = `3 replicas, 16 KiB: ${count} over ${first} partitions`;
+    heads[`${count}/${first}`] = { name, unit: "of the rate", flush };
   }
-  for (const partitions of counts.slice(1)) {
-    const name = `3 replicas, 16 KiB: ${partitions} over ${counts[0]} partitions`;
-    heads[`${partitions}/${counts[0]}`] = { name, unit: "of the rate", flush, isLowerBetter: false };
-  }
-  const sides = clusters.map((cluster) => ({
-    name: cluster.system,
-    measure: async () => {
-      const measured = new Map<number, Measurement>();
-      for (const partitions of counts) {
-        const result = await produceOnce(bench, cluster, { batch, replicas, partitions, flush });
-        measured.set(partitions, throughput(result, batch));
-      }
-      return withShares(measured);
-    },
-  }));
-  return compareSides(bench, heads, sides);
+  return compareRows(bench, clusters, heads, async (cluster) => {
+    const measured: Record<string, Measurement> = {};
+    for (const partitions of counts) {
+      const one = throughput(
+        await produceOnce(bench, cluster, { batch, replicas, partitions, flush }),
+        batch,
+      );
+      measured[partitions] = one;
+      measured[`${partitions}/${first}`] = { ...one, value: one.value / measured[first]!.value };
+    }
+    return measured;
+  });
 }
 
 const readyMs = 120_000;
@@ -59,62 +53,58 @@ export function measureMany(
 ): Promise<BenchRow[]> {
   const { partitions, replicas, flush } = shape;
   const what = `${partitions} partitions at ${replicas} replicas`;
-  const head = { unit: "ms", flush, isLowerBetter: true };
+  const head = { unit: "ms", flush };
   const heads = {
     led: { ...head, name: `${what}: created, and led for every broker` },
     written: { ...head, name: `${what}: one record to each, acks=all, ${bench.connections} connections` },
-    // A system may answer before the leaders are ready; then the second row contains the time that the first
-    // one lacks.
+    // A system may name leaders before they are ready, which moves time from the first row to the second.
     both: { ...head, name: `${what}: both together` },
   };
-  const sides = clusters.map((cluster) => ({
-    name: cluster.system,
-    measure: async () => {
-      await using admin = new Admin(cluster.connection);
-      return await withDeleted(cluster, admin, async (topic) => {
-        const led = { value: await createdAndLed(cluster, topic, shape), also: {} };
-        const more = { isEachOnce: true } as const;
-        const result = await produceTo(bench, cluster, topic, { batch: "single", replicas }, more);
-        const written = { value: result.seconds * 1_000, also: costs(result) };
-        return { led, written, both: { value: led.value + written.value, also: {} } };
-      });
-    },
-  }));
-  return compareSides(bench, heads, sides);
+  return compareRows(bench, clusters, heads, (cluster) =>
+    withDeleted(cluster, async (topic) => {
+      const led = { value: await createdAndLed(cluster, topic, shape) };
+      const result = await produceTo(
+        bench,
+        cluster,
+        topic,
+        { batch: "single", replicas },
+        { isEachOnce: true },
+      );
+      const written = { value: result.seconds * 1_000, also: costs(result) };
+      return { led, written, both: { value: led.value + written.value } };
+    }),
+  );
 }
 
 async function createdAndLed(
-  { connection, system }: BenchCluster,
+  { connection, name: system }: BenchCluster,
   name: string,
   shape: BenchTopic,
 ): Promise<number> {
   const { partitions: numPartitions, replicas: replicationFactor } = shape;
   const configs = Object.entries(benchTopicSettings(system, shape)).map(([name, value]) => ({ name, value }));
-  const wires = await Promise.all(
-    bootstrapAddresses(connection).map((address) => BrokerWire.open(connection, address)),
+  using stack = new DisposableStack();
+  const wires = await inSequence(bootstrapAddresses(connection), async (address) =>
+    stack.use(await BrokerWire.open(connection, address)),
   );
-  try {
-    const began = performance.now();
-    const { topics } = await wires[0]!.ask(apis.CreateTopics, 5, {
-      topics: [{ name, numPartitions, replicationFactor, assignments: [], configs }],
-      timeoutMs: readyMs,
-      validateOnly: false,
-    });
-    const code = topics[0]?.errorCode ?? -1;
-    // The name is new. A broker has forwarded the request twice, and the first one created the topic.
-    if (code !== ErrorCode.NONE && code !== ErrorCode.TOPIC_ALREADY_EXISTS)
-      throw new Error(`${name} was not created: ${errorName(code)}`);
-    await Promise.all(wires.map((wire) => allLed(wire, name, numPartitions)));
-    return performance.now() - began;
-  } finally {
-    for (const wire of wires) wire.close();
-  }
+  const began = performance.now();
+  const { topics } = await wires[0]!.request(apis.CreateTopics, 5, {
+    topics: [{ name, numPartitions, replicationFactor, assignments: [], configs }],
+    timeoutMs: readyMs,
+    validateOnly: false,
+  });
+  const code = topics[0]?.errorCode ?? -1;
+  // The name is new, but the topic may exist if a broker forwarded the request twice.
+  if (code !== ErrorCode.NONE && code !== ErrorCode.TOPIC_ALREADY_EXISTS)
+    throw new Error(`${name} was not created: ${errorName(code)}`);
+  await Promise.all(wires.map((wire) => allLed(wire, name, numPartitions)));
+  return performance.now() - began;
 }
 
-/** Whether this broker knows a leader for every partition. */
+/** Waits until this broker knows a leader for every partition. */
 function allLed(wire: BrokerWire, name: string, partitions: number): Promise<void> {
   return until(`${wire.address} knows the leaders of ${partitions} partitions`, readyMs, async () => {
-    const { topics } = await wire.ask(apis.Metadata, 7, { topics: [{ name }] });
+    const { topics } = await wire.request(apis.Metadata, 7, { topics: [{ name }] });
     const found = topics[0]?.partitions ?? [];
     return found.length === partitions && found.every(({ leaderId }) => leaderId >= 0);
   });
@@ -126,29 +116,24 @@ export function measureIdle(
   options: { partitions: readonly number[]; settleMs: number; flush: string },
 ): Promise<BenchRow[]> {
   const { partitions, settleMs, flush } = options;
-  const headOf = (count: number) => ({
-    name: `CPU of ${replicas} idle brokers, ${count} partitions at ${replicas} replicas`,
-    unit: "% of a core",
-    flush,
-    isLowerBetter: true,
+  const heads: Record<string, RowHead> = {};
+  for (const count of partitions) {
+    const name = `CPU of ${replicas} idle brokers, ${count} partitions at ${replicas} replicas`;
+    heads[count] = { name, unit: "% of a core", flush };
+  }
+  return compareRows(bench, clusters, heads, async (cluster) => {
+    const measured: Record<string, Measurement> = {};
+    const idle = async (): Promise<Measurement> => {
+      await sleep(settleMs, undefined, { signal: interruption });
+      return await cpuWhile([...cluster.pids().values()], bench.measureMs);
+    };
+    for (const count of partitions) {
+      measured[count] = await (count === 0
+        ? idle()
+        : withTopic(cluster, { partitions: count, replicas, flush }, idle));
+    }
+    return measured;
   });
-  const heads = Object.fromEntries(partitions.map((count) => [count, headOf(count)]));
-  const sides = clusters.map((cluster) => ({
-    name: cluster.system,
-    measure: async () => {
-      const measured: Record<string, Measurement> = {};
-      const idle = async (): Promise<Measurement> => {
-        await sleep(settleMs, undefined, { signal: interruption });
-        return await cpuWhile([...cluster.pids().values()], bench.measureMs);
-      };
-      for (const count of partitions) {
-        const shape = { partitions: count, replicas, flush };
-        measured[count] = count === 0 ? await idle() : await withTopic(cluster, shape, idle);
-      }
-      return measured;
-    },
-  }));
-  return compareSides(bench, heads, sides);
 }
 
 async function cpuWhile(pids: readonly number[], durationMs: number): Promise<Measurement> {
@@ -157,5 +142,5 @@ async function cpuWhile(pids: readonly number[], durationMs: number): Promise<Me
   const before = cpuSecondsOfAll(pids);
   await sleep(durationMs, undefined, { signal: interruption });
   const spent = cpuSecondsOfAll(pids) - before;
-  return { value: (spent / (performance.now() - beganMs)) * 100_000, also: {} };
+  return { value: (spent / (performance.now() - beganMs)) * 100_000 };
 }

@@ -2,9 +2,9 @@
 // 1 KiB, and with one record in each request: throughput in a closed loop, latency in an open one.
 import { type Bench, compare } from "./compare.ts";
 import type { LoadResult, ProduceLoad } from "./load/load-spec.ts";
-import { runLoad } from "./load/run-load.ts";
-import type { BenchRow, Measurement } from "./measure/row.ts";
-import { rateShortfall } from "./measure/waits.ts";
+import { costs, latencies, megabytesPerSecond, rateShortfall } from "./load/results.ts";
+import { runLoad, targetOf } from "./load/run-load.ts";
+import type { BenchRow, Measurement, RowHead } from "./measure/row.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import { withTopic } from "./topics.ts";
 
@@ -26,7 +26,7 @@ export interface ProduceShape {
 
 export type LoadTimes = Pick<Bench, "warmupMs" | "measureMs" | "connections" | "depth">;
 
-export async function produceOnce(
+export function produceOnce(
   bench: LoadTimes,
   cluster: BenchCluster,
   shape: ProduceShape,
@@ -43,66 +43,62 @@ export function produceTo(
   shape: Pick<ProduceShape, "batch" | "replicas">,
   more: Partial<ProduceLoad> = {},
 ): Promise<LoadResult> {
-  const { warmupMs, measureMs, connections, depth } = bench;
+  const { connections, depth } = bench;
   const { recordsPerBatch, valueBytes } = batches[shape.batch];
+  const acks = shape.replicas === 1 ? 1 : -1;
+  const target = targetOf(bench, cluster, topic);
   return runLoad({
     kind: "produce",
-    connection: cluster.connection,
-    topic,
-    acks: shape.replicas === 1 ? 1 : -1,
+    ...target,
+    acks,
     recordsPerBatch,
     valueBytes,
     connections,
     depth,
-    warmupMs,
-    measureMs,
-    requestsPerSecond: null,
-    requestsMax: null,
-    isEachOnce: false,
-    serverPids: [...cluster.pids().values()],
     ...more,
   });
 }
 
-export function costs(result: LoadResult): Record<string, number> {
-  const { seconds, serverMiB, waits, requests } = result;
-  return {
-    "requests/s": requests / seconds,
-    "p50 ms": waits.p50Ms,
-    "p99 ms": waits.p99Ms,
-    ...cpuCosts(result),
-    ...(serverMiB.length === 0 ? {} : { "MiB a broker": Math.max(...serverMiB) }),
-  };
-}
-
-export function cpuCosts({ bytes, serverCpuSeconds, loadCpuSeconds }: LoadResult): Record<string, number> {
-  return {
-    ...(serverCpuSeconds === null ? {} : { "server CPU s/GB": (serverCpuSeconds / bytes) * 1e9 }),
-    "load CPU s/GB": (loadCpuSeconds / bytes) * 1e9,
-  };
+/** Fills a topic that has one replica with 16 KiB batches; resolves with the number of records. */
+export async function fillTopic(
+  bench: LoadTimes,
+  cluster: BenchCluster,
+  topic: string,
+  mebibytes: number,
+): Promise<number> {
+  const { recordsPerBatch, valueBytes } = batches[16];
+  const requestsMax = Math.ceil((mebibytes * 2 ** 20) / (recordsPerBatch * valueBytes));
+  await produceTo(bench, cluster, topic, { batch: "16", replicas: 1 }, { requestsMax });
+  return requestsMax * recordsPerBatch;
 }
 
 export function throughput(result: LoadResult, batch: BatchName): Measurement {
-  const { bytes, requests, seconds } = result;
-  return { value: batch === "single" ? requests / seconds : bytes / seconds / 1e6, also: costs(result) };
+  const value = batch === "single" ? result.requests / result.seconds : megabytesPerSecond(result);
+  return { value, also: costs(result) };
 }
 
-export function unitOf(batch: BatchName): string {
-  return batch === "single" ? "requests/s" : "MB/s";
+export function latency(result: LoadResult): Measurement {
+  const { p99Ms, p999Ms } = result.waits;
+  return { value: p99Ms, also: { "p99.9 ms": p999Ms, ...latencies(result), ...costs(result) } };
 }
 
-export function nameOf({ batch, replicas, partitions }: ProduceShape): string {
-  const acks = replicas === 1 ? "1 replica acks=1" : `${replicas} replicas acks=all`;
-  return `${acks}, ${batches[batch].name}, ${partitions} partitions`;
+export function acksText(replicas: number): string {
+  return replicas === 1 ? "1 replica acks=1" : `${replicas} replicas acks=all`;
 }
 
+export function throughputHead({ batch, replicas, partitions, flush }: ProduceShape, prefix = ""): RowHead {
+  const name = `${prefix}${acksText(replicas)}, ${batches[batch].name}, ${partitions} partitions`;
+  return { name, unit: batch === "single" ? "requests/s" : "MB/s", flush };
+}
+
+/** `prefix` goes before the name of the row. */
 export function measureThroughput(
   bench: Bench,
   clusters: readonly BenchCluster[],
   shape: ProduceShape,
+  prefix = "",
 ): Promise<BenchRow[]> {
-  const head = { name: nameOf(shape), unit: unitOf(shape.batch), flush: shape.flush, isLowerBetter: false };
-  return compare(bench, clusters, head, async (cluster) =>
+  return compare(bench, clusters, throughputHead(shape, prefix), async (cluster) =>
     throughput(await produceOnce(bench, cluster, shape), shape.batch),
   );
 }
@@ -118,20 +114,20 @@ export async function measureLatency(
   for (const cluster of fixedRate === null ? clusters : []) {
     const { requests, seconds } = await produceOnce(bench, cluster, shape);
     requestsPerSecond = Math.min(requestsPerSecond, requests / seconds / 2);
-    bench.progress(`  ${cluster.system}: at most ${Math.round(requests / seconds)} requests/s`);
+    bench.progress(`  ${cluster.name}: at most ${Math.round(requests / seconds)} requests/s`);
   }
   requestsPerSecond = Math.round(requestsPerSecond);
-  const name = `${nameOf(shape)}, open loop at ${requestsPerSecond} requests/s`;
-  const head = { name, unit: "ms p99", flush: shape.flush, isLowerBetter: true };
-  return compare(bench, clusters, head, async (cluster) => {
+  const name = `${throughputHead(shape).name}, open loop at ${requestsPerSecond} requests/s`;
+  return compare(bench, clusters, { name, unit: "ms p99", flush: shape.flush }, async (cluster) => {
     const result = await produceOnce(bench, cluster, shape, { requestsPerSecond });
     const { recordsPerBatch } = batches[shape.batch];
-    // For a computed rate `asked` is 0, because a stall near the end is a result and no failure.
-    const asked = (fixedRate ?? 0) * recordsPerBatch;
-    const short = rateShortfall({ asked, recordsPerBatch, records: result.records, seconds: result.seconds });
+    // Only a rate that the user gave must be reached. At a computed one, a stall near the end is a result.
+    const short = rateShortfall({
+      ...result,
+      recordsPerBatch,
+      requested: (fixedRate ?? 0) * recordsPerBatch,
+    });
     if (short !== null) throw new Error(short);
-    const { p50Ms, p99Ms, p999Ms, maxMs } = result.waits;
-    const also = { "p99.9 ms": p999Ms, "max ms": maxMs, ...costs(result), "p50 ms": p50Ms };
-    return { value: p99Ms, also };
+    return latency(result);
   });
 }

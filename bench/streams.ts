@@ -1,13 +1,12 @@
 // adapter: Ottla Streams compared with Kafka Streams, each on its own system's broker: a stateless map, a
 // count by key, and the time from the start of the process to the first result.
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { Admin, Consumer, Producer } from "../client/index.ts";
-import { type Bench, compareSides } from "./compare.ts";
+import { Child, scratchFolder } from "./child.ts";
+import { type Bench, compareRows, inSequence } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
 import { kafkaLibs } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
@@ -28,34 +27,22 @@ const valueBytes = 70;
 const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
 const here = (name: string): string => fileURLToPath(new URL(`streams/${name}`, import.meta.url));
 
-/** One program that runs pass after pass. */
-class Passes implements AsyncDisposable {
-  readonly #child: ChildProcess;
-  readonly #answers: AsyncIterator<string>;
+/** One application that runs pass after pass, and prints the time of each. */
+class Passes extends Child {
+  readonly #times: AsyncIterator<string>;
   #number = 0;
 
-  constructor({ command, args, isBuilt }: Program) {
+  constructor([command, ...args]: readonly string[], { isBuilt }: StreamsShape) {
     const env = { ...process.env, ...(isBuilt ? { OTTLA_BUILT: "1" } : {}) };
-    this.#child = spawn(command, args, { stdio: ["pipe", "pipe", "inherit"], env });
-    this.#answers = createInterface({ input: this.#child.stdout! })[Symbol.asyncIterator]();
+    super("the application", spawn(command!, args, { stdio: ["pipe", "pipe", "inherit"], env }));
+    this.#times = createInterface({ input: this.process.stdout! })[Symbol.asyncIterator]();
   }
 
   async run(kind: "map" | "count", records: number): Promise<Measurement> {
-    this.#child.stdin!.write(`${kind} ${kind}-${this.#child.pid}-${this.#number++} ${records}\n`);
-    const { value, done } = await this.#answers.next();
+    this.process.stdin!.write(`${kind} ${kind}-${this.process.pid}-${this.#number++} ${records}\n`);
+    const { value, done } = await this.#times.next();
     if (done === true) throw new Error("the program has exited; see its error above");
-    return { value: records / (Number(value) / 1_000), also: { "memory MB": this.#megabytes() } };
-  }
-
-  #megabytes(): number {
-    const status = readFileSync(`/proc/${this.#child.pid}/status`, "utf8");
-    return Math.round(Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1_024);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    const exited = once(this.#child, "exit");
-    this.#child.kill("SIGKILL");
-    await exited;
+    return { value: records / (Number(value) / 1_000), also: { "memory MB": this.mebibytes } };
   }
 }
 
@@ -64,75 +51,51 @@ export async function measureStreams(
   clusters: readonly BenchCluster[],
   shape: StreamsShape,
 ): Promise<BenchRow[]> {
-  const folder = mkdtempSync(join(clusters[0]!.dataFolder ?? "/tmp", "streams-"));
-  const open: Passes[] = [];
-  try {
-    const sides = [];
-    for (const cluster of clusters) {
-      bench.progress(`${cluster.system}: writing ${shape.records.toLocaleString("en")} records`);
-      await fill(cluster, shape);
-      const passes = new Passes(await programFor(cluster, join(folder, cluster.system), folder, shape));
-      open.push(passes);
-      for (let pass = 1; pass <= shape.warmPasses; pass++) {
-        const mapped = await passes.run("map", shape.records);
-        const counted = await passes.run("count", shape.records);
-        const rates = `map ${Math.round(mapped.value / 1_000)}, count ${Math.round(counted.value / 1_000)}`;
-        bench.warming(`${cluster.system} warms up: ${rates} thousand records/s`);
-      }
-      const measure = async () => ({
-        map: await passes.run("map", shape.records),
-        count: await passes.run("count", shape.records),
-        start: await measureStart(
-          cluster,
-          await programFor(cluster, join(folder, `${cluster.system}-start`), folder, shape),
-        ),
-      });
-      sides.push({ name: cluster.system, measure });
+  const { records, keys, warmPasses } = shape;
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.use(scratchFolder(clusters[0]!.dataFolder ?? "/tmp", "streams-")).path;
+  const sides = await inSequence(clusters, async (cluster) => {
+    const { name, connection } = cluster;
+    bench.progress(`${name}: writing ${records.toLocaleString("en")} records`);
+    await fill(cluster, shape);
+    const program =
+      name === "ottla" ? [process.execPath, here(`ottla-passes.${extension}`)] : await javaProgram(folder);
+    const start = (state: string): Passes =>
+      new Passes([...program, connection.bootstrap, inputTopic, outputTopic, join(folder, state)], shape);
+    const passes = stack.use(start(name));
+    const runBoth = async () => ({
+      map: await passes.run("map", records),
+      count: await passes.run("count", records),
+    });
+    for (let pass = 1; pass <= warmPasses; pass++) {
+      const { map, count } = await runBoth();
+      const rates = `map ${Math.round(map.value / 1_000)}, count ${Math.round(count.value / 1_000)}`;
+      bench.warming(`${name} warms up: ${rates} thousand records/s`);
     }
-    // Both systems run with their defaults, and the row names Ottla's.
-    const head = { unit: "records/s", flush: "durable", isLowerBetter: false };
-    const heads = {
-      map: { ...head, name: "a stateless step, one instance" },
-      count: { ...head, name: `a count of ${shape.keys.toLocaleString("en")} keys, one instance` },
-      start: { ...head, name: "first result after the start", unit: "ms", isLowerBetter: true },
-    };
-    return await compareSides(bench, heads, sides);
-  } finally {
-    await Promise.all(open.map((passes) => passes[Symbol.asyncDispose]()));
-    rmSync(folder, { recursive: true, force: true });
-  }
+    return { name, runBoth, firstResult: () => measureStart(cluster, () => start(`${name}-start`)) };
+  });
+  // Both systems run with their default flush policy, and the row names Ottla's.
+  const head = { unit: "records/s", flush: "durable" };
+  const heads = {
+    map: { ...head, name: "a stateless step, one instance" },
+    count: { ...head, name: `a count of ${keys.toLocaleString("en")} keys, one instance` },
+    start: { ...head, name: "first result after the start", unit: "ms" },
+  };
+  return await compareRows(bench, sides, heads, async (side) => ({
+    ...(await side.runBoth()),
+    start: await side.firstResult(),
+  }));
 }
 
-interface Program {
-  readonly command: string;
-  readonly args: readonly string[];
-  readonly isBuilt: boolean;
-}
-
-async function programFor(
-  { system, connection }: BenchCluster,
-  state: string,
-  folder: string,
-  { isBuilt }: StreamsShape,
-): Promise<Program> {
-  const args = [connection.bootstrap, inputTopic, outputTopic, state];
-  if (system === "ottla")
-    return { command: process.execPath, args: [here(`ottla-passes.${extension}`), ...args], isBuilt };
+/** Compiles the Kafka Streams application, and returns the command that runs it. */
+async function javaProgram(folder: string): Promise<string[]> {
   const jars = join(await kafkaLibs(), "*");
   const classes = join(folder, "classes");
-  if (!existsSync(classes)) compile(jars, classes);
-  const quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error";
-  return {
-    isBuilt,
-    command: "java",
-    args: ["-Xmx1g", quiet, "-cp", `${classes}:${jars}`, "KafkaStreamsPasses", ...args],
-  };
-}
-
-function compile(jars: string, classes: string): void {
   const source = here("KafkaStreamsPasses.java");
   const { status, stderr } = spawnSync("javac", ["-cp", jars, "-d", classes, source], { encoding: "utf8" });
   if (status !== 0) throw new Error(`javac ${source}: ${stderr}`);
+  const quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error";
+  return ["java", "-Xmx1g", quiet, "-cp", `${classes}:${jars}`, "KafkaStreamsPasses"];
 }
 
 async function fill(
@@ -160,17 +123,13 @@ async function fill(
 }
 
 /** From the start of the process until a reader has the first result. */
-async function measureStart({ connection }: BenchCluster, program: Program): Promise<Measurement> {
+async function measureStart({ connection }: BenchCluster, start: () => Passes): Promise<Measurement> {
   await using consumer = new Consumer(connection);
   await consumer.assign([{ topic: outputTopic, from: "latest" }]);
   const first = consumer.records().next();
   const began = performance.now();
-  const passes = new Passes(program);
-  try {
-    passes.run("map", Number.MAX_SAFE_INTEGER).catch(() => {});
-    await first;
-    return { value: performance.now() - began, also: {} };
-  } finally {
-    await passes[Symbol.asyncDispose]();
-  }
+  await using passes = start();
+  passes.run("map", Number.MAX_SAFE_INTEGER).catch(() => {});
+  await first;
+  return { value: performance.now() - began };
 }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Consumer } from "../client/index.ts";
 import { Cluster } from "../testing/index.ts";
-import { median } from "./measure/row.ts";
+import { type Measurement, median } from "./measure/row.ts";
 import type { TestClusterTimes } from "./package-costs.ts";
 
 const topic = "texts";
@@ -16,13 +16,10 @@ async function timeOf(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - beganMs;
 }
 
-async function startOnce(): Promise<number> {
-  let cluster: Cluster | null = null;
-  const took = await timeOf(async () => {
-    cluster = await Cluster.start();
-  });
-  await (cluster as Cluster | null)?.stop();
-  return took;
+async function startOnce(): Promise<Measurement> {
+  const beganMs = performance.now();
+  await using _ = await Cluster.start();
+  return { value: performance.now() - beganMs };
 }
 
 async function readSome(consumer: Consumer, count: number): Promise<void> {
@@ -33,6 +30,7 @@ async function readSome(consumer: Consumer, count: number): Promise<void> {
 
 /** Both members read until the second one has one of the two partitions. */
 async function shareOut(one: Consumer, two: Consumer): Promise<void> {
+  await two.subscribe([topic]);
   const stop = new AbortController();
   const reading = [one, two].map(async (consumer) => {
     for await (const _ of consumer.records({ signal: stop.signal }));
@@ -49,7 +47,8 @@ async function shareOut(one: Consumer, two: Consumer): Promise<void> {
   }
 }
 
-async function groupTimes(groupProtocol: "classic" | "consumer"): Promise<{ read: number; share: number }> {
+/** The time until a new member has read two records, and until a second member has its share. */
+async function groupTimes(groupProtocol: "classic" | "consumer"): Promise<[Measurement, Measurement]> {
   await using cluster = await Cluster.start({ brokers: 1 });
   await cluster.createTopic(topic, { partitions: 2 });
   const producer = cluster.producer();
@@ -62,30 +61,17 @@ async function groupTimes(groupProtocol: "classic" | "consumer"): Promise<{ read
     const two = member();
     reads.push(await timeOf(() => readSome(one, 2)));
     await one.commit();
-    shares.push(
-      await timeOf(async () => {
-        await two.subscribe([topic]);
-        await shareOut(one, two);
-      }),
-    );
+    shares.push(await timeOf(() => shareOut(one, two)));
     await Promise.all([one.close(), two.close()]);
   }
-  return { read: median(reads), share: median(shares) };
+  return [{ value: median(reads) }, { value: median(shares) }];
 }
 
 async function run(): Promise<TestClusterTimes> {
-  const firstStart = await startOnce();
-  const start = await startOnce();
-  const classic = await groupTimes("classic");
-  const consumer = await groupTimes("consumer");
-  return {
-    firstStart,
-    start,
-    classicRead: classic.read,
-    consumerRead: consumer.read,
-    classicShare: classic.share,
-    consumerShare: consumer.share,
-  };
+  const starts = { firstStart: await startOnce(), start: await startOnce() };
+  const [classicRead, classicShare] = await groupTimes("classic");
+  const [consumerRead, consumerShare] = await groupTimes("consumer");
+  return { ...starts, classicRead, classicShare, consumerRead, consumerShare };
 }
 
 process.once("disconnect", () => process.exit(1));

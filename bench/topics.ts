@@ -2,18 +2,15 @@
 // starts, and is deleted afterwards.
 import { readdirSync } from "node:fs";
 import { Admin } from "../client/index.ts";
-import { createTopicIfMissing } from "../client/shells.ts";
+import { createTopic as createInSync, type TopicShape, topicConfigs } from "../operations/canary/failover.ts";
 import { BrokerError } from "../proto/errors.ts";
-import { toBeRemoved, until } from "./interruption.ts";
+import { interruption, toBeRemoved, until } from "./interruption.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
-const readyMs = 120_000;
 const goneMs = 30_000;
 let topicCount = 0;
 
-export interface BenchTopic {
-  partitions: number;
-  replicas: number;
+export interface BenchTopic extends TopicShape {
   flush: string;
   /** Approximate size to keep of each replica; older segments are deleted. */
   keptBytes?: number;
@@ -25,8 +22,7 @@ const segmentBytesMost = 2 ** 30;
 /** Settings of a topic that mean the same in both systems. `durable` flushes after every message in Kafka. */
 export function benchTopicSettings(system: string, shape: BenchTopic): Record<string, string> {
   return {
-    "min.insync.replicas": String(Math.min(2, shape.replicas)),
-    "file.delete.delay.ms": "1000",
+    ...topicConfigs(shape.replicas),
     ...(system === "kafka" && shape.flush === "durable" ? { "flush.messages": "1" } : {}),
     ...(shape.keptBytes === undefined ? {} : retention(shape.keptBytes / shape.partitions)),
   };
@@ -43,9 +39,8 @@ export async function withTopic<Result>(
   shape: BenchTopic,
   work: (topic: string, admin: Admin) => Promise<Result>,
 ): Promise<Result> {
-  await using admin = new Admin(cluster.connection);
-  return await withDeleted(cluster, admin, async (topic) => {
-    await createTopic(admin, cluster.system, topic, shape);
+  return await withDeleted(cluster, async (topic, admin) => {
+    await createTopic(admin, cluster.name, topic, shape);
     return await work(topic, admin);
   });
 }
@@ -53,16 +48,16 @@ export async function withTopic<Result>(
 /** Gives `work` a new topic name, and deletes that topic afterwards. */
 export async function withDeleted<Result>(
   cluster: BenchCluster,
-  admin: Admin,
-  work: (topic: string) => Promise<Result>,
+  work: (topic: string, admin: Admin) => Promise<Result>,
 ): Promise<Result> {
+  await using admin = new Admin(cluster.connection);
   const topic = `bench-${process.pid}-${++topicCount}`;
   const isLeftRunning = cluster.dataFolder === null;
   const removed = isLeftRunning
     ? toBeRemoved(`topic ${topic} at ${cluster.connection.bootstrap}`)
     : () => undefined;
   try {
-    return await work(topic);
+    return await work(topic, admin);
   } finally {
     if (await isDeleted(admin, topic)) removed();
     await gone(cluster, topic).catch(() => undefined);
@@ -87,30 +82,6 @@ async function gone({ dataFolder }: BenchCluster, topic: string): Promise<void> 
   );
 }
 
-export async function createTopic(
-  admin: Admin,
-  system: string,
-  topic: string,
-  shape: BenchTopic,
-): Promise<void> {
-  const { partitions, replicas: replicationFactor } = shape;
-  const configs = benchTopicSettings(system, shape);
-  // The name is new, but the topic may exist if a broker forwarded the request twice.
-  await createTopicIfMissing(admin, { name: topic, partitions, replicationFactor, configs });
-  await inSync(admin, topic, shape);
-}
-
-/** Waits until every partition has a leader and all its replicas are in sync. */
-export async function inSync(
-  admin: Admin,
-  topic: string,
-  { partitions: wanted, replicas }: { partitions: number; replicas: number },
-  signal?: AbortSignal,
-): Promise<void> {
-  const isInSync = async (): Promise<boolean> => {
-    const [found] = await admin.describeTopics([topic]);
-    const all = found?.partitions ?? [];
-    return all.length === wanted && all.every(({ leader, isr }) => leader >= 0 && isr.length === replicas);
-  };
-  await until(`${topic} has leaders and all replicas in sync`, readyMs, isInSync, signal);
+export function createTopic(admin: Admin, system: string, topic: string, shape: BenchTopic): Promise<void> {
+  return createInSync(admin, topic, { ...shape, configs: benchTopicSettings(system, shape) }, interruption);
 }

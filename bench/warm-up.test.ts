@@ -38,7 +38,7 @@ describe("a warm-up", () => {
     const none = warmUpOf({ ...ottla, loads: [] });
     expect(none).toMatchObject({ seconds: 0, ended: "none" });
     expect(warmUpText(none)).toBe(
-      "ottla, 1 broker, flush os: no load before its first turn; read-ahead of its disk: unknown",
+      "ottla, 1 broker, flush os: no load before its first run; read-ahead of its disk: unknown",
     );
     expect(warmUpText({ ...none, brokers: null, flush: null })).toMatch(/^ottla: no load/);
   });
@@ -52,7 +52,7 @@ function warmed(rates: readonly number[], limitSeconds: number): [verdict: strin
   const seen: RateWindow[] = [];
   for (;;) {
     const verdict = warmUpVerdict(seen, limitSeconds);
-    if (verdict !== "go on") return [verdict, seen.length];
+    if (verdict !== "continue") return [verdict, seen.length];
     const seconds = nextWindowSeconds(seen, limitSeconds);
     seen.push({ seconds, megabytesPerSecond: rates[seen.length]! });
   }
@@ -60,11 +60,11 @@ function warmed(rates: readonly number[], limitSeconds: number): [verdict: strin
 
 describe("a system under load", () => {
   it("has settled once its fastest window of the last three is no faster than those before", () => {
-    expect(warmUpVerdict([], 300)).toBe("go on");
-    expect(warmUpVerdict(windows(20, 20, 20, 20, 20), 300)).toBe("go on");
+    expect(warmUpVerdict([], 300)).toBe("continue");
+    expect(warmUpVerdict(windows(20, 20, 20, 20, 20), 300)).toBe("continue");
     expect(warmUpVerdict(windows(20, 20, 20, 20, 20, 20), 300)).toBe("settled");
     expect(warmUpVerdict(windows(20, 15, 14, 18, 20.9, 12), 300)).toBe("settled");
-    expect(warmUpVerdict(windows(20, 15, 14, 18, 21.1, 12), 300)).toBe("go on");
+    expect(warmUpVerdict(windows(20, 15, 14, 18, 21.1, 12), 300)).toBe("continue");
   });
 
   it("has not settled while its rate still grows, even if two windows are equal", () => {
@@ -74,7 +74,7 @@ describe("a system under load", () => {
   });
 
   it("has not settled when nothing is written", () => {
-    expect(warmUpVerdict(windows(0, 0, 0, 0, 0, 0), 300)).toBe("go on");
+    expect(warmUpVerdict(windows(0, 0, 0, 0, 0, 0), 300)).toBe("continue");
     expect(warmUpVerdict(windows(0, 0), 20)).toBe("limit");
   });
 

@@ -4,13 +4,13 @@
 export interface WarmedLoad {
   name: string;
   windows: readonly RateWindow[];
-  ended: Exclude<WarmUpVerdict, "go on">;
+  ended: Exclude<WarmUpVerdict, "continue">;
 }
 
 interface Warmed {
   /** The name of the system in the report. */
   system: string;
-  /** Null if each turn starts its own brokers. */
+  /** Null if each run starts its own brokers. */
   brokers: number | null;
   /** Null if the cluster has topics with every policy. */
   flush: string | null;
@@ -25,7 +25,7 @@ interface Warmed {
 export interface WarmUp extends Warmed {
   /** Total time with load. */
   seconds: number;
-  /** `none`: there was no load before the first turn. */
+  /** `none`: there was no load before the first run. */
   ended: "settled" | "limit" | "none";
 }
 
@@ -47,19 +47,19 @@ export function warmUpText(warmUp: WarmUp): string {
   const how = {
     settled: `settled after ${seconds} s of load`,
     limit: `not settled after ${seconds} s of load (the limit is ${limitSeconds} s)`,
-    none: "no load before its first turn",
+    none: "no load before its first run",
   };
   const readAhead = readAheadKiB === null ? "unknown" : `${readAheadKiB} KiB`;
   return `${who.join(", ")}: ${how[ended]}; read-ahead of its disk: ${readAhead}`;
 }
 
-/** The rate of one part of the load, which ran on its own topic. */
+/** The rate of one window of the load, which ran on its own topic. */
 export interface RateWindow {
   readonly seconds: number;
   readonly megabytesPerSecond: number;
 }
 
-export type WarmUpVerdict = "go on" | "settled" | "limit";
+export type WarmUpVerdict = "continue" | "settled" | "limit";
 
 const windowSeconds = 10;
 /** Individual windows vary, so the fastest of three is compared with the fastest of the three before. */
@@ -68,7 +68,7 @@ const leastSeconds = 2 * comparedWindows * windowSeconds;
 /** A system has settled when its rate grows by less than this share. */
 const settledShare = 0.05;
 
-/** A part that was cut short by the limit does not count. */
+/** A window that was cut short by the limit does not count. */
 export function warmUpVerdict(windows: readonly RateWindow[], limitSeconds: number): WarmUpVerdict {
   const whole = windows.filter(({ seconds }) => seconds >= windowSeconds);
   if (whole.length >= 2 * comparedWindows) {
@@ -76,14 +76,14 @@ export function warmUpVerdict(windows: readonly RateWindow[], limitSeconds: numb
     const last = fastestOf(whole.slice(-comparedWindows));
     if (last > 0 && last < before * (1 + settledShare)) return "settled";
   }
-  return secondsOf(windows) >= limitSeconds ? "limit" : "go on";
+  return secondsOf(windows) >= limitSeconds ? "limit" : "continue";
 }
 
 function fastestOf(windows: readonly RateWindow[]): number {
   return Math.max(...windows.map(({ megabytesPerSecond }) => megabytesPerSecond));
 }
 
-/** Length of the next part, which may be shorter because of the limit. */
+/** Length of the next window, which may be shorter because of the limit. */
 export function nextWindowSeconds(windows: readonly RateWindow[], limitSeconds: number): number {
   return Math.min(windowSeconds, limitSeconds - secondsOf(windows));
 }

@@ -1,17 +1,22 @@
 // test: a bare program finds the partition of a prepared request, and the load generator can read its
-// answers.
+// responses.
 import { describe, expect, it } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
+import {
+  makeBatch,
+  makeProduceFrame,
+  produceVersions,
+  readProduceResponse,
+} from "../../operations/canary/produce-frame.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
-import { makeBatch, makeProduceFrame, produceVersions, readProduceAnswer } from "../load/frames.ts";
 import {
   type BareSpec,
   isProduce,
-  otherAnswer,
+  otherResponse,
   packFrames,
   partitionOf,
-  produceAnswer,
+  produceResponse,
   unpackFrames,
 } from "./bare-frames.ts";
 
@@ -40,19 +45,19 @@ describe("bare frames", () => {
     expect(partitionOf(frame)).toBe(5);
   });
 
-  it("answers as a broker would", () => {
-    const head = withoutLength(produceAnswer("ceiling", 5));
-    expect(readProduceAnswer(head)).toEqual({ correlationId: 5, partition: 5, errorCode: 0 });
-    const ask = (api: typeof apis.ApiVersions | typeof apis.Metadata, version: number) => {
+  it("responds as a broker would", () => {
+    const head = withoutLength(produceResponse("ceiling", 5));
+    expect(readProduceResponse(head)).toEqual({ correlationId: 5, partition: 5, errorCode: 0 });
+    const request = (api: typeof apis.ApiVersions | typeof apis.Metadata, version: number) => {
       const body = api === apis.Metadata ? { topics: [{ name: "ceiling" }] } : {};
       const request = encodeRequest({ api, version, correlationId: 7, clientId: "test", body } as never);
       expect(isProduce(withoutLength(request))).toBe(false);
       const members = [1, 2, 3].map((port) => ({ clientPort: port, peerPort: port + 10 }));
-      return withoutLength(otherAnswer(withoutLength(request), spec, members));
+      return withoutLength(otherResponse(withoutLength(request), spec, members));
     };
-    const versions = decodeResponse(apis.ApiVersions, 0, ask(apis.ApiVersions, 0)).body;
+    const versions = decodeResponse(apis.ApiVersions, 0, request(apis.ApiVersions, 0)).body;
     expect(versions.apiKeys).toMatchObject([{ apiKey: 0, maxVersion: produceVersions.max }]);
-    const { brokers, topics } = decodeResponse(apis.Metadata, 7, ask(apis.Metadata, 7)).body;
+    const { brokers, topics } = decodeResponse(apis.Metadata, 7, request(apis.Metadata, 7)).body;
     expect(brokers.map(({ port }) => port)).toEqual([1, 2, 3]);
     expect(topics[0]!.partitions.map(({ leaderId }) => leaderId)).toEqual([0, 1, 2, 0]);
   });

@@ -1,9 +1,10 @@
-// core: frames of the load generator as the bare programs read and answer them. The correlation id of a
+// core: frames of the load generator as the bare programs read them and respond. The correlation id of a
 // prepared Produce request is its partition, so nothing else of the request has to be decoded.
+
+import { produceVersions } from "../../operations/canary/produce-frame.ts";
 import { readInt32 } from "../../proto/batch/header.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeRequestHeader, encodeResponse } from "../../proto/kafka/frames.ts";
-import { produceVersions } from "../load/frames.ts";
 
 const host = "127.0.0.1";
 export const lengthBytes = 4;
@@ -39,7 +40,7 @@ export function* unpackFrames(packed: Buffer): Generator<Buffer> {
 }
 
 /** The response for one partition; it has the same bytes for every request. */
-export function produceAnswer(topic: string, partition: number): Uint8Array {
+export function produceResponse(topic: string, partition: number): Uint8Array {
   return encodeResponse({
     api: apis.Produce,
     version: produceVersions.max,
@@ -50,8 +51,8 @@ export function produceAnswer(topic: string, partition: number): Uint8Array {
   });
 }
 
-/** Answers what the load generator asks before it starts: API versions, and the leader of each partition. */
-export function otherAnswer(frame: Uint8Array, spec: BareSpec, members: readonly BareMember[]): Uint8Array {
+/** Responds to the load generator's first requests, for API versions and the leader of each partition. */
+export function otherResponse(frame: Uint8Array, spec: BareSpec, members: readonly BareMember[]): Uint8Array {
   const { apiKey, apiVersion: version, correlationId } = decodeRequestHeader(frame);
   if (apiKey === apis.ApiVersions.key) {
     const { min: minVersion, max: maxVersion } = produceVersions;
@@ -94,5 +95,5 @@ export interface BareMember {
   peerPort: number;
 }
 
-export type BareOrder = { spec: BareSpec } | { members: BareMember[] };
-export type BareNews = { listening: BareMember } | { isReady: true };
+export type BareCommand = { spec: BareSpec } | { members: BareMember[] };
+export type BareEvent = { listening: BareMember } | { isReady: true };

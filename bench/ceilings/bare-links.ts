@@ -15,7 +15,7 @@ const host = "127.0.0.1";
 const frameBytesMax = 2 ** 24;
 const windowBytes = 8 * 2 ** 20;
 const path = "/ottla.bench.Bare/Pull";
-const messagesUnderWayMax = 2;
+const messagesInFlightMax = 2;
 const asIs = { serialize: (bytes: Buffer): Buffer => bytes, deserialize: (bytes: Buffer): Buffer => bytes };
 
 /** A follower, as its leader sees it. */
@@ -89,10 +89,10 @@ export const grpcLinks: BareLinks = {
     };
     const pull = (call: ServerDuplexStream<Buffer, Buffer>): void => {
       let queued: Buffer[] = [];
-      let underWay = 0;
+      let inFlight = 0;
       const sendQueued = (): void => {
-        if (queued.length === 0 || underWay === messagesUnderWayMax) return;
-        underWay++;
+        if (queued.length === 0 || inFlight === messagesInFlightMax) return;
+        inFlight++;
         call.write(queued.length === 1 ? queued[0]! : Buffer.concat(queued));
         queued = [];
       };
@@ -104,7 +104,7 @@ export const grpcLinks: BareLinks = {
       };
       let written = 0;
       call.on("data", (frame: Buffer) => {
-        underWay--;
+        inFlight--;
         onWritten(follower, (written += countIn(frame)));
         sendQueued();
       });

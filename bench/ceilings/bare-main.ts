@@ -1,5 +1,5 @@
 // entry: a bare program that does only the input and output of a broker: it receives frames over TCP, appends
-// them to a file unchanged, sends them to the followers, and answers when all of them have written the frame.
+// them to a file unchanged, sends them to the followers, and responds once all of them have written it.
 // It has no checksums, offsets, indexes or epochs. Its rate is the most that a broker could reach on this
 // machine.
 import { openSync, writeSync } from "node:fs";
@@ -7,15 +7,15 @@ import { join } from "node:path";
 import type { Socket } from "../../base/ports/network.ts";
 import { realNetwork } from "../../base/real/network.ts";
 import {
+  type BareCommand,
+  type BareEvent,
   type BareMember,
-  type BareNews,
-  type BareOrder,
   type BareSpec,
   isProduce,
-  otherAnswer,
+  otherResponse,
   packFrames,
   partitionOf,
-  produceAnswer,
+  produceResponse,
 } from "./bare-frames.ts";
 import { type BareLinks, type Follower, framePool, grpcLinks, splitting, tcpLinks } from "./bare-links.ts";
 
@@ -24,7 +24,7 @@ const host = "127.0.0.1";
 /** A frame that some followers have not written yet. */
 interface Waiting {
   socket: Socket;
-  answer: Uint8Array;
+  response: Uint8Array;
 }
 
 class BareBroker {
@@ -32,10 +32,10 @@ class BareBroker {
   readonly #links: BareLinks;
   readonly #log: BareLog;
   readonly #pool = framePool();
-  readonly #answers: Uint8Array[];
+  readonly #responses: Uint8Array[];
   readonly #waiting: Waiting[] = [];
-  /** Number of frames answered so far, and number written by each follower. */
-  #answered = 0;
+  /** Number of frames acknowledged so far, and number written by each follower. */
+  #acknowledged = 0;
   readonly #written = new Map<Follower, number>();
   #outgoing: Buffer[] = [];
   #members: readonly BareMember[] = [];
@@ -47,7 +47,7 @@ class BareBroker {
     this.#onReady = onReady;
     this.#links = spec.transport === "tcp" ? tcpLinks : grpcLinks;
     this.#log = new BareLog(spec.folder);
-    this.#answers = Array.from({ length: spec.partitions }, (_, at) => produceAnswer(spec.topic, at));
+    this.#responses = Array.from({ length: spec.partitions }, (_, at) => produceResponse(spec.topic, at));
   }
 
   async listen(): Promise<BareMember> {
@@ -60,7 +60,7 @@ class BareBroker {
       },
       onWritten: (follower, frames) => {
         this.#written.set(follower, frames);
-        this.#answerWritten();
+        this.#acknowledgeWritten();
       },
     });
     return { clientPort: address.port, peerPort };
@@ -84,30 +84,30 @@ class BareBroker {
   }
 
   #accept(socket: Socket): void {
-    let answers: Uint8Array[] = [];
+    let responses: Uint8Array[] = [];
     let passedOn: Uint8Array[] = [];
     const isAlone = this.#spec.processes === 1;
     const splitChunk = splitting((frame) => {
       if (!isProduce(frame)) {
-        answers.push(otherAnswer(frame, this.#spec, this.#members));
+        responses.push(otherResponse(frame, this.#spec, this.#members));
         return;
       }
       const partition = partitionOf(frame);
       this.#log.append(partition, frame);
-      const answer = this.#answers[partition]!;
+      const response = this.#responses[partition]!;
       if (isAlone) {
-        answers.push(answer);
+        responses.push(response);
       } else {
         // Packed before the callback returns, because a frame is valid only until then.
         passedOn.push(packFrames([frame]));
-        this.#waiting.push({ socket, answer });
+        this.#waiting.push({ socket, response });
       }
     }, this.#pool);
     const onData = (chunk: Uint8Array): void => {
       splitChunk(chunk);
-      if (answers.length > 0) socket.write(answers);
+      if (responses.length > 0) socket.write(responses);
       if (passedOn.length > 0) this.#passOn(passedOn as Buffer[]);
-      answers = [];
+      responses = [];
       passedOn = [];
     };
     socket.start({ onData, onDrain() {}, onClose() {} });
@@ -125,11 +125,11 @@ class BareBroker {
     for (const follower of this.#written.keys()) follower.send(packed);
   }
 
-  #answerWritten(): void {
+  #acknowledgeWritten(): void {
     const written = Math.min(...this.#written.values());
-    for (; this.#answered < written; this.#answered++) {
-      const { socket, answer } = this.#waiting.shift()!;
-      socket.write([answer]);
+    for (; this.#acknowledged < written; this.#acknowledged++) {
+      const { socket, response } = this.#waiting.shift()!;
+      socket.write([response]);
     }
   }
 }
@@ -153,9 +153,9 @@ class BareLog {
 }
 
 let broker: BareBroker | null = null;
-const send = (message: BareNews): void => void process.send?.(message);
+const send = (message: BareEvent): void => void process.send?.(message);
 
-async function carryOut(message: BareOrder): Promise<void> {
+async function handle(message: BareCommand): Promise<void> {
   if ("spec" in message) {
     broker = new BareBroker(message.spec, () => send({ isReady: true }));
     send({ listening: await broker.listen() });
@@ -166,7 +166,7 @@ async function carryOut(message: BareOrder): Promise<void> {
 
 process.once("disconnect", () => process.exit(0));
 process.on("message", (message) => {
-  carryOut(message as BareOrder).catch((error: unknown) => {
+  handle(message as BareCommand).catch((error: unknown) => {
     process.stderr.write(`${String(error)}\n`);
     process.exit(1);
   });

@@ -1,18 +1,35 @@
-// adapter: the longest gap of a producer when a broker is killed or stopped. The producer writes one record
-// after the other with acks=all to one partition with 3 replicas, with the same minimal client for both
-// systems. Each system runs all of its rounds in one go, and the numbers of rounds may differ. Under heavy
-// load the gap is that of the partition that waited longest.
+// adapter: the longest gap of a producer when a broker is killed, stopped or stuck. The producer writes one
+// record after the other with acks=all to one partition with 3 replicas, with the same minimal client for
+// both systems. Each system runs all of its rounds in one go, and the numbers of rounds may differ. Under
+// heavy load the gap is that of the partition that waited longest.
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Admin } from "../../client/index.ts";
-import type { Systems } from "../both-systems.ts";
-import { type Bench, compare, leaveOut, settleDisk } from "../compare.ts";
-import { type BenchRow, type Measurement, makeRow, type RowHead, type SideName } from "../measure/row.ts";
-import type { BenchCluster, StartBenchCluster } from "../systems/bench-cluster.ts";
-import { inSync, withDeleted, withTopic } from "../topics.ts";
-import { caseDescriptions, type FailoverCase, placeFor } from "./cases.ts";
-import { gapUnderLoad, gapWhile, heavyTopic, placeTopic, steadyController } from "./gaps.ts";
-import { withOutage } from "./outage.ts";
+import { gapOf, inSync, placeTopic, steadyController } from "../../operations/canary/failover.ts";
+import { OneWriter } from "../../operations/canary/one-writer.ts";
+import { placeFor } from "../../operations/canary/outage.ts";
+import { PartitionWatch } from "../../operations/canary/partition-watch.ts";
+import { type System, type Systems, startCold } from "../both-systems.ts";
+import { type Bench, compare, inSequence, rowsOf, runSides } from "../compare.ts";
+import { interruption } from "../interruption.ts";
+import { LoadProcess, targetOf } from "../load/run-load.ts";
+import type { BenchRow } from "../measure/row.ts";
+import type { BenchCluster } from "../systems/bench-cluster.ts";
+import { withDeleted, withTopic } from "../topics.ts";
+
+const leader = { role: "leader", who: "a leader that is not the active controller" } as const;
+const controller = { role: "controller", who: "the active controller that leads too" } as const;
+const failures = {
+  leader: { ...leader, isGraceful: false },
+  controller: { ...controller, isGraceful: false },
+  follower: { role: "follower", who: "a follower in the in-sync set", isGraceful: false },
+  stop: { ...leader, isGraceful: true },
+  "stop-controller": { ...controller, isGraceful: true },
+} as const;
+
+type FailoverCase = keyof typeof failures;
+export const failoverCases = Object.keys(failures) as FailoverCase[];
 
 export interface FailoverBenchOptions {
   cases: readonly FailoverCase[];
@@ -25,123 +42,130 @@ export interface FailoverBenchOptions {
   isLoaded: boolean;
 }
 
-interface Side {
-  name: SideName;
-  start: StartBenchCluster;
-  settings: Record<string, string>;
-  rounds: number;
-}
-
-type Gaps = Map<FailoverCase, Measurement[] | Error>;
-
 const brokers = [1, 2, 3];
 
 export async function measureFailover(
   bench: Bench,
-  systems: Systems,
-  options: FailoverBenchOptions,
+  [ottla, kafka]: Systems,
+  { cases, flush, isLoaded, rounds, kafkaRounds, kafkaSessionsMs }: FailoverBenchOptions,
 ): Promise<BenchRow[]> {
-  const { flush, rounds, kafkaRounds, kafkaSessionsMs } = options;
-  const settings = { "ottla.flush.policy": flush };
-  const ottla = await gapsOf(bench, { name: "ottla", start: systems.startOttla, settings, rounds }, options);
-  const { startKafka: start } = systems;
-  if (start === null) return rowsOf(bench, options, "", new Map([["ottla", ottla]]));
-  const rows: BenchRow[] = [];
-  for (const sessionMs of kafkaSessionsMs) {
+  const headsOf = (kind: FailoverCase, session = "") => {
+    const { who, isGraceful } = failures[kind];
+    const load = isLoaded ? ", under a heavy load" : "";
+    const name = `longest gap, ${isGraceful ? "graceful stop" : "kill -9"} of ${who}${load}${session}`;
+    return { gap: { name, unit: "ms", flush } };
+  };
+  /** Resolves with the runs of each case. */
+  const runCases = async (system: System, pairs: number, settings: Record<string, string> = {}) => {
+    bench.progress(`failover: ${[system.name, ...Object.entries(settings).flat()].join(" ")}`);
+    await using cluster = await startCold(system, flush, { brokers: brokers.length, settings });
+    const round = async (kind: FailoverCase) => ({
+      gap: { value: await (isLoaded ? loadedRound(cluster, kind, bench.warmupMs) : oneRound(cluster, kind)) },
+    });
+    return await inSequence(cases, (kind) =>
+      runSides({ ...bench, pairs }, [cluster], headsOf(kind), () => round(kind)),
+    );
+  };
+  const own = await runCases(ottla, rounds);
+  if (kafka === undefined) return cases.flatMap((kind, at) => rowsOf(bench, headsOf(kind), [own[at]!]));
+  return await inSequence(kafkaSessionsMs, async (sessionMs) => {
     const settings = sessionMs === null ? {} : { "broker.session.timeout.ms": String(sessionMs) };
-    const kafka = await gapsOf(bench, { name: "kafka", start, settings, rounds: kafkaRounds }, options);
+    const other = await runCases(kafka, kafkaRounds, settings);
     const session =
       sessionMs === null ? "; Kafka's own session" : `; Kafka with a session of ${sessionMs} ms`;
-    rows.push(
-      ...rowsOf(
-        bench,
-        options,
-        session,
-        new Map([
-          ["ottla", ottla],
-          ["kafka", kafka],
-        ]),
-      ),
-    );
-  }
-  return rows;
-}
-
-function rowsOf(
-  bench: Bench,
-  { cases, flush, isLoaded }: FailoverBenchOptions,
-  session: string,
-  sides: ReadonlyMap<SideName, Gaps>,
-): BenchRow[] {
-  return cases.flatMap((kind) => {
-    const load = isLoaded ? ", under a heavy load" : "";
-    const name = `longest gap, ${caseDescriptions[kind].name}${load}${session}`;
-    const head: RowHead = { name, unit: "ms", flush, isLowerBetter: true };
-    const turns = new Map<SideName, Measurement[]>();
-    for (const [side, gaps] of sides) {
-      const measured = gaps.get(kind)!;
-      if (measured instanceof Error) {
-        leaveOut(bench, head, side, measured);
-        return [];
-      }
-      turns.set(side, measured);
-    }
-    return [makeRow(head, turns)];
+    return cases.flatMap((kind, at) => rowsOf(bench, headsOf(kind, session), [own[at]!, other[at]!]));
   });
 }
 
-async function gapsOf(bench: Bench, side: Side, options: FailoverBenchOptions): Promise<Gaps> {
-  const { name, start, settings, rounds } = side;
-  bench.progress(`failover: ${name} ${Object.entries(settings).flat().join(" ")}`.trimEnd());
-  const cluster = await start({ brokers: brokers.length, settings });
-  const gaps: Gaps = new Map();
+type Strike = () => Promise<void>;
+
+/**
+ * Gives `measure` a function that makes the broker fail, and starts the broker again afterwards. It does so
+ * after a failed measurement too, because the next one needs all brokers.
+ */
+export async function withOutage<Result>(
+  cluster: Pick<BenchCluster, "kill" | "terminate" | "revive">,
+  { broker, isGraceful = false }: { broker: number; isGraceful?: boolean },
+  measure: (strike: Strike) => Promise<Result>,
+): Promise<Result> {
+  let struck: Promise<void> | null = null;
+  const strike = (): Promise<void> => {
+    struck ??= isGraceful ? cluster.terminate(broker) : cluster.kill(broker);
+    return struck;
+  };
+  const revive = async (): Promise<void> => {
+    // A broker that is still shutting down cannot be started.
+    await struck?.catch(() => undefined);
+    if (struck !== null) await cluster.revive(broker);
+  };
+  let result: Result;
   try {
-    for (const kind of options.cases) {
-      const measured: Measurement[] = [];
-      gaps.set(kind, measured);
-      try {
-        while (measured.length < rounds) {
-          await settleDisk();
-          const round = options.isLoaded ? oneLoadedRound : oneRound;
-          const value = await round(cluster, kind, bench.warmupMs);
-          bench.progress(`  ${caseDescriptions[kind].name}: ${name} ${Math.round(value)} ms`);
-          measured.push({ value, also: {} });
-        }
-      } catch (error) {
-        gaps.set(kind, error instanceof Error ? error : new Error(String(error)));
-      }
-    }
-  } finally {
-    await cluster.stop();
+    result = await measure(strike);
+  } catch (error) {
+    // The first error says what went wrong.
+    await revive().catch(() => undefined);
+    throw error;
   }
-  return gaps;
+  await revive();
+  return result;
 }
 
-async function oneLoadedRound(cluster: BenchCluster, kind: FailoverCase, warmupMs: number): Promise<number> {
-  await using admin = new Admin(cluster.connection);
-  const { victim: broker } = placeFor(kind, await steadyController(admin, brokers.length), brokers);
-  const { isGraceful } = caseDescriptions[kind];
-  return await withTopic(cluster, heavyTopic, (topic) =>
-    withOutage(cluster, { broker, isGraceful }, (strike) =>
-      gapUnderLoad(cluster.connection, topic, warmupMs, strike),
-    ),
+function oneRound(cluster: BenchCluster, kind: FailoverCase): Promise<number> {
+  const { role, isGraceful } = failures[kind];
+  return withWriter(cluster, role, (broker, gapWhile) =>
+    withOutage(cluster, { broker, isGraceful }, gapWhile),
   );
 }
 
-async function oneRound(cluster: BenchCluster, kind: FailoverCase): Promise<number> {
-  await using admin = new Admin(cluster.connection);
-  const controller = await steadyController(admin, brokers.length);
-  const { victim: broker, replicas } = placeFor(kind, controller, brokers);
-  const { isGraceful } = caseDescriptions[kind];
-  return await withDeleted(cluster, admin, async (topic) => {
-    await placeTopic(admin, cluster.system, topic, replicas);
-    return await withOutage(cluster, { broker, isGraceful }, (strike) =>
-      gapWhile(cluster.connection, topic, broker, strike),
-    );
+/** Writes to a new topic on which one broker has the given role, and lets `work` make that broker fail. */
+function withWriter(
+  cluster: BenchCluster,
+  role: Parameters<typeof placeFor>[0],
+  work: (victim: number, gapWhile: (strike: Strike) => Promise<number>) => Promise<number>,
+): Promise<number> {
+  return withDeleted(cluster, async (topic, admin) => {
+    const { victim, replicas } = placeFor(role, await steadyController(admin, 3, interruption), brokers);
+    await placeTopic(admin, topic, replicas, interruption);
+    const gapMs = await work(victim, async (strike) => {
+      using watch = new PartitionWatch(cluster.connection, topic);
+      const writer = new OneWriter(cluster.connection, topic);
+      return await gapOf({ writer, watch, victim, strike, signal: interruption }).finally(() =>
+        writer.stop(),
+      );
+    });
+    await inSync(admin, topic, { partitions: 1, replicas: 3 }, interruption);
+    return gapMs;
   });
 }
 
-/** How to make a follower stop answering, and how to end that. */
+/** The load of `bench steady` with its defaults. */
+const heavy = { recordsPerBatch: 64, valueBytes: 1_000, connections: 12, connectionsPerLeader: 12, depth: 5 };
+const heavyTopic = { partitions: 6, replicas: 3, flush: "os", keptBytes: 2 ** 32 };
+/** Time from the start of the measurement until the failure. */
+const beforeMs = 1_000;
+/** Longer than the session timeout of a broker in both systems. */
+const measureMs = 15_000;
+
+/** The longest time in which one partition of the topic acknowledged nothing. */
+async function loadedRound(cluster: BenchCluster, kind: FailoverCase, warmupMs: number): Promise<number> {
+  await using admin = new Admin(cluster.connection);
+  const { role, isGraceful } = failures[kind];
+  const { victim: broker } = placeFor(role, await steadyController(admin, 3, interruption), brokers);
+  return await withTopic(cluster, heavyTopic, (topic) =>
+    withOutage(cluster, { broker, isGraceful }, async (strike) => {
+      const target = { ...targetOf({ warmupMs, measureMs }, cluster, topic), serverPids: [] };
+      const spec = { kind: "produce", ...target, ...heavy, acks: -1, isRetrying: true } as const;
+      const began = Promise.withResolvers<void>();
+      await using load = new LoadProcess([spec], ({ event }) => event === "began" && began.resolve());
+      await Promise.race([began.promise, load.results]);
+      await sleep(beforeMs);
+      await strike();
+      return (await load.result()).partitionSilenceMs;
+    }),
+  );
+}
+
+/** How to make a follower hang, and how to end that. */
 interface StuckFollower {
   name: string;
   stick(cluster: BenchCluster, id: number): void;
@@ -174,22 +198,12 @@ export function measureStuck(
   stuck: StuckFollower,
   flush: string,
 ): Promise<BenchRow[]> {
-  const name = `longest gap, a follower in the in-sync set ${stuck.name}`;
-  const head = { name, unit: "ms", flush, isLowerBetter: true };
-  return compare(bench, clusters, head, async (cluster) => {
-    await using admin = new Admin(cluster.connection);
-    const { victim, replicas } = placeFor("follower", await steadyController(admin, 3), brokers);
-    return await withDeleted(cluster, admin, async (topic) => {
-      await placeTopic(admin, cluster.system, topic, replicas);
-      try {
-        const strike = async (): Promise<void> => stuck.stick(cluster, victim);
-        return { value: await gapWhile(cluster.connection, topic, victim, strike), also: {} };
-      } finally {
-        stuck.release(cluster, victim);
-        await inSync(admin, topic, { partitions: 1, replicas: 3 });
-      }
-    });
-  });
+  const head = { name: `longest gap, a follower in the in-sync set ${stuck.name}`, unit: "ms", flush };
+  return compare(bench, clusters, head, async (cluster) => ({
+    value: await withWriter(cluster, "follower", (victim, gapWhile) =>
+      gapWhile(async () => stuck.stick(cluster, victim)).finally(() => stuck.release(cluster, victim)),
+    ),
+  }));
 }
 
 function markerOf({ dataFolder }: BenchCluster, id: number): string {

@@ -3,65 +3,66 @@
 // separately.
 import { Consumer, type TopicPartition } from "../../client/index.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
-import type { MemberNews, MemberOrder, MemberSetup } from "./members.ts";
+import type { MemberCommand, MemberEvent, MemberSetup } from "./members.ts";
 
-const members = new Map<string, Member>();
+const members: Member[] = [];
 
-function send(news: MemberNews): void {
-  if (process.connected) process.send?.(news);
+function send(event: MemberEvent): void {
+  if (process.connected) process.send?.(event);
 }
 
-async function carryOut(order: MemberOrder): Promise<void> {
-  switch (order.order) {
+function fail(error: unknown): void {
+  send({ event: "failed", failed: error instanceof Error ? error.message : String(error) });
+}
+
+async function handle(message: MemberCommand): Promise<void> {
+  switch (message.command) {
     case "join": {
-      const joining = order.members.map((name) => new Member(name, order.setup, send));
-      for (const [at, name] of order.members.entries()) members.set(name, joining[at]!);
-      send({ news: "joining", atMs: systemMonotonicMs() });
+      const joining = message.members.map((name) => new Member(name, message.setup));
+      members.push(...joining);
+      send({ event: "joining", atMs: systemMonotonicMs() });
       await Promise.all(joining.map((member) => member.join()));
       return;
     }
     case "leave": {
-      send({ news: "leaving", atMs: systemMonotonicMs() });
-      await Promise.all(order.members.map((name) => members.get(name)?.leave()));
-      for (const name of order.members) members.delete(name);
-      send({ news: "left", members: order.members });
-      return;
+      const atMs = systemMonotonicMs();
+      await Promise.all(members.splice(0).map((member) => member.leave()));
+      return send({ event: "left", atMs });
     }
     case "count": {
       const { user, system } = process.cpuUsage();
-      const all = [...members.values()];
-      const records = all.reduce((sum, member) => sum + member.records, 0);
-      const bytes = all.reduce((sum, member) => sum + member.bytes, 0);
-      send({ news: "counted", records, bytes, cpuSeconds: (user + system) / 1e6, atMs: systemMonotonicMs() });
+      const records = members.reduce((sum, member) => sum + member.records, 0);
+      const bytes = members.reduce((sum, member) => sum + member.bytes, 0);
+      send({
+        event: "counted",
+        records,
+        bytes,
+        cpuSeconds: (user + system) / 1e6,
+        atMs: systemMonotonicMs(),
+      });
     }
   }
 }
 
 process.once("disconnect", () => process.exit(1));
-process.on("message", (order) => {
-  carryOut(order as MemberOrder).catch((error: unknown) =>
-    send({ news: "failed", reason: error instanceof Error ? error.message : String(error) }),
-  );
-});
-send({ news: "ready" });
+process.on("message", (message: MemberCommand) => void handle(message).catch(fail));
+send({ event: "ready" });
 
-export class Member {
+class Member {
   records = 0;
   bytes = 0;
   readonly #name: string;
   readonly #setup: MemberSetup;
-  readonly #send: (news: MemberNews) => void;
   readonly #consumer: Consumer;
   /** Partitions of which a record was delivered since they were assigned. */
   readonly #seen = new Set<number>();
   #fresh: { partitions: number[]; atMs: number } | null = null;
   #isLeaving = false;
 
-  constructor(name: string, setup: MemberSetup, report: (news: MemberNews) => void) {
+  constructor(name: string, setup: MemberSetup) {
     const { connection, groupId, protocol, sessionTimeoutMs } = setup;
     this.#name = name;
     this.#setup = setup;
-    this.#send = report;
     this.#consumer = new Consumer({
       ...connection,
       groupId,
@@ -78,10 +79,7 @@ export class Member {
 
   async join(): Promise<void> {
     await this.#consumer.subscribe([this.#setup.topic]);
-    this.#read().catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
-      if (!this.#isLeaving) this.#send({ news: "failed", reason: `${this.#name}: ${reason}` });
-    });
+    this.#read().catch((error: unknown) => this.#isLeaving || fail(error));
   }
 
   async leave(): Promise<void> {
@@ -116,19 +114,19 @@ export class Member {
   #flush(): void {
     const fresh = this.#fresh;
     this.#fresh = null;
-    if (fresh !== null) this.#send({ news: "delivered", member: this.#name, ...fresh });
+    if (fresh !== null) send({ event: "delivered", member: this.#name, ...fresh });
   }
 
   #onAssigned(assigned: readonly TopicPartition[]): void {
     const partitions = assigned.map(({ partition }) => partition);
     for (const partition of partitions) this.#seen.delete(partition);
-    this.#send({ news: "owned", member: this.#name, partitions, atMs: systemMonotonicMs() });
+    send({ event: "owned", member: this.#name, partitions, atMs: systemMonotonicMs() });
   }
 
   #onRevoked(revoked: readonly TopicPartition[]): void {
     // Report the records that were delivered from these partitions before the partitions themselves.
     this.#flush();
     const partitions = revoked.map(({ partition }) => partition);
-    this.#send({ news: "gone", member: this.#name, partitions, atMs: systemMonotonicMs() });
+    send({ event: "gone", member: this.#name, partitions, atMs: systemMonotonicMs() });
   }
 }

@@ -84,25 +84,23 @@ export interface MemberSetup {
   readonly isEndless: boolean;
 }
 
-export type MemberOrder =
-  | { readonly order: "join"; readonly members: readonly string[]; readonly setup: MemberSetup }
-  | { readonly order: "leave"; readonly members: readonly string[] }
-  | { readonly order: "count" };
+export type MemberCommand =
+  | { readonly command: "join"; readonly members: readonly string[]; readonly setup: MemberSetup }
+  | { readonly command: "leave" | "count" };
 
-export type MemberNews =
+export type MemberEvent =
   /** The process runs and has loaded the client. */
-  | { readonly news: "ready" }
-  /** Sent just before the first member subscribes, or leaves. */
-  | { readonly news: "joining" | "leaving"; readonly atMs: number }
-  | { readonly news: "left"; readonly members: readonly string[] }
+  | { readonly event: "ready" }
+  /** `atMs` is the time just before the first member subscribed, or started to leave. */
+  | { readonly event: "joining" | "left"; readonly atMs: number }
   | {
-      readonly news: "owned" | "gone" | "delivered";
+      readonly event: "owned" | "gone" | "delivered";
       readonly member: string;
       readonly partitions: readonly number[];
       readonly atMs: number;
     }
-  | ({ readonly news: "counted" } & MemberCount)
-  | { readonly news: "failed"; readonly reason: string };
+  | ({ readonly event: "counted" } & MemberCount)
+  | { readonly event: "failed"; readonly failed: string };
 
 /** What all members of a process have read so far. */
 export interface MemberCount {

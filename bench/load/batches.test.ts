@@ -2,12 +2,13 @@
 // requested size; the codec can read stamped requests, and readers find the time stamps.
 import { describe, expect, it } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
+import { makeProduceFrame } from "../../operations/canary/produce-frame.ts";
 import { batch as batchHeader, crcCoversFrom } from "../../proto/batch/header.ts";
 import { readBatches } from "../../proto/batch/read.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeRequestBody, decodeRequestHeader } from "../../proto/kafka/frames.ts";
 import { contentBatches, eachBatchHead, recordsInBatch } from "./batches.ts";
-import { makeProduceFrame, piecesOf, stampedHead } from "./frames.ts";
+import { piecesOf, stampedHead } from "./frames.ts";
 
 const text = Buffer.from("2001-01-01 00:47,66,1750,DTW,LAS\n2001-01-01 01:10,95,2399,HNL,SFO\n".repeat(9));
 const shape = { content: text, records: 10, valueBytes: 100 };

@@ -12,7 +12,7 @@ interface ContentShape {
 }
 
 /**
- * Makes as many different batches as asked for. A single batch that is sent repeatedly would be cached
+ * Makes as many different batches as requested. A single batch that is sent repeatedly would be cached
  * everywhere.
  */
 export function contentBatches(
@@ -72,7 +72,7 @@ export function eachBatchHead(
   for (let at = 0; at + batchHeaderBytes <= records.length; ) {
     const bytes = batch.byteLength(records, at);
     if (at + bytes > records.length) break;
-    // A fetch from the middle of a batch is answered with the whole batch.
+    // A fetch from the middle of a batch returns the whole batch.
     if (batch.nextOffset(records, at) > position) {
       onBatch(batch.baseTimestamp(records, at), bytes, batch.recordCount(records, at));
       next = batch.nextOffset(records, at);

@@ -1,25 +1,27 @@
-// test: the prepared frames equal those of the codec, and answers can be read however they are cut into
+// test: the prepared frames equal those of the codec, and responses can be read however they are cut into
 // pieces.
 import { describe, expect, it } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
+import {
+  makeBatch,
+  makeProduceFrame,
+  type ProduceResponse,
+  readProduceResponse,
+} from "../../operations/canary/produce-frame.ts";
 import { readBatches } from "../../proto/batch/read.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeRequestBody, decodeRequestHeader, encodeResponse } from "../../proto/kafka/frames.ts";
 import {
-  type CommitAnswer,
-  commitAnswerHeadBytes,
+  type CommitResponse,
+  commitResponseHeadBytes,
   commitVersions,
   FrameHeads,
-  fetchAnswerHeadBytes,
-  makeBatch,
+  fetchResponseHeadBytes,
   makeCommitFrame,
   makeFetchFrame,
-  makeProduceFrame,
-  type ProduceAnswer,
-  produceAnswerHeadBytes,
-  readCommitAnswer,
-  readFetchAnswer,
-  readProduceAnswer,
+  produceResponseHeadBytes,
+  readCommitResponse,
+  readFetchResponse,
   setFetchOffset,
 } from "./frames.ts";
 
@@ -38,8 +40,8 @@ describe("produce frames", () => {
     expect([...readBatches(partition.records!, realCodecs)][0]!.records).toHaveLength(16);
   });
 
-  it("are answered: errors are seen, however the answers are cut", () => {
-    const answer = (partition: number, errorCode: number): Uint8Array =>
+  it("show the errors in their responses, however those are cut", () => {
+    const response = (partition: number, errorCode: number): Uint8Array =>
       encodeResponse({
         api: apis.Produce,
         version: 11,
@@ -48,11 +50,11 @@ describe("produce frames", () => {
           responses: [{ name: topic, partitionResponses: [{ index: partition, errorCode, baseOffset: 77 }] }],
         },
       });
-    const bytes = Buffer.concat([answer(1, 0), answer(259, 19), answer(2, 0)]);
+    const bytes = Buffer.concat([response(1, 0), response(259, 19), response(2, 0)]);
     for (const size of [1, 3, 50, bytes.length]) {
-      const seen: ProduceAnswer[] = [];
-      const heads = new FrameHeads(produceAnswerHeadBytes(topic), (head) =>
-        seen.push(readProduceAnswer(head)),
+      const seen: ProduceResponse[] = [];
+      const heads = new FrameHeads(produceResponseHeadBytes(topic), (head) =>
+        seen.push(readProduceResponse(head)),
       );
       for (let at = 0; at < bytes.length; at += size) heads.push(bytes.subarray(at, at + size));
       expect(seen).toEqual([
@@ -86,7 +88,7 @@ describe("FrameHeads", () => {
   });
 });
 
-function answer(errorCode: number, bytes: number | null): Uint8Array {
+function response(errorCode: number, bytes: number | null): Uint8Array {
   const records = bytes === null ? null : Buffer.alloc(bytes, 7);
   const one = {
     partitionIndex: 0,
@@ -100,7 +102,7 @@ function answer(errorCode: number, bytes: number | null): Uint8Array {
 }
 
 describe("fetch frames", () => {
-  it("ask at the offset that is set", () => {
+  it("fetch at the offset that is set", () => {
     const frame = makeFetchFrame({ topic, partition: 0, bytesMax: 65_536 });
     setFetchOffset(frame, 5_000_000_123);
     const bytes = frame.bytes.subarray(4);
@@ -110,16 +112,16 @@ describe("fetch frames", () => {
     expect(partition).toMatchObject({ partition: 0, fetchOffset: 5_000_000_123, partitionMaxBytes: 65_536 });
   });
 
-  it("are answered with an error or so many bytes of records", () => {
+  it("get an error or a number of bytes of records", () => {
     for (const bytes of [0, 1, 100, 127, 128, 65_536, 1_048_576]) {
-      const head = answer(0, bytes).subarray(0, fetchAnswerHeadBytes(topic));
-      expect(readFetchAnswer(head)).toEqual({
+      const head = response(0, bytes).subarray(0, fetchResponseHeadBytes(topic));
+      expect(readFetchResponse(head)).toEqual({
         errorCode: 0,
         highWatermark: 4_000_000_000,
         recordsBytes: bytes,
       });
     }
-    expect(readFetchAnswer(answer(6, null))).toMatchObject({ errorCode: 6, recordsBytes: 0 });
+    expect(readFetchResponse(response(6, null))).toMatchObject({ errorCode: 6, recordsBytes: 0 });
   });
 });
 
@@ -142,20 +144,22 @@ describe("commit frames", () => {
     expect(topics[0]!.partitions.map(({ partitionIndex }) => partitionIndex)).toEqual([0, 1, 2]);
   });
 
-  it.each([1, 126, 127, 1_000])("are answered with %i partitions: the error is seen", (count) => {
+  it.each([1, 126, 127, 1_000])("show the error in a response with %i partitions", (count) => {
     const partitions = Array.from({ length: count }, (_, partitionIndex) => ({
       partitionIndex,
       errorCode: 16,
     }));
-    const answer = encodeResponse({
+    const response = encodeResponse({
       api: apis.OffsetCommit,
       version: commitVersions.max,
       correlationId: 300,
       body: { throttleTimeMs: 0, topics: [{ name: topic, partitions }] },
     });
-    const seen: CommitAnswer[] = [];
-    const heads = new FrameHeads(commitAnswerHeadBytes(topic), (head) => seen.push(readCommitAnswer(head)));
-    heads.push(answer);
+    const seen: CommitResponse[] = [];
+    const heads = new FrameHeads(commitResponseHeadBytes(topic), (head) =>
+      seen.push(readCommitResponse(head)),
+    );
+    heads.push(response);
     expect(seen).toEqual([{ group: 300, errorCode: 16 }]);
   });
 });

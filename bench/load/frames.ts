@@ -1,9 +1,6 @@
-// core: prepared requests as bytes (Produce, Fetch and OffsetCommit), and the fields that the load generator
-// needs from their responses. A Produce request is made once for each partition and sent repeatedly. Its
-// correlation id is the partition's position in the list: responses come in order, so no request has to be
-// changed while the clock runs.
+// core: prepared requests as bytes, and the fields that the load generator reads from their responses. A
+// request is encoded once and sent repeatedly, so that encoding costs nothing while the clock runs.
 import type { Codecs } from "../../base/ports/codecs.ts";
-import { buildBatch } from "../../proto/batch/build.ts";
 import {
   batch as batchHeader,
   batchHeaderBytes,
@@ -15,46 +12,6 @@ import {
 } from "../../proto/batch/header.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
-
-/**
- * `readProduceAnswer` needs the flexible layout, which starts at version 9, and topic names, which end at
- * version 12.
- */
-export const produceVersions = { min: 9, max: 12 };
-
-interface BatchShape {
-  records: number;
-  /** Size of each value. Keys and headers are empty. */
-  valueBytes: number;
-}
-
-export function makeBatch(shape: BatchShape, codecs: Codecs, timestamp: number): Uint8Array {
-  const value = Buffer.alloc(shape.valueBytes, "x");
-  const records = Array.from({ length: shape.records }, () => ({ key: null, value, timestamp }));
-  return buildBatch({ records, codecs });
-}
-
-export function makeProduceFrame(options: {
-  topic: string;
-  partition: number;
-  acks: -1 | 1 | 0;
-  version: number;
-  batch: Uint8Array;
-}): Uint8Array {
-  const { topic, partition, acks, version, batch } = options;
-  return encodeRequest({
-    api: apis.Produce,
-    version,
-    correlationId: partition,
-    clientId: "ottla-bench",
-    body: {
-      transactionalId: null,
-      acks,
-      timeoutMs: 30_000,
-      topicData: [{ name: topic, partitionData: [{ index: partition, records: batch }] }],
-    },
-  });
-}
 
 /**
  * A request in three parts: the part before the batch differs for each partition, the batch header is
@@ -94,27 +51,8 @@ export function stampedHead({ prefix, batch }: FramePieces, timestamp: number, c
 const baseTimestampAt = 27;
 const maxTimestampAt = 35;
 
-export interface ProduceAnswer {
-  correlationId: number;
-  partition: number;
-  errorCode: number;
-}
-
-/**
- * Reads the start of a response for one partition of a topic whose name has less than 127 bytes: correlation
- * id, tags, one topic, its name, one partition, its index, its error code.
- */
-export function readProduceAnswer(head: Uint8Array): ProduceAnswer {
-  const nameEnd = 6 + head[6]!;
-  return {
-    correlationId: readInt32(head, 0),
-    partition: readInt32(head, nameEnd + 1),
-    errorCode: readInt16(head, nameEnd + 5),
-  };
-}
-
-/** Number of bytes that `readProduceAnswer` needs. */
-export function produceAnswerHeadBytes(topic: string): number {
+/** Number of bytes that `readProduceResponse` needs. */
+export function produceResponseHeadBytes(topic: string): number {
   return 6 + 1 + topic.length + 1 + 4 + 2;
 }
 
@@ -158,7 +96,7 @@ export function setFetchOffset(frame: FetchFrame, offset: number): void {
   writeInt64(frame.bytes, frame.offsetAt, offset);
 }
 
-interface FetchAnswer {
+interface FetchResponse {
   errorCode: number;
   highWatermark: number;
   recordsBytes: number;
@@ -170,7 +108,7 @@ interface FetchAnswer {
  * offsets, no aborted transactions (1), the preferred replica (4), and the length of the records as a varint
  * plus one.
  */
-export function readFetchAnswer(head: Uint8Array): FetchAnswer {
+export function readFetchResponse(head: Uint8Array): FetchResponse {
   const failed = readInt16(head, 9);
   if (failed !== 0) return { errorCode: failed, highWatermark: -1, recordsBytes: 0 };
   const partitionAt = 17 + head[16]! - 1 + 1;
@@ -186,12 +124,12 @@ export function readFetchAnswer(head: Uint8Array): FetchAnswer {
   return { errorCode, highWatermark, recordsBytes: Math.max(0, length - 1) };
 }
 
-export function fetchAnswerHeadBytes(topic: string): number {
+export function fetchResponseHeadBytes(topic: string): number {
   return 17 + topic.length + 1 + 35 + 5;
 }
 
 /**
- * `readCommitAnswer` needs the flexible layout, which starts at version 8, and topic names, which end at
+ * `readCommitResponse` needs the flexible layout, which starts at version 8, and topic names, which end at
  * version 9.
  */
 export const commitVersions = { min: 8, max: 9 };
@@ -228,25 +166,26 @@ export function makeCommitFrame(options: {
   });
 }
 
-export interface CommitAnswer {
+export interface CommitResponse {
   group: number;
   /** Error code of the first partition. In this load all partitions of a request fail for the same reason. */
   errorCode: number;
 }
 
 /** Reads the start of a response with one topic, whose name has less than 127 bytes, and few partitions. */
-export function readCommitAnswer(head: Uint8Array): CommitAnswer {
+export function readCommitResponse(head: Uint8Array): CommitResponse {
   const nameEnd = nameAt + head[nameAt]!;
   // The number of partitions takes one byte, or two from 127 on.
   const indexAt = nameEnd + (head[nameEnd]! < 128 ? 1 : 2);
   return { group: readInt32(head, 0), errorCode: readInt16(head, indexAt + 4) };
 }
 
-/** Number of bytes that `readCommitAnswer` needs. */
-export function commitAnswerHeadBytes(topic: string): number {
+/** Number of bytes that `readCommitResponse` needs. */
+export function commitResponseHeadBytes(topic: string): number {
   return nameAt + 1 + topic.length + 2 + 4 + 2;
 }
 
+/** Splits a stream into frames, and keeps only the first `headBytes` of each. */
 export class FrameHeads {
   readonly #headBytes: number;
   readonly #onFrame: (head: Uint8Array, frameBytes: number) => void;

@@ -2,22 +2,18 @@
 // commits at a fixed rate, one commit of each group, or members that only send heartbeats.
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { BrokerWire } from "../../operations/canary/wire.ts";
 import { errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeMessage } from "../../proto/kafka/codec.ts";
 import { recordSchemas } from "../../proto/kafka/record-schemas.ts";
 import type { MessageSchema } from "../../proto/kafka/schema.ts";
-import { commitAnswerHeadBytes, commitVersions, makeCommitFrame, readCommitAnswer } from "./frames.ts";
+import { commitResponseHeadBytes, commitVersions, makeCommitFrame, readCommitResponse } from "./frames.ts";
+import { agreeOnVersion, coordinatorsOf } from "./leaders.ts";
 import type { CommitLoad, HeartbeatLoad, LoadResult } from "./load-spec.ts";
-import { atRate, Meter } from "./meter.ts";
+import { atRate, inFlightMax, Meter } from "./meter.ts";
 import { RawConnection } from "./raw-connection.ts";
-import { agreeOnVersion, BrokerWire, coordinatorsOf } from "./wire.ts";
 
-/**
- * Commits that may be in flight in an open loop. With more of them the system is too slow for the rate, and
- * the row fails.
- */
-const openLoopMax = 50_000;
 const eachOnceMs = 600_000;
 /**
  * Pause after a refusal: a coordinator may be loading its groups, or not know yet that it is their
@@ -25,22 +21,21 @@ const eachOnceMs = 600_000;
  */
 const refusedMs = 20;
 
-interface Lane {
+interface Pipe {
   connection: RawConnection;
   groups: readonly number[];
   next: number;
-  /** Group and time of sending of each unanswered commit, oldest first. */
-  underWay: { group: number; sentMs: number }[];
+  /** Group and time of sending of each unacknowledged commit, oldest first. */
+  inFlight: { group: number; sentMs: number }[];
 }
 
-class CommitRun {
+export class CommitRun {
   readonly #spec: CommitLoad;
   readonly #meter: Meter;
   readonly #frames: Uint8Array[] = [];
-  readonly #lanes: Lane[] = [];
+  readonly #pipes: Pipe[] = [];
   /** Every group commits once, and tries again after a short pause if that is refused. */
   #isOnce = true;
-  #isStopped = false;
   #sent = 0;
   #done = 0;
 
@@ -50,30 +45,26 @@ class CommitRun {
   }
 
   async run(): Promise<LoadResult> {
-    const { warmupMs, measureMs, perSecond, isEachOnce } = this.#spec;
+    const { perSecond, isEachOnce } = this.#spec;
     await this.#prepare();
     // A new coordinator may not know its groups yet, so every group commits once before the clock starts.
     if (isEachOnce) this.#meter.begin();
-    this.#fillLanes();
+    this.#fillPipes();
     await this.#eachDone();
     if (!isEachOnce) {
       this.#isOnce = false;
-      for (const lane of this.#lanes) lane.next = 0;
-      if (perSecond === null) this.#fillLanes();
+      for (const pipe of this.#pipes) pipe.next = 0;
+      if (perSecond === undefined) this.#fillPipes();
       else void this.#sendAtRate(perSecond);
-      await sleep(warmupMs);
-      this.#meter.begin();
-      await sleep(measureMs);
-    }
-    this.#meter.end();
-    this.#isStopped = true;
-    for (const { connection } of this.#lanes) connection.close();
+      await this.#meter.measure(this.#spec);
+    } else this.#meter.end();
+    for (const { connection } of this.#pipes) connection.close();
     return this.#meter.result();
   }
 
-  #fillLanes(): void {
+  #fillPipes(): void {
     for (let n = 0; n < this.#spec.depth; n++) {
-      for (const lane of this.#lanes) this.#send(lane, performance.now());
+      for (const pipe of this.#pipes) this.#send(pipe, performance.now());
     }
   }
 
@@ -92,143 +83,118 @@ class CommitRun {
       const here = [...names.keys()].filter((group) => coordinators[group] === address);
       for (let n = 0; n < each; n++) {
         const own = here.filter((_, at) => at % each === n);
-        if (own.length > 0) this.#lanes.push(await this.#openLane(address, own));
+        if (own.length > 0) this.#pipes.push(await this.#openPipe(address, own));
       }
     }
   }
 
-  async #openLane(address: string, groups: readonly number[]): Promise<Lane> {
-    const lane: Omit<Lane, "connection"> = { groups, next: 0, underWay: [] };
+  async #openPipe(address: string, groups: readonly number[]): Promise<Pipe> {
+    const pipe: Omit<Pipe, "connection"> = { groups, next: 0, inFlight: [] };
     const raw = await RawConnection.open({
       connection: this.#spec.connection,
       address,
-      headBytes: commitAnswerHeadBytes(this.#spec.topic),
-      onFrame: (head) => this.#answer(lane as Lane, head),
-      onEnd: (reason) => this.#fail(`connection to ${address}: ${reason}`),
+      headBytes: commitResponseHeadBytes(this.#spec.topic),
+      onFrame: (head) => this.#onResponse(pipe as Pipe, head),
+      onEnd: (reason) => this.#meter.abort(`connection to ${address}: ${reason}`),
     });
-    return Object.assign(lane, { connection: raw });
+    return Object.assign(pipe, { connection: raw });
   }
 
-  #send(lane: Lane, sentMs: number): void {
-    const group = lane.groups[lane.next];
-    if (this.#isStopped || group === undefined) return;
-    lane.next = this.#isOnce ? lane.next + 1 : (lane.next + 1) % lane.groups.length;
+  #send(pipe: Pipe, sentMs: number): void {
+    const group = pipe.groups[pipe.next];
+    if (this.#meter.isOver || group === undefined) return;
+    pipe.next = this.#isOnce ? pipe.next + 1 : (pipe.next + 1) % pipe.groups.length;
     this.#sent++;
-    this.#sendOf(lane, group, sentMs);
+    this.#sendOf(pipe, group, sentMs);
   }
 
-  #sendOf(lane: Lane, group: number, sentMs: number): void {
-    if (this.#isStopped) return;
-    lane.underWay.push({ group, sentMs });
-    lane.connection.send(this.#frames[group]!);
+  #sendOf(pipe: Pipe, group: number, sentMs: number): void {
+    if (this.#meter.isOver) return;
+    pipe.inFlight.push({ group, sentMs });
+    pipe.connection.send(this.#frames[group]!);
   }
 
-  #answer(lane: Lane, head: Uint8Array): void {
-    const { group, errorCode } = readCommitAnswer(head);
-    const asked = lane.underWay.shift();
-    if (asked?.group !== group) {
-      this.#fail(`got a response for group ${group}, but expected group ${asked?.group}`);
+  #onResponse(pipe: Pipe, head: Uint8Array): void {
+    const { group, errorCode } = readCommitResponse(head);
+    const sent = pipe.inFlight.shift();
+    if (sent?.group !== group) {
+      this.#meter.abort(`got a response for group ${group}, but expected group ${sent?.group}`);
       return;
     }
     if (errorCode !== 0 && this.#isOnce) {
-      setTimeout(() => this.#sendOf(lane, group, asked.sentMs), refusedMs);
+      setTimeout(() => this.#sendOf(pipe, group, sent.sentMs), refusedMs);
       return;
     }
     this.#done++;
     const now = performance.now();
-    if (errorCode === 0) this.#meter.answered(now - asked.sentMs, this.#frames[group]!.length);
+    if (errorCode === 0) this.#meter.completed(now - sent.sentMs, this.#frames[group]!.length);
     else this.#meter.refused(errorCode);
-    if (this.#isOnce || this.#spec.perSecond === null) this.#send(lane, now);
+    if (this.#isOnce || this.#spec.perSecond === undefined) this.#send(pipe, now);
   }
 
   #sendAtRate(perSecond: number): Promise<void> {
-    return atRate({
-      perSecond,
-      isStopped: () => this.#isStopped,
-      run: (n, dueMs) => this.#send(this.#lanes[n % this.#lanes.length]!, dueMs),
-      check: () => {
-        if (this.#sent - this.#done > openLoopMax) this.#fail("the system cannot keep up with the rate");
-      },
+    return atRate(perSecond, this.#meter, (n, dueMs) => {
+      this.#send(this.#pipes[n % this.#pipes.length]!, dueMs);
+      if (this.#sent - this.#done > inFlightMax) this.#meter.abort("the system cannot keep up with the rate");
     });
   }
 
   async #eachDone(): Promise<void> {
     const deadline = performance.now() + eachOnceMs;
-    while (this.#done < this.#frames.length && !this.#isStopped) {
+    while (this.#done < this.#frames.length && !this.#meter.isOver) {
       if (performance.now() > deadline)
-        this.#fail(`only ${this.#done} commits completed within ${eachOnceMs} ms`);
+        this.#meter.abort(`only ${this.#done} commits completed within ${eachOnceMs} ms`);
       await sleep(5);
     }
   }
-
-  #fail(reason: string): void {
-    if (this.#isStopped) return;
-    this.#isStopped = true;
-    this.#meter.failed(reason);
-  }
-}
-
-export function runCommitLoad(spec: CommitLoad): Promise<LoadResult> {
-  return new CommitRun(spec).run();
 }
 
 /** Default of the clients of Ottla and Kafka in the classic protocol. */
 const classicHeartbeatMs = 3_000;
 const classicSessionMs = 45_000;
 const rebalanceTimeoutMs = 60_000;
-/**
- * Limits the joins at the same time, because the classic protocol waits for further members of each group.
- */
+/** Many groups join at once, because the classic protocol makes each wait for further members. */
 const joiningMax = 250;
 const retryMs = 50;
 const joinTriesMax = 400;
 
 interface IdleMember {
-  /**
-   * Resolves with the time until the next heartbeat, in ms. Rejects when the group has removed the member.
-   */
+  /** Resolves with the interval until the next heartbeat. Rejects if the group has removed the member. */
   heartbeat(): Promise<number>;
   leave(): Promise<void>;
 }
 
-/** The coordinator is not ready; ask again later. */
-class NotYet extends Error {}
+/** The coordinator is not ready; try again later. */
+class NotReady extends Error {}
 
 export async function runHeartbeatLoad(spec: HeartbeatLoad): Promise<LoadResult> {
-  const { connection, topic, groups, groupPrefix, protocol, warmupMs, measureMs } = spec;
+  const { connection, topic, groups, groupPrefix, protocol } = spec;
   const meter = new Meter(spec.serverPids);
   const names = Array.from({ length: groups }, (_, group) => `${groupPrefix}-${group}`);
   const coordinators = await coordinatorsOf(connection, names);
   const wires: BrokerWire[] = [];
   const members: IdleMember[] = [];
-  let isStopped = false;
   const joinOne = async (group: number): Promise<void> => {
     const wire = await BrokerWire.open(connection, coordinators[group]!);
     wires.push(wire);
     const member = await joined(wire, names[group]!, topic, protocol);
     members.push(member);
-    const sendHeartbeats = async (): Promise<void> => {
-      for (let waitMs = await member.heartbeat(); !isStopped; waitMs = await timed(member))
-        await sleep(waitMs);
-    };
-    sendHeartbeats().catch((error: Error) => isStopped || meter.failed(error.message));
+    keepAlive(member).catch((error: Error) => meter.abort(error.message));
   };
-  const timed = async (member: IdleMember): Promise<number> => {
-    const sentMs = performance.now();
-    const waitMs = await member.heartbeat();
-    meter.answered(performance.now() - sentMs, 1);
-    return waitMs;
+  const keepAlive = async (member: IdleMember): Promise<void> => {
+    while (!meter.isOver) {
+      const sentMs = performance.now();
+      const intervalMs = await member.heartbeat();
+      meter.completed(performance.now() - sentMs, 1);
+      await sleep(intervalMs);
+    }
   };
   const waiting = [...names.keys()];
   const joining = Array.from({ length: Math.min(joiningMax, groups) }, async () => {
     for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) await joinOne(group);
   });
   await Promise.all(joining);
-  await sleep(warmupMs);
-  meter.begin();
-  await sleep(measureMs);
-  meter.end();
-  isStopped = true;
+  await meter.measure(spec);
   await Promise.all(members.map((member) => member.leave().catch(() => undefined)));
   for (const wire of wires) wire.close();
   return meter.result();
@@ -242,9 +208,9 @@ async function joined(
 ): Promise<IdleMember> {
   for (let tries = 1; ; tries++) {
     try {
-      return await (protocol === "consumer" ? joinModern : joinClassic)(wire, groupId, topic);
+      return await (protocol === "consumer" ? joinConsumer : joinClassic)(wire, groupId, topic);
     } catch (error) {
-      if (!(error instanceof NotYet) || tries === joinTriesMax) throw error;
+      if (!(error instanceof NotReady) || tries === joinTriesMax) throw error;
       await sleep(retryMs);
     }
   }
@@ -252,7 +218,7 @@ async function joined(
 
 async function joinClassic(wire: BrokerWire, groupId: string, topic: string): Promise<IdleMember> {
   const subscription = { topics: [topic] };
-  const join = await wire.ask(apis.JoinGroup, 3, {
+  const join = await wire.request(apis.JoinGroup, 3, {
     groupId,
     sessionTimeoutMs: classicSessionMs,
     rebalanceTimeoutMs,
@@ -262,44 +228,44 @@ async function joinClassic(wire: BrokerWire, groupId: string, topic: string): Pr
       { name: "range", metadata: withVersion(recordSchemas.ConsumerProtocolSubscription, subscription) },
     ],
   });
-  if (join.errorCode !== 0) throw new NotYet(`JoinGroup: ${errorName(join.errorCode)}`);
+  if (join.errorCode !== 0) throw new NotReady(`JoinGroup: ${errorName(join.errorCode)}`);
   const { memberId, generationId } = join;
   const partitions = { assignedPartitions: [{ topic, partitions: [0] }] };
   const assignment = withVersion(recordSchemas.ConsumerProtocolAssignment, partitions);
   const one = { groupId, generationId, memberId };
-  const sync = await wire.ask(apis.SyncGroup, 2, { ...one, assignments: [{ memberId, assignment }] });
-  if (sync.errorCode !== 0) throw new NotYet(`SyncGroup: ${errorName(sync.errorCode)}`);
+  const sync = await wire.request(apis.SyncGroup, 2, { ...one, assignments: [{ memberId, assignment }] });
+  if (sync.errorCode !== 0) throw new NotReady(`SyncGroup: ${errorName(sync.errorCode)}`);
   return {
     async heartbeat() {
-      const { errorCode } = await wire.ask(apis.Heartbeat, 2, one);
+      const { errorCode } = await wire.request(apis.Heartbeat, 2, one);
       if (errorCode !== 0) throw new Error(`Heartbeat of ${groupId}: ${errorName(errorCode)}`);
       return classicHeartbeatMs;
     },
     async leave() {
-      await wire.ask(apis.LeaveGroup, 2, { groupId, memberId });
+      await wire.request(apis.LeaveGroup, 2, { groupId, memberId });
     },
   };
 }
 
-async function joinModern(wire: BrokerWire, groupId: string, topic: string): Promise<IdleMember> {
+async function joinConsumer(wire: BrokerWire, groupId: string, topic: string): Promise<IdleMember> {
   const memberId = randomUUID();
   let memberEpoch = 0;
   const first = { rebalanceTimeoutMs, subscribedTopicNames: [topic], topicPartitions: [] };
   const sendHeartbeat = async (more: Partial<HeartbeatFields>) => {
     const body = { groupId, memberId, memberEpoch, rebalanceTimeoutMs: -1, ...more };
-    const answer = await wire.ask(apis.ConsumerGroupHeartbeat, 1, body);
-    const { errorCode } = answer;
-    if (errorCode !== 0) throw new NotYet(`ConsumerGroupHeartbeat of ${groupId}: ${errorName(errorCode)}`);
-    memberEpoch = answer.memberEpoch;
-    return answer;
+    const response = await wire.request(apis.ConsumerGroupHeartbeat, 1, body);
+    const { errorCode } = response;
+    if (errorCode !== 0) throw new NotReady(`ConsumerGroupHeartbeat of ${groupId}: ${errorName(errorCode)}`);
+    memberEpoch = response.memberEpoch;
+    return response;
   };
-  let answer = await sendHeartbeat(first);
+  let response = await sendHeartbeat(first);
   return {
     async heartbeat() {
       // The new assignment is confirmed once. Later heartbeats contain only the member's id.
-      const topicPartitions = answer.assignment?.topicPartitions;
-      answer = await sendHeartbeat(topicPartitions ? { topicPartitions } : {});
-      return answer.heartbeatIntervalMs;
+      const topicPartitions = response.assignment?.topicPartitions;
+      response = await sendHeartbeat(topicPartitions ? { topicPartitions } : {});
+      return response.heartbeatIntervalMs;
     },
     async leave() {
       memberEpoch = -1;

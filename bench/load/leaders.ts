@@ -1,14 +1,12 @@
-// adapter: the current leader of each partition, for a whole topic (`LeaderRoutes`) and for one partition
-// (`PartitionWatch`). Leaders move, and a broker may not know yet that it leads a new topic, so the loads
-// refresh their metadata after each refusal.
+// adapter: what a load must know about the cluster: API versions, the leaders of a topic and the coordinators
+// of groups. Leaders move, and a broker may not know yet that it leads a new topic, so the loads refresh
+// their routes after each refusal.
 import { setTimeout as sleep } from "node:timers/promises";
-import { realClock } from "../../base/real/clock.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
-import { ErrorCode } from "../../proto/errors.ts";
-import { apis } from "../../proto/kafka/apis.ts";
+import { bootstrapAddresses, requestOnce } from "../../operations/canary/wire.ts";
+import { ErrorCode, errorName } from "../../proto/errors.ts";
+import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
+import { until } from "../interruption.ts";
 import type { BenchConnection } from "../systems/bench-cluster.ts";
-import { bootstrapAddresses } from "./open-socket.ts";
-import { BrokerWire, leadersOf } from "./wire.ts";
 
 /** Transient errors, which a retry or a new leader resolves. */
 const transient: ReadonlySet<number> = new Set([
@@ -38,7 +36,7 @@ export class LeaderRoutes {
   readonly #retryMs: number;
   #leaders: readonly string[] = [];
   #led: ReadonlyMap<string, readonly number[]> = new Map();
-  #asked = 0;
+  #refreshes = 0;
 
   /** `retryMs` is the polling interval. */
   constructor(connection: BenchConnection, topic: string, retryMs = 5) {
@@ -65,24 +63,22 @@ export class LeaderRoutes {
     return this.#led.get(address) ?? [];
   }
 
-  /** Rejects when no broker answers, or a partition has no leader. */
-  async look(): Promise<void> {
-    // Ask another broker each time: the previous one may have had stale metadata.
-    const address = this.#addresses[this.#asked++ % this.#addresses.length]!;
+  /** Rejects when no broker responds, or a partition has no leader. */
+  async refresh(): Promise<void> {
+    // Use another broker each time: the previous one may have had stale metadata.
+    const address = this.#addresses[this.#refreshes++ % this.#addresses.length]!;
     const leaders = await leadersOf({ ...this.#connection, bootstrap: address }, this.#topic);
     const partitions = [...leaders.keys()];
     this.#leaders = leaders;
     this.#led = Map.groupBy(partitions, (partition) => leaders[partition]!);
   }
 
-  /**
-   * Polls until a broker returns the leaders. Resolves with false if `isOver` becomes true first.
-   */
-  async lookAgain(isOver: () => boolean): Promise<boolean> {
+  /** Polls until a broker returns the leaders. Resolves with false if `isOver` becomes true first. */
+  async refreshUntil(isOver: () => boolean): Promise<boolean> {
     while (!isOver()) {
       await sleep(this.#retryMs);
       try {
-        await this.look();
+        await this.refresh();
         return !isOver();
       } catch {
         // Some partitions may have no leader for a moment.
@@ -92,85 +88,63 @@ export class LeaderRoutes {
   }
 }
 
-/** A version that has leader epochs and that both systems support. */
-const metadataVersion = 7;
-const roundMs = 50;
-/** A TLS handshake and a login can take many rounds. */
-const securedOpenMs = 2_000;
-const clock = realClock({ keepsAlive: true });
-
-export interface PartitionNow {
-  leaderId: number;
-  leaderAddress: string;
-  leaderEpoch: number;
-  inSync: readonly number[];
+/** The highest version of an API that both sides support; throws if there is none in `range`. */
+export async function agreeOnVersion(
+  connection: BenchConnection,
+  api: ApiDefinition,
+  range: { min: number; max: number },
+): Promise<number> {
+  const address = bootstrapAddresses(connection)[0]!;
+  const { apiKeys } = await requestOnce(connection, address, apis.ApiVersions, 0, {});
+  const known = apiKeys.find(({ apiKey }) => apiKey === api.key);
+  const version = Math.min(range.max, known?.maxVersion ?? -1);
+  if (known !== undefined && version >= Math.max(range.min, known.minVersion)) return version;
+  throw new Error(
+    `${address} supports ${api.name} versions ${known?.minVersion}-${known?.maxVersion}; ` +
+      `the load generator needs ${range.min}-${range.max}`,
+  );
 }
 
-export class PartitionWatch {
-  readonly #connection: BenchConnection;
-  readonly #topic: string;
-  readonly #addresses: readonly string[];
-  readonly #wires = new Map<string, BrokerWire>();
-  readonly #opening = new Map<string, Promise<BrokerWire>>();
-  #isClosed = false;
-  #topicError = 0;
-
-  constructor(connection: BenchConnection, topic: string) {
-    this.#connection = connection;
-    this.#addresses = bootstrapAddresses(connection);
-    this.#topic = topic;
+/** The address of the leader of each partition, by partition number. Throws if a partition has none. */
+export async function leadersOf(connection: BenchConnection, topic: string): Promise<string[]> {
+  const address = bootstrapAddresses(connection)[0]!;
+  const { brokers, topics } = await requestOnce(connection, address, apis.Metadata, 7, {
+    topics: [{ name: topic }],
+  });
+  const addressOf = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, `${host}:${port}`]));
+  const found = topics[0];
+  if (found === undefined || found.errorCode !== 0) {
+    throw new Error(`topic "${topic}" is not available: ${errorName(found?.errorCode ?? -1)}`);
   }
-
-  /** Error code of the topic in the last response; 0 if there was none. */
-  get topicError(): number {
-    return this.#topicError;
+  const leaders: string[] = [];
+  for (const { partitionIndex, leaderId } of found.partitions) {
+    const leader = addressOf.get(leaderId);
+    if (leader === undefined) throw new Error(`partition ${partitionIndex} of "${topic}" has no leader`);
+    leaders[partitionIndex] = leader;
   }
+  return leaders;
+}
 
-  /** Resolves with the first response for which `isWanted` is true; null if none came within a short time. */
-  async look(isWanted: (now: PartitionNow) => boolean): Promise<PartitionNow | null> {
-    const asked = this.#addresses.map(async (address) => {
-      const now = await this.#ask(address);
-      if (!isWanted(now)) throw new Error("not the wanted state");
-      return now;
+const readyMs = 60_000;
+const keysMax = 1_000;
+
+/** The address of the coordinator of each group, in the order of `groups`. */
+export async function coordinatorsOf(
+  connection: BenchConnection,
+  groups: readonly string[],
+): Promise<string[]> {
+  const found = new Map<string, string>();
+  const address = bootstrapAddresses(connection)[0]!;
+  await until(`${groups.length} groups have a coordinator`, readyMs, async () => {
+    const coordinatorKeys = groups.filter((group) => !found.has(group)).slice(0, keysMax);
+    const { coordinators } = await requestOnce(connection, address, apis.FindCoordinator, 4, {
+      keyType: 0,
+      coordinatorKeys,
     });
-    const first = Promise.any(asked).catch(() => null);
-    return await withTimeout(clock, roundMs, first, () => null);
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    for (const wire of this.#wires.values()) wire.close();
-  }
-
-  /** Later rounds share an attempt that is still in progress. */
-  async #open(address: string): Promise<BrokerWire> {
-    const pending = this.#opening.get(address);
-    if (pending !== undefined) return await pending;
-    const { ssl, sasl } = this.#connection;
-    const opening = BrokerWire.open(this.#connection, address, ssl || sasl ? securedOpenMs : roundMs);
-    this.#opening.set(address, opening);
-    const wire = await opening.finally(() => this.#opening.delete(address));
-    this.#wires.set(address, wire);
-    if (this.#isClosed) wire.close();
-    return wire;
-  }
-
-  async #ask(address: string): Promise<PartitionNow> {
-    let wire = this.#wires.get(address);
-    if (wire === undefined || wire.isOver) wire = await this.#open(address);
-    const { brokers, topics } = await wire.ask(apis.Metadata, metadataVersion, {
-      topics: [{ name: this.#topic }],
-      allowAutoTopicCreation: false,
-    });
-    this.#topicError = topics[0]?.errorCode ?? 0;
-    const [partition] = topics[0]?.partitions ?? [];
-    const leader = brokers.find(({ nodeId }) => nodeId === partition?.leaderId);
-    if (partition === undefined || leader === undefined) throw new Error("nobody leads");
-    return {
-      leaderId: leader.nodeId,
-      leaderAddress: `${leader.host}:${leader.port}`,
-      leaderEpoch: partition.leaderEpoch,
-      inSync: partition.isrNodes,
-    };
-  }
+    for (const { key, host, port, errorCode } of coordinators) {
+      if (errorCode === ErrorCode.NONE) found.set(key, `${host}:${port}`);
+    }
+    return found.size === groups.length;
+  });
+  return groups.map((group) => found.get(group)!);
 }

@@ -1,20 +1,20 @@
 // entry: a process for loads: receives specifications from its parent, runs one load at a time, reports
 // the results and ends. It is a separate process so that its CPU time is measured separately and nothing else
 // uses its event loop.
-import type { LoadLink, LoadOrder, LoadResult, LoadSpec } from "./load-spec.ts";
+import type { LoadCommand, LoadLink, LoadResult, LoadSpec } from "./load-spec.ts";
 
 async function run(spec: LoadSpec): Promise<LoadResult> {
   switch (spec.kind) {
     case "produce":
-      return (await import("./produce-load.ts")).runProduceLoad(spec, link);
+      return new (await import("./produce-load.ts")).ProduceRun(spec, link).run();
     case "read":
-      return (await import("./read-load.ts")).runReadLoad(spec, link);
+      return new (await import("./read-load.ts")).ReadRun(spec, link).run();
     case "end-to-end":
       return (await import("./fetch-load.ts")).runEndToEndLoad(spec);
     case "fetch":
       return (await import("./fetch-load.ts")).runFetchLoad(spec);
     case "commits":
-      return (await import("./group-load.ts")).runCommitLoad(spec);
+      return new (await import("./group-load.ts")).CommitRun(spec).run();
     case "heartbeats":
       return (await import("./group-load.ts")).runHeartbeatLoad(spec);
     case "group-read":
@@ -30,20 +30,20 @@ async function run(spec: LoadSpec): Promise<LoadResult> {
   }
 }
 
-async function runAll(specs: readonly LoadSpec[]): Promise<LoadResult[]> {
+async function runAll(specs: readonly LoadSpec[]): Promise<{ results: LoadResult[] }> {
   const results: LoadResult[] = [];
   for (const spec of specs) results.push(await run(spec));
-  return results;
+  return { results };
 }
 
-const listeners: ((order: LoadOrder) => void)[] = [];
+const listeners: ((command: LoadCommand) => void)[] = [];
 const link: LoadLink = {
-  tell: (news) => void process.send?.(news),
-  onOrder: (listener) => void listeners.push(listener),
+  send: (event) => void process.send?.(event),
+  onCommand: (listener) => void listeners.push(listener),
 };
 
-function order(given: LoadOrder): void {
-  for (const listener of listeners) listener(given);
+function dispatch(command: LoadCommand): void {
+  for (const listener of listeners) listener(command);
 }
 
 // Ctrl-C in a terminal reaches this process too, but its parent decides when it ends.
@@ -51,12 +51,12 @@ process.on("SIGINT", () => undefined);
 process.on("SIGTERM", () => {
   // Members of a group leave it first; other loads end at once.
   if (listeners.length === 0) process.exit(1);
-  order("end");
+  dispatch("end");
 });
 
 process.once("disconnect", () => process.exit(1));
 process.once("message", (specs) => {
-  process.on("message", (given) => order(given as LoadOrder));
+  process.on("message", (command) => dispatch(command as LoadCommand));
   runAll(specs as LoadSpec[])
     .catch((error: unknown) => ({ failed: error instanceof Error ? error.message : String(error) }))
     .then((result) => process.send?.(result, () => process.exit(0)));

@@ -4,7 +4,7 @@ import type { CompressionName } from "../../base/ports/codecs.ts";
 import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
 import type { BenchConnection } from "../systems/bench-cluster.ts";
 
-interface LoadTarget {
+export interface LoadTarget {
   connection: BenchConnection;
   topic: string;
   warmupMs: number;
@@ -15,9 +15,7 @@ interface LoadTarget {
 
 export interface ProduceLoad extends LoadTarget {
   kind: "produce";
-  /**
-   * With 0 there are no responses and no latencies, and each connection sends as much as the broker accepts.
-   */
+  /** With 0 there are no responses or latencies; each connection sends as much as the broker accepts. */
   acks: -1 | 1 | 0;
   recordsPerBatch: number;
   valueBytes: number;
@@ -43,15 +41,12 @@ export interface ProduceLoad extends LoadTarget {
   isRetrying?: boolean;
   /** Requests in flight on each connection, in a closed loop. */
   depth: number;
-  /**
-   * Null for a closed loop. Otherwise requests are sent at this rate, and latency counts from when each one
-   * was due.
-   */
-  requestsPerSecond: number | null;
+  /** Sends at this rate instead of in a closed loop. Latency then counts from when each request was due. */
+  requestsPerSecond?: number | undefined;
   /** Ends after this number of requests, without a clock, to fill a topic. */
-  requestsMax: number | null;
+  requestsMax?: number;
   /** Writes to each partition once, again after a refusal, and ends; also without a clock. */
-  isEachOnce: boolean;
+  isEachOnce?: boolean;
 }
 
 export interface FetchLoad extends LoadTarget {
@@ -78,10 +73,10 @@ export interface CommitLoad extends LoadTarget {
   connections: number;
   /** Commits in flight on each connection, in a closed loop. */
   depth: number;
-  /** Null for a closed loop; otherwise commits are sent at this rate. */
-  perSecond: number | null;
+  /** Sends at this rate instead of in a closed loop. */
+  perSecond?: number;
   /** Commits once for each group, again after a refusal, and ends, without a clock. */
-  isEachOnce: boolean;
+  isEachOnce?: boolean;
 }
 
 /**
@@ -147,11 +142,8 @@ export interface TransactionLoad extends LoadTarget {
   protocol: TransactionProtocol;
   recordsPerTransaction: number;
   valueBytes: number;
-  /**
-   * Null for a closed loop. Otherwise transactions begin at this rate, and latency counts from when each one
-   * was due.
-   */
-  perSecond: number | null;
+  /** Begins transactions at this rate instead of back to back. Latency counts from when each was due. */
+  perSecond?: number;
 }
 
 /** Writes this number of transactions and ends, without a clock. The result has the committed ones. */
@@ -161,12 +153,12 @@ export interface TransactionFill extends LoadTarget {
   transactions: number;
   recordsPerTransaction: number;
   valueBytes: number;
-  /** Every transaction with a number that this divides is aborted, with all its records in the log. */
+  /** Every Nth transaction is aborted, after all its records have reached the log. */
   abortedEvery: number;
 }
 
 /**
- * One consumer of Ottla's client reads the whole topic repeatedly. Each time is a request, with the
+ * One consumer of Ottla's client reads the whole topic repeatedly. Each pass is a request, with the
  * bytes of all records in the log, aborted ones included.
  */
 export interface WholeReadLoad extends LoadTarget {
@@ -201,18 +193,18 @@ export interface LoadSample {
  * Reports of a running load: its readers are ready, the measured time started or ended, and samples during
  * the whole time.
  */
-export type LoadNews =
-  | { news: "ready" | "began" | "ended" }
-  | { news: "sample"; isMeasuring: boolean; sample: LoadSample };
+export type LoadEvent =
+  | { event: "ready" | "began" | "ended" }
+  | { event: "sample"; isMeasuring: boolean; sample: LoadSample };
 
 /** Commands from the parent process. */
-export type LoadOrder = "begin" | "end";
+export type LoadCommand = "begin" | "end";
 
 /** Connection between a load and the parent process while the load runs. */
 export interface LoadLink {
-  tell(news: LoadNews): void;
+  send(event: LoadEvent): void;
   /** Called for each command. */
-  onOrder(listener: (order: LoadOrder) => void): void;
+  onCommand(listener: (command: LoadCommand) => void): void;
 }
 
 export interface LoadResult {

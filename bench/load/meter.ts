@@ -2,19 +2,19 @@
 // the load process and of the servers; also calls a function at a fixed rate. Nothing counts before `begin`
 // or after `end`, except the samples and the number of all records.
 import { setTimeout as sleep } from "node:timers/promises";
+import { Gaps } from "../../operations/canary/outage.ts";
 import { errorName } from "../../proto/errors.ts";
 import { WaitHistogram } from "../measure/histogram.ts";
 import { cpuSecondsOfAll, residentMiBOf } from "../measure/machine.ts";
-import { Gaps } from "../measure/waits.ts";
 import type { LoadLink, LoadResult, LoadSample } from "./load-spec.ts";
 
 export class Meter {
   readonly #serverPids: readonly number[];
   readonly #errors: Record<string, number> = {};
   readonly #retries: Record<string, number> = {};
-  readonly #answers = new Gaps(performance.now());
-  readonly #answersOf = new Map<number, Gaps>();
-  #waits = new WaitHistogram();
+  readonly #gaps = new Gaps(performance.now());
+  readonly #gapsOf = new Map<number, Gaps>();
+  readonly #waits = new WaitHistogram();
   #requests = 0;
   #records = 0;
   #bytes = 0;
@@ -26,6 +26,7 @@ export class Meter {
   #serverCpuAtBegin = 0;
   #result: Omit<LoadResult, "recordsInAll"> | null = null;
   #measuring = false;
+  #isOver = false;
 
   constructor(serverPids: readonly number[]) {
     this.#serverPids = serverPids;
@@ -36,25 +37,38 @@ export class Meter {
     this.#cpuAtBegin = process.cpuUsage();
     this.#serverCpuAtBegin = cpuSecondsOfAll(this.#serverPids);
     this.#beganMs = performance.now();
-    for (const gaps of [this.#answers, ...this.#answersOf.values()]) gaps.begin();
+    for (const gaps of [this.#gaps, ...this.#gapsOf.values()]) gaps.begin();
     this.takeSample();
+  }
+
+  /** Lets the load run for its warm-up, and then measures it. */
+  async measure({ warmupMs, measureMs }: { warmupMs: number; measureMs: number }): Promise<void> {
+    await sleep(warmupMs);
+    this.begin();
+    await sleep(measureMs);
+    this.end();
+  }
+
+  /** True once the measurement has ended or was aborted. The load then sends no further requests. */
+  get isOver(): boolean {
+    return this.#isOver;
   }
 
   get isMeasuring(): boolean {
     return this.#measuring;
   }
 
-  answered(waitMs: number, bytes: number, records = 1): void {
+  completed(waitMs: number, bytes: number, records = 1): void {
     this.counted(bytes, records);
-    this.#answers.acknowledge(performance.now());
+    this.#gaps.acknowledge(performance.now());
     if (this.#measuring) this.#waits.add(waitMs);
   }
 
   /** Records the partition of a successful response, to find the longest silence of a single partition. */
-  answeredFor(partition: number): void {
+  completedFor(partition: number): void {
     const now = performance.now();
-    const gaps = this.#answersOf.get(partition);
-    if (gaps === undefined) this.#answersOf.set(partition, new Gaps(now));
+    const gaps = this.#gapsOf.get(partition);
+    if (gaps === undefined) this.#gapsOf.set(partition, new Gaps(now));
     else gaps.acknowledge(now);
   }
 
@@ -93,13 +107,20 @@ export class Meter {
     this.#errors[reason] = (this.#errors[reason] ?? 0) + 1;
   }
 
+  /** Fails the load and stops it. Has no effect once it is over. */
+  abort(reason: string): void {
+    if (!this.#isOver) this.failed(reason);
+    this.#isOver = true;
+  }
+
   end(): void {
     const seconds = (performance.now() - this.#beganMs) / 1_000;
     const cpu = process.cpuUsage(this.#cpuAtBegin);
     this.#measuring = false;
+    this.#isOver = true;
     // A silence that still lasts counts up to now.
     const now = performance.now();
-    for (const gaps of [this.#answers, ...this.#answersOf.values()]) gaps.acknowledge(now);
+    for (const gaps of [this.#gaps, ...this.#gapsOf.values()]) gaps.acknowledge(now);
     const known = this.#serverPids.length > 0;
     // Read before the histogram is encoded, which takes a moment that is not part of the measured time.
     const serverCpuSeconds = known ? cpuSecondsOfAll(this.#serverPids) - this.#serverCpuAtBegin : null;
@@ -112,8 +133,8 @@ export class Meter {
       waitCounts: this.#waits.counts(),
       errors: this.#errors,
       retries: this.#retries,
-      longestSilenceMs: this.#answers.longestMs,
-      partitionSilenceMs: Math.max(0, ...[...this.#answersOf.values()].map(({ longestMs }) => longestMs)),
+      longestSilenceMs: this.#gaps.longestMs,
+      partitionSilenceMs: Math.max(0, ...[...this.#gapsOf.values()].map(({ longestMs }) => longestMs)),
       loadCpuSeconds: (cpu.user + cpu.system) / 1e6,
       serverCpuSeconds,
       serverMiB: this.#serverPids.map(residentMiBOf),
@@ -126,21 +147,20 @@ export class Meter {
   }
 }
 
-export async function atRate(options: {
-  perSecond: number;
-  isStopped: () => boolean;
-  /** Called with the number of the call, from 0, and the time when it was due (`performance.now()`). */
-  run: (n: number, dueMs: number) => void;
-  /** Called after each group of calls. */
-  check: () => void;
-}): Promise<void> {
-  const { perSecond, isStopped, run, check } = options;
+/** Requests that may be in flight at a fixed rate. With more of them the system is too slow for that rate. */
+export const inFlightMax = 50_000;
+
+/** Calls `run` at a fixed rate until `isOver`, with the number of the call and the time when it was due. */
+export async function atRate(
+  perSecond: number,
+  state: { readonly isOver: boolean },
+  run: (n: number, dueMs: number) => void,
+): Promise<void> {
   const perMs = perSecond / 1_000;
   const beganMs = performance.now();
-  for (let n = 0; !isStopped(); ) {
-    for (const due = (performance.now() - beganMs) * perMs; n < due; n++) run(n, beganMs + n / perMs);
-    check();
-    await sleep(1);
+  for (let n = 0; !state.isOver; await sleep(1)) {
+    const due = (performance.now() - beganMs) * perMs;
+    for (; n < due && !state.isOver; n++) run(n, beganMs + n / perMs);
   }
 }
 
@@ -149,7 +169,7 @@ const sampleMs = 500;
 /** Reports samples to the parent process. Returns a function that ends this. */
 export function sendSamples(meter: Meter, link: LoadLink): () => void {
   const send = (): void =>
-    link.tell({ news: "sample", isMeasuring: meter.isMeasuring, sample: meter.takeSample() });
+    link.send({ event: "sample", isMeasuring: meter.isMeasuring, sample: meter.takeSample() });
   const timer = setInterval(send, sampleMs);
   return () => clearInterval(timer);
 }

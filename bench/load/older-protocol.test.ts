@@ -30,9 +30,9 @@ function listen(): Promise<number> {
         const apiKeys = [{ apiKey: apis.Metadata.key, minVersion: 0, maxVersion: 12 }];
         const finalizedFeatures = [level("metadata.version", 3), level("transaction.version", 2)];
         const body = { apiKeys, finalizedFeatures };
-        const answer = encodeResponse({ api: apis.ApiVersions, version, correlationId, body });
-        socket.write(answer.subarray(0, 7));
-        setImmediate(() => socket.write(answer.subarray(7)));
+        const response = encodeResponse({ api: apis.ApiVersions, version, correlationId, body });
+        socket.write(response.subarray(0, 7));
+        setImmediate(() => socket.write(response.subarray(7)));
       }
     });
   });

@@ -8,7 +8,7 @@ import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeResponse, encodeResponse } from "../../proto/kafka/frames.ts";
 
 const feature = "transaction.version";
-/** Ottla's client asks with this version first, and both systems know it. */
+/** Ottla's client tries this version first, and both systems know it. */
 const version = 3;
 
 export function olderProtocolEnv(): ClientEnv {

@@ -1,15 +1,15 @@
 // test: a producing load whose leader does not know yet that it leads, or has lost the partition. Before the
 // clock runs, refused requests go to the new leader, and each record is counted once. Afterwards a refusal is
 // an error, unless the load retries: then it continues, also after connections end. The brokers are simple
-// servers that give prepared answers.
+// servers that give prepared responses.
 import { createServer, type Server, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeRequestBody, decodeRequestHeader, encodeResponse } from "../../proto/kafka/frames.ts";
-import type { LoadLink, LoadNews, ProduceLoad } from "./load-spec.ts";
-import { runProduceLoad } from "./produce-load.ts";
+import type { LoadEvent, LoadLink, ProduceLoad } from "./load-spec.ts";
+import { ProduceRun } from "./produce-load.ts";
 
 const topic = "t";
 const open: { server: Server; sockets: Set<Socket> }[] = [];
@@ -25,7 +25,7 @@ afterEach(() => {
 class FakeBrokers {
   /** The leader of each partition. */
   leaders = [1, 1];
-  /** Called for each Produce request; returns the error code of the answer. */
+  /** Called for each Produce request; returns the error code of the response. */
   onProduce: (broker: number, partition: number) => number = () => 0;
   readonly written: string[] = [];
   readonly ports: number[] = [];
@@ -48,7 +48,7 @@ class FakeBrokers {
       sockets.add(socket);
       const splitter = new FrameSplitter({ frameBytesMax: 2 ** 20, lend: false });
       socket.on("data", (chunk) => {
-        for (const frame of splitter.push(chunk)) this.#answer(id, socket, frame);
+        for (const frame of splitter.push(chunk)) this.#respond(id, socket, frame);
       });
       socket.on("error", () => undefined);
     });
@@ -58,7 +58,7 @@ class FakeBrokers {
     });
   }
 
-  #answer(id: number, socket: Socket, frame: Uint8Array): void {
+  #respond(id: number, socket: Socket, frame: Uint8Array): void {
     const head = decodeRequestHeader(frame);
     const { correlationId, apiVersion: version } = head;
     if (head.apiKey === apis.ApiVersions.key) {
@@ -94,15 +94,13 @@ function specOf(bootstrap: string, more: Partial<ProduceLoad>): ProduceLoad {
     valueBytes: 10,
     connections: 2,
     depth: 1,
-    requestsPerSecond: null,
-    requestsMax: null,
-    isEachOnce: false,
     isDrained: true,
     ...more,
   };
 }
 
-const silent: LoadLink = { tell: () => undefined, onOrder: () => undefined };
+const runProduceLoad = (spec: ProduceLoad, link: LoadLink) => new ProduceRun(spec, link).run();
+const silent: LoadLink = { send: () => undefined, onCommand: () => undefined };
 
 describe("a producing load", () => {
   it.each([
@@ -134,17 +132,17 @@ describe("a producing load", () => {
     let left = 5;
     brokers.onProduce = (_, partition) =>
       partition === 1 && left-- > 0 ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : 0;
-    const news: LoadNews["news"][] = [];
+    const events: LoadEvent["event"][] = [];
     let atBegin: string[] = [];
-    const tell = (one: LoadNews): void => {
-      news.push(one.news);
-      if (one.news === "began") atBegin = [...brokers.written];
+    const send = (one: LoadEvent): void => {
+      events.push(one.event);
+      if (one.event === "began") atBegin = [...brokers.written];
     };
-    const result = await runProduceLoad(specOf(bootstrap, {}), { ...silent, tell });
+    const result = await runProduceLoad(specOf(bootstrap, {}), { ...silent, send });
     expect(result.errors).toEqual({});
     expect(left).toBeLessThan(0);
     expect(new Set(atBegin)).toEqual(new Set(["1/0", "1/1"]));
-    expect(news.filter((one) => one !== "sample")).toEqual(["began", "ended"]);
+    expect(events.filter((one) => one !== "sample")).toEqual(["began", "ended"]);
     // With `isDrained` every record that was written is acknowledged.
     expect(result.recordsInAll).toBe(brokers.written.length * 3);
     expect(result.records).toBeLessThanOrEqual(result.recordsInAll);
@@ -155,8 +153,8 @@ describe("a producing load", () => {
     const bootstrap = await brokers.start();
     let isRunning = false;
     brokers.onProduce = () => (isRunning ? ErrorCode.NOT_LEADER_OR_FOLLOWER : 0);
-    const tell = ({ news }: LoadNews): void => void (isRunning ||= news === "began");
-    const late = await runProduceLoad(specOf(bootstrap, { isDrained: false }), { ...silent, tell });
+    const send = ({ event }: LoadEvent): void => void (isRunning ||= event === "began");
+    const late = await runProduceLoad(specOf(bootstrap, { isDrained: false }), { ...silent, send });
     expect(late.errors.NOT_LEADER_OR_FOLLOWER).toBeGreaterThan(0);
     brokers.onProduce = () => ErrorCode.MESSAGE_TOO_LARGE;
     const never = await runProduceLoad(specOf(bootstrap, {}), silent);
@@ -172,8 +170,8 @@ describe("a producing load", () => {
       if (!isMoved || broker === brokers.leaders[partition]) return 0;
       return ErrorCode.NOT_LEADER_OR_FOLLOWER;
     };
-    const tell = ({ news }: LoadNews): void => {
-      if (news !== "began") return;
+    const send = ({ event }: LoadEvent): void => {
+      if (event !== "began") return;
       brokers.leaders = [2, 2];
       isMoved = true;
     };
@@ -188,13 +186,13 @@ describe("a producing load", () => {
       return code;
     };
     const spec = specOf(bootstrap, { isRetrying: true, connectionsPerLeader: 2, measureMs: 500 });
-    const result = await runProduceLoad(spec, { ...silent, tell });
+    const result = await runProduceLoad(spec, { ...silent, send });
     expect(result.errors).toEqual({});
     expect(isCut).toBe(true);
     const moved = expect.any(Number);
     expect(result.retries).toEqual({ NOT_LEADER_OR_FOLLOWER: moved, "connection ended": 2 });
     expect(written("2/0")).toBeGreaterThan(5);
-    // Records that were written but not answered when the connections ended are in the topic twice.
+    // Records that were written but not acknowledged when the connections ended are in the topic twice.
     const extra = brokers.written.length - result.recordsInAll / 3;
     expect(extra).toBeGreaterThanOrEqual(0);
     expect(extra).toBeLessThanOrEqual(2);
@@ -202,7 +200,7 @@ describe("a producing load", () => {
     expect(result.partitionSilenceMs).toBeGreaterThanOrEqual(result.longestSilenceMs);
   });
 
-  it("with acks=0 ends with an answered request on each connection, so its counts are exact", async () => {
+  it("with acks=0 ends with an acknowledged request on each connection, so its counts are exact", async () => {
     const brokers = new FakeBrokers();
     const bootstrap = await brokers.start();
     const result = await runProduceLoad(specOf(bootstrap, { acks: 0, requestsPerSecond: 500 }), silent);

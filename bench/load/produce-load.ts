@@ -3,27 +3,22 @@
 // refused requests are sent to the new leader, and the clock starts once each partition was written. A load
 // that retries does this during the whole time, and also opens ended connections again.
 import { setTimeout as sleep } from "node:timers/promises";
+import { produceVersions, readProduceResponse } from "../../operations/canary/produce-frame.ts";
 import { errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { produceAnswerHeadBytes, produceVersions, readProduceAnswer } from "./frames.ts";
-import { isMaybeWritten, isTransient, LeaderRoutes } from "./leaders.ts";
+import { produceResponseHeadBytes } from "./frames.ts";
+import { agreeOnVersion, isMaybeWritten, isTransient, LeaderRoutes } from "./leaders.ts";
 import type { LoadLink, LoadResult, ProduceLoad } from "./load-spec.ts";
-import { atRate, Meter, sendSamples } from "./meter.ts";
+import { atRate, inFlightMax, Meter, sendSamples } from "./meter.ts";
 import { FrameSource, RawConnection } from "./raw-connection.ts";
-import { agreeOnVersion } from "./wire.ts";
 
-/**
- * Requests that may be in flight in an open loop. With more of them the system is too slow for the rate, and
- * the row fails.
- */
-const openLoopMax = 50_000;
-/** The same limit for acks=0, in bytes that the broker has not received yet. */
+/** The limit at a fixed rate with acks=0, in bytes that the broker has not received yet. */
 const waitingBytesMax = 64 * 2 ** 20;
 const firstWritesMs = 300_000;
 const drainMs = 60_000;
 /** Pause before a refused request is sent again; clients wait too. */
 const retryMs = 20;
-/** With acks=0: number of requests on one connection before the others have their turn. */
+/** With acks=0: number of requests on one connection before the next one sends. */
 const burst = 16;
 
 interface SentRequest {
@@ -32,30 +27,28 @@ interface SentRequest {
 }
 
 /** One connection and its requests in flight; responses come in the order of the requests. */
-interface Lane {
+interface Pipe {
   address: string;
   connection: RawConnection;
-  /** Partitions that this connection writes once each; null to write all partitions of its leader in turn. */
+  /** Partitions that this connection writes once each; null to cycle through all that its broker leads. */
   own: readonly number[] | null;
   next: number;
-  underWay: SentRequest[];
+  inFlight: SentRequest[];
 }
 
-class ProduceRun {
+export class ProduceRun {
   readonly #spec: ProduceLoad;
   readonly #link: LoadLink;
   readonly #meter: Meter;
   readonly #routes: LeaderRoutes;
-  readonly #lanes: Lane[] = [];
+  readonly #pipes: Pipe[] = [];
   readonly #unwritten = new Set<number>();
   /** Refused requests, which wait until the leaders are known again. */
   #refused: SentRequest[] = [];
-  #isLooking = false;
+  #isRefreshing = false;
   /** A connection has ended and has to be opened again. */
-  #isLaneMissing = false;
+  #isPipeMissing = false;
   #frames!: FrameSource;
-  /** No new requests are sent; responses still count. */
-  #isStopped = false;
   /** The load has ended or failed: connections may end, and nothing is sent again. */
   #isOver = false;
   #sent = 0;
@@ -73,7 +66,7 @@ class ProduceRun {
     await this.#prepare();
     let stopSamples = sendSamples(this.#meter, this.#link);
     const began = performance.now();
-    if (spec.requestsPerSecond === null) this.#fillLanes();
+    if (spec.requestsPerSecond === undefined) this.#fillPipes();
     else void this.#sendAtRate(spec.requestsPerSecond);
     if (this.#isFill) {
       this.#meter.begin();
@@ -84,28 +77,27 @@ class ProduceRun {
       stopSamples();
       this.#meter.begin();
       stopSamples = sendSamples(this.#meter, this.#link);
-      this.#link.tell({ news: "began" });
+      this.#link.send({ event: "began" });
       await sleep(spec.measureMs);
     }
     this.#meter.end();
-    this.#link.tell({ news: "ended" });
-    this.#isStopped = true;
+    this.#link.send({ event: "ended" });
     stopSamples();
     if (spec.isDrained) await this.#drain();
     this.#isOver = true;
-    for (const { connection } of this.#lanes) connection.close();
+    for (const { connection } of this.#pipes) connection.close();
     return this.#meter.result();
   }
 
   /** Whether the load has no clock and ends when everything is written. */
   get #isFill(): boolean {
-    return this.#spec.requestsMax !== null || this.#spec.isEachOnce;
+    return this.#spec.requestsMax !== undefined || this.#spec.isEachOnce === true;
   }
 
   async #prepare(): Promise<void> {
     const { connection, acks, isEachOnce, connections, connectionsPerLeader } = this.#spec;
     const version = await agreeOnVersion(connection, apis.Produce, produceVersions);
-    await this.#routes.look();
+    await this.#routes.refresh();
     const { partitions, addresses } = this.#routes;
     this.#frames = new FrameSource(this.#spec, version, partitions);
     // Without responses it is unknown whether a record was written, so with acks=0 the caller has written to
@@ -116,109 +108,109 @@ class ProduceRun {
     for (let n = 0; n < count; n++) {
       const address = addresses[n % addresses.length]!;
       const led = this.#routes.ledBy(address);
-      const turn = Math.floor(n / addresses.length);
+      const nth = Math.floor(n / addresses.length);
       const perAddress = Math.floor((count - 1 - (n % addresses.length)) / addresses.length) + 1;
-      const [next, end] = [turn, turn + 1].map((at) => Math.floor((at * led.length) / perAddress));
-      if (!isEachOnce) await this.#openLane(address, null, next!);
-      else if (next! < end!) await this.#openLane(address, led.slice(next, end), 0);
+      const [next, end] = [nth, nth + 1].map((at) => Math.floor((at * led.length) / perAddress));
+      if (!isEachOnce) await this.#openPipe(address, null, next!);
+      else if (next! < end!) await this.#openPipe(address, led.slice(next, end), 0);
     }
   }
 
-  async #openLane(address: string, own: readonly number[] | null, next: number): Promise<Lane> {
-    const lane: Omit<Lane, "connection"> = { address, own, next, underWay: [] };
+  async #openPipe(address: string, own: readonly number[] | null, next: number): Promise<Pipe> {
+    const pipe: Omit<Pipe, "connection"> = { address, own, next, inFlight: [] };
     const raw = await RawConnection.open({
       connection: this.#spec.connection,
       address,
-      headBytes: produceAnswerHeadBytes(this.#spec.topic),
-      onFrame: (head) => this.#answer(lane as Lane, head),
-      onEnd: (reason) => this.#onLaneEnd(lane as Lane, `connection to ${address}: ${reason}`),
+      headBytes: produceResponseHeadBytes(this.#spec.topic),
+      onFrame: (head) => this.#onResponse(pipe as Pipe, head),
+      onEnd: (reason) => this.#onPipeEnd(pipe as Pipe, `connection to ${address}: ${reason}`),
     });
-    this.#lanes.push(Object.assign(lane, { connection: raw }));
-    return lane as Lane;
+    this.#pipes.push(Object.assign(pipe, { connection: raw }));
+    return pipe as Pipe;
   }
 
-  #fillLanes(): void {
+  #fillPipes(): void {
     if (this.#spec.acks === 0) {
-      for (const lane of this.#lanes) this.#pump(lane);
+      for (const pipe of this.#pipes) this.#pump(pipe);
       return;
     }
     for (let n = 0; n < this.#spec.depth; n++) {
-      for (const lane of this.#lanes) if (lane.underWay.length <= n) this.#send(lane, performance.now());
+      for (const pipe of this.#pipes) if (pipe.inFlight.length <= n) this.#send(pipe, performance.now());
     }
   }
 
   /** With acks=0: sends as much as the broker accepts. */
-  #pump(lane: Lane): void {
-    for (let n = 0; n < burst && !lane.connection.isFull; n++) {
-      if (!this.#send(lane, 0)) return;
+  #pump(pipe: Pipe): void {
+    for (let n = 0; n < burst && !pipe.connection.isFull; n++) {
+      if (!this.#send(pipe, 0)) return;
     }
-    lane.connection.onceTaken(() => this.#pump(lane));
+    pipe.connection.onceTaken(() => this.#pump(pipe));
   }
 
   /** Returns false if nothing is left to send. */
-  #send(lane: Lane, sentMs: number): boolean {
+  #send(pipe: Pipe, sentMs: number): boolean {
     const { requestsMax, isEachOnce } = this.#spec;
-    if (this.#isStopped || (requestsMax !== null && this.#sent >= requestsMax)) return false;
-    const partitions = lane.own ?? this.#routes.ledBy(lane.address);
-    if (!isEachOnce && lane.next >= partitions.length) lane.next = 0;
-    const partition = partitions[lane.next];
+    if (this.#meter.isOver || (requestsMax !== undefined && this.#sent >= requestsMax)) return false;
+    const partitions = pipe.own ?? this.#routes.ledBy(pipe.address);
+    if (!isEachOnce && pipe.next >= partitions.length) pipe.next = 0;
+    const partition = partitions[pipe.next];
     // This connection has written all of its partitions, or its broker leads none.
     if (partition === undefined) return false;
-    lane.next++;
+    pipe.next++;
     this.#sent++;
-    this.#sendTo(lane, { partition, sentMs });
+    this.#sendTo(pipe, { partition, sentMs });
     return true;
   }
 
-  #sendTo(lane: Lane, asked: SentRequest): void {
-    this.#frames.send(lane.connection, asked.partition);
+  #sendTo(pipe: Pipe, request: SentRequest): void {
+    this.#frames.send(pipe.connection, request.partition);
     if (this.#spec.acks !== 0) {
-      lane.underWay.push(asked);
+      pipe.inFlight.push(request);
       return;
     }
     this.#done++;
-    this.#meter.counted(this.#frames.batchBytes(asked.partition), this.#spec.recordsPerBatch);
+    this.#meter.counted(this.#frames.batchBytes(request.partition), this.#spec.recordsPerBatch);
   }
 
-  #answer(lane: Lane, head: Uint8Array): void {
-    const { correlationId, partition, errorCode } = readProduceAnswer(head);
-    const asked = lane.underWay.shift();
-    if (asked === undefined || asked.partition !== correlationId || asked.partition !== partition) {
-      this.#fail(`got a response for partition ${partition}, but expected partition ${asked?.partition}`);
+  #onResponse(pipe: Pipe, head: Uint8Array): void {
+    const { correlationId, partition, errorCode } = readProduceResponse(head);
+    const request = pipe.inFlight.shift();
+    if (request === undefined || request.partition !== correlationId || request.partition !== partition) {
+      this.#fail(`got a response for partition ${partition}, but expected partition ${request?.partition}`);
       return;
     }
     const now = performance.now();
-    if (errorCode !== 0) this.#refuse(asked, errorCode);
+    if (errorCode !== 0) this.#refuse(request, errorCode);
     else {
       this.#done++;
       this.#unwritten.delete(partition);
-      this.#meter.answeredFor(partition);
+      this.#meter.completedFor(partition);
       const bytes = this.#frames.batchBytes(partition);
-      this.#meter.answered(now - asked.sentMs, bytes, this.#spec.recordsPerBatch);
+      this.#meter.completed(now - request.sentMs, bytes, this.#spec.recordsPerBatch);
     }
     const { requestsPerSecond, depth } = this.#spec;
-    if (requestsPerSecond !== null || lane.underWay.length >= depth) return;
+    if (requestsPerSecond !== undefined || pipe.inFlight.length >= depth) return;
     // The refused request still counts as in flight. Otherwise the load would send forever to a broker
     // that does not lead.
-    if (errorCode === 0 || (this.#meter.isMeasuring && !this.#spec.isRetrying)) this.#send(lane, now);
+    if (errorCode === 0 || (this.#meter.isMeasuring && !this.#spec.isRetrying)) this.#send(pipe, now);
   }
 
-  #onLaneEnd(lane: Lane, reason: string): void {
+  #onPipeEnd(pipe: Pipe, reason: string): void {
     if (this.#isOver) return;
     if (!this.#spec.isRetrying) {
       this.#fail(reason);
       return;
     }
-    const index = this.#lanes.indexOf(lane);
+    const index = this.#pipes.indexOf(pipe);
     // After an error, the end of a connection is reported twice.
     if (index < 0) return;
-    this.#lanes.splice(index, 1);
+    this.#pipes.splice(index, 1);
     this.#meter.retried("connection ended");
-    this.#isLaneMissing = true;
-    this.#retry(lane.underWay.splice(0));
+    this.#isPipeMissing = true;
+    this.#retry(pipe.inFlight.splice(0));
   }
 
-  #refuse(asked: SentRequest, errorCode: number): void {
+  #refuse(request: SentRequest, errorCode: number): void {
     const isClockRunning = this.#meter.isMeasuring && !this.#isFill;
     // Once each partition was written, every refusal is temporary, and counted. Before that, refusals are
     // expected for a new topic, and counted only if the record may be in it.
@@ -230,30 +222,30 @@ class ProduceRun {
       else this.#fail(errorName(errorCode));
       return;
     }
-    this.#retry([asked]);
+    this.#retry([request]);
   }
 
   #retry(refused: readonly SentRequest[]): void {
     this.#refused.push(...refused);
-    if (!this.#isLooking) void this.#askLeaders();
+    if (!this.#isRefreshing) void this.#refreshLeaders();
   }
 
   /** Refreshes the leaders until no request is refused: a new leader may not know yet that it leads. */
-  async #askLeaders(): Promise<void> {
-    this.#isLooking = true;
+  async #refreshLeaders(): Promise<void> {
+    this.#isRefreshing = true;
     try {
-      const isWaiting = (): boolean => this.#refused.length > 0 || this.#isLaneMissing;
-      while (isWaiting() && (await this.#routes.lookAgain(() => this.#isOver))) {
-        if (this.#spec.isRetrying && !(await this.#restoreLanes())) continue;
-        for (const asked of this.#refused.splice(0)) {
-          this.#sendTo(await this.#laneOf(asked.partition), asked);
+      const isWaiting = (): boolean => this.#refused.length > 0 || this.#isPipeMissing;
+      while (isWaiting() && (await this.#routes.refreshUntil(() => this.#isOver))) {
+        if (this.#spec.isRetrying && !(await this.#restorePipes())) continue;
+        for (const request of this.#refused.splice(0)) {
+          this.#sendTo(await this.#pipeOf(request.partition), request);
         }
-        if (this.#spec.requestsPerSecond === null) this.#fillLanes();
+        if (this.#spec.requestsPerSecond === undefined) this.#fillPipes();
       }
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error));
     } finally {
-      this.#isLooking = false;
+      this.#isRefreshing = false;
     }
   }
 
@@ -261,49 +253,44 @@ class ProduceRun {
    * Opens as many connections to each leader as at the start. Resolves with false if a leader cannot be
    * reached.
    */
-  async #restoreLanes(): Promise<boolean> {
-    this.#isLaneMissing = false;
+  async #restorePipes(): Promise<boolean> {
+    this.#isPipeMissing = false;
     for (const address of this.#routes.addresses) {
       const isMissing = (): boolean =>
-        this.#lanes.filter((lane) => lane.address === address).length <
+        this.#pipes.filter((pipe) => pipe.address === address).length <
         (this.#spec.connectionsPerLeader ?? 1);
       try {
-        while (isMissing()) await this.#openLane(address, null, this.#lanes.length);
+        while (isMissing()) await this.#openPipe(address, null, this.#pipes.length);
       } catch {
-        this.#isLaneMissing = true;
+        this.#isPipeMissing = true;
         return false;
       }
     }
     return true;
   }
 
-  async #laneOf(partition: number): Promise<Lane> {
+  async #pipeOf(partition: number): Promise<Pipe> {
     const address = this.#routes.leaderOf(partition);
-    const lanes = this.#lanes.filter((lane) => lane.address === address);
-    if (lanes.length === 0) return await this.#openLane(address, this.#spec.isEachOnce ? [] : null, 0);
-    return lanes.reduce((least, lane) => (lane.underWay.length < least.underWay.length ? lane : least));
+    const pipes = this.#pipes.filter((pipe) => pipe.address === address);
+    if (pipes.length === 0) return await this.#openPipe(address, this.#spec.isEachOnce ? [] : null, 0);
+    return pipes.reduce((least, pipe) => (pipe.inFlight.length < least.inFlight.length ? pipe : least));
   }
 
   #sendAtRate(perSecond: number): Promise<void> {
     const { acks, recordsPerBatch } = this.#spec;
     const beganMs = performance.now();
-    return atRate({
-      perSecond,
-      isStopped: () => this.#isStopped,
-      run: (n, dueMs) => {
-        for (let tries = 0; tries < this.#lanes.length; tries++) {
-          if (this.#send(this.#lanes[(n + tries) % this.#lanes.length]!, dueMs)) return;
-        }
-      },
-      check: () => {
-        const waiting = this.#lanes.reduce((sum, { connection }) => sum + connection.waitingBytes, 0);
-        const isBehind = acks === 0 ? waiting > waitingBytesMax : this.#sent - this.#done > openLoopMax;
-        if (!isBehind) return;
-        const asked = Math.round(perSecond * recordsPerBatch);
-        const seconds = (performance.now() - beganMs) / 1_000;
-        const taken = acks === 0 ? "not all" : Math.round((this.#done * recordsPerBatch) / seconds);
-        this.#fail(`reached ${taken} of the requested ${asked} records/s`);
-      },
+    return atRate(perSecond, this.#meter, (n, dueMs) => {
+      const pipes = this.#pipes;
+      // A connection whose broker leads nothing passes the request on to the next one.
+      pipes.some((_, tries) => this.#send(pipes[(n + tries) % pipes.length]!, dueMs));
+      const isBehind =
+        acks === 0
+          ? pipes.reduce((sum, { connection }) => sum + connection.waitingBytes, 0) > waitingBytesMax
+          : this.#sent - this.#done > inFlightMax;
+      if (!isBehind) return;
+      const seconds = (performance.now() - beganMs) / 1_000;
+      const reached = acks === 0 ? "not all" : Math.round((this.#done * recordsPerBatch) / seconds);
+      this.#fail(`reached ${reached} of the requested ${Math.round(perSecond * recordsPerBatch)} records/s`);
     });
   }
 
@@ -312,20 +299,20 @@ class ProduceRun {
    * connection are done.
    */
   async #drain(): Promise<void> {
-    for (const lane of this.#spec.acks === 0 ? this.#lanes : []) {
-      const partition = this.#routes.ledBy(lane.address)[0];
+    for (const pipe of this.#spec.acks === 0 ? this.#pipes : []) {
+      const partition = this.#routes.ledBy(pipe.address)[0];
       if (partition === undefined) continue;
-      lane.underWay.push({ partition, sentMs: performance.now() });
-      this.#frames.sendAnswered(lane.connection, partition);
+      pipe.inFlight.push({ partition, sentMs: performance.now() });
+      this.#frames.sendAcknowledged(pipe.connection, partition);
     }
     const deadline = performance.now() + drainMs;
-    const isUnderWay = (): boolean =>
-      this.#isLooking || this.#lanes.some(({ underWay }) => underWay.length > 0);
-    while (isUnderWay() && !this.#isOver) {
+    const isInFlight = (): boolean =>
+      this.#isRefreshing || this.#pipes.some(({ inFlight }) => inFlight.length > 0);
+    while (isInFlight() && !this.#isOver) {
       if (performance.now() > deadline) {
         // Records of a load that retries count as not acknowledged after this time; its figures are complete.
         if (this.#spec.isRetrying) return;
-        this.#fail(`requests were not answered within ${drainMs} ms`);
+        this.#fail(`requests got no response within ${drainMs} ms`);
       }
       await sleep(5);
     }
@@ -333,20 +320,17 @@ class ProduceRun {
 
   #fail(reason: string): void {
     if (this.#isOver) return;
-    this.#isStopped = true;
     this.#isOver = true;
-    this.#meter.failed(reason);
+    // A failure counts after the measurement too, while the last responses are awaited.
+    if (this.#meter.isOver) this.#meter.failed(reason);
+    else this.#meter.abort(reason);
   }
 
   async #until(isDone: () => boolean): Promise<void> {
     const deadline = performance.now() + firstWritesMs + this.#spec.warmupMs;
-    while (!isDone() && !this.#isStopped) {
+    while (!isDone() && !this.#meter.isOver) {
       if (performance.now() > deadline) this.#fail(`${this.#unwritten.size} partitions were never written`);
       await sleep(5);
     }
   }
-}
-
-export function runProduceLoad(spec: ProduceLoad, link: LoadLink): Promise<LoadResult> {
-  return new ProduceRun(spec, link).run();
 }

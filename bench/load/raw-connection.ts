@@ -4,19 +4,13 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { realCodecs } from "../../base/real/codecs.ts";
+import { makeBatch, makeProduceFrame } from "../../operations/canary/produce-frame.ts";
+import { openSocket } from "../../operations/canary/wire.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
 import type { BenchConnection } from "../systems/bench-cluster.ts";
 import { contentBatches } from "./batches.ts";
-import {
-  FrameHeads,
-  type FramePieces,
-  makeBatch,
-  makeProduceFrame,
-  piecesOf,
-  stampedHead,
-} from "./frames.ts";
+import { FrameHeads, type FramePieces, piecesOf, stampedHead } from "./frames.ts";
 import type { ProduceLoad } from "./load-spec.ts";
-import { openSocket } from "./open-socket.ts";
 
 const receiveBytes = 262_144;
 
@@ -74,10 +68,7 @@ export class RawConnection {
     return this.#socket.writableNeedDrain;
   }
 
-  /**
-   * Calls `listener` once: when there is room again, or in the next turn of the event loop if there is room
-   * now.
-   */
+  /** Calls `listener` once the socket has room, at the earliest in the next turn of the event loop. */
   onceTaken(listener: () => void): void {
     if (this.isFull) this.#socket.once("drain", listener);
     else setImmediate(listener);
@@ -139,7 +130,7 @@ export class FrameSource {
   }
 
   /** Sends a request with acks=1, whatever the other requests use. */
-  sendAnswered(connection: RawConnection, partition: number): void {
+  sendAcknowledged(connection: RawConnection, partition: number): void {
     connection.send(this.#make(partition, 1));
   }
 

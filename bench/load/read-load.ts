@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { zeroUuid } from "../../base/uuid.ts";
 import { FetchSessionHandler, type WantedPartition } from "../../client/consumer/fetch-session-handler.ts";
 import { Consumer } from "../../client/index.ts";
+import { BrokerWire, bootstrapAddresses } from "../../operations/canary/wire.ts";
 import { errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
@@ -14,18 +15,15 @@ import { fetchVersions } from "./frames.ts";
 import { isTransient, LeaderRoutes } from "./leaders.ts";
 import type { GroupReadLoad, LoadLink, LoadResult, ReadLoad, WholeReadLoad } from "./load-spec.ts";
 import { Meter, sendSamples } from "./meter.ts";
-import { bootstrapAddresses } from "./open-socket.ts";
-import { BrokerWire } from "./wire.ts";
 
 const joinMs = 60_000;
 
-class ReadRun {
+export class ReadRun {
   readonly #spec: ReadLoad;
   readonly #link: LoadLink;
   readonly #meter: Meter;
   readonly #close: (() => Promise<void>)[] = [];
   readonly #over = Promise.withResolvers<void>();
-  #isStopped = false;
 
   constructor(spec: ReadLoad, link: LoadLink) {
     this.#spec = spec;
@@ -35,8 +33,8 @@ class ReadRun {
 
   async run(): Promise<LoadResult> {
     let stopSamples = (): void => {};
-    this.#link.onOrder((order) => {
-      if (order === "begin") {
+    this.#link.onCommand((command) => {
+      if (command === "begin") {
         this.#meter.begin();
         stopSamples = sendSamples(this.#meter, this.#link);
       } else {
@@ -46,10 +44,9 @@ class ReadRun {
     });
     const { groupId } = this.#spec;
     const { reading } = groupId === null ? { reading: this.#readAll() } : await this.#readAsGroup(groupId);
-    this.#link.tell({ news: "ready" });
+    this.#link.send({ event: "ready" });
     await Promise.race([this.#over.promise, reading.then(() => this.#over.promise)]);
     stopSamples();
-    this.#isStopped = true;
     await Promise.all(this.#close.map((close) => close()));
     return this.#meter.result();
   }
@@ -57,7 +54,7 @@ class ReadRun {
   #seen(timestamp: number, bytes: number, records: number): void {
     const waitMs = systemMonotonicMs() + this.#spec.stampOffsetMs - timestamp;
     // The timestamps have a resolution of 1 ms.
-    this.#meter.answered(Math.max(0, waitMs), bytes, records);
+    this.#meter.completed(Math.max(0, waitMs), bytes, records);
   }
 
   /** Each reader has its own connections. Rejects when a reader cannot continue. */
@@ -70,13 +67,13 @@ class ReadRun {
     const { connection, topic, starts } = this.#spec;
     const routes = new LeaderRoutes(connection, topic);
     const positions = [...starts];
-    await routes.look();
+    await routes.refresh();
     const onBatch = (timestamp: number, bytes: number, records: number): void =>
       this.#seen(timestamp, bytes, records);
     do {
       // When one leader changes, all connections of the reader end, and it looks up the leaders again.
       let isMoved = false;
-      const isOver = (): boolean => this.#isStopped || isMoved;
+      const isOver = (): boolean => this.#meter.isOver || isMoved;
       await Promise.all(
         routes.addresses.map(async (address) => {
           const partitions = routes.ledBy(address);
@@ -84,7 +81,7 @@ class ReadRun {
           isMoved = true;
         }),
       );
-    } while (await routes.lookAgain(() => this.#isStopped));
+    } while (await routes.refreshUntil(() => this.#meter.isOver));
   }
 
   /**
@@ -127,10 +124,6 @@ class ReadRun {
   }
 }
 
-export function runReadLoad(spec: ReadLoad, link: LoadLink): Promise<LoadResult> {
-  return new ReadRun(spec, link).run();
-}
-
 const partitionBytesMax = 2 ** 20;
 const bytesMax = 16 * 2 ** 20;
 const maxWaitMs = 100;
@@ -149,7 +142,7 @@ async function readLeader(options: {
   onBatch: (timestamp: number, bytes: number, records: number) => void;
 }): Promise<void> {
   const { connection, address, topic, partitions, positions, isOver, onBatch } = options;
-  const wire = await BrokerWire.open(connection, address);
+  using wire = await BrokerWire.open(connection, address);
   const session = new FetchSessionHandler();
   const version = fetchVersions.max;
   const wanted = (partition: number): WantedPartition => ({
@@ -160,66 +153,48 @@ async function readLeader(options: {
     fetchOffset: positions[partition]!,
     partitionMaxBytes: partitionBytesMax,
   });
-  try {
-    while (!isOver()) {
-      const answer = await wire.ask(apis.Fetch, version, {
-        maxWaitMs,
-        minBytes: 1,
-        maxBytes: bytesMax,
-        isolationLevel: 0,
-        rackId: "",
-        ...session.request(partitions.map(wanted), version),
-      });
-      if (answer.errorCode !== 0) {
-        if (session.refused(answer.errorCode)) continue;
-        throw new Error(`a fetch was refused: ${errorName(answer.errorCode)}`);
-      }
-      if (session.answered(answer) === null) continue;
-      for (const { partitionIndex, errorCode, records } of answer.responses.flatMap(
-        (one) => one.partitions,
-      )) {
-        if (isTransient(errorCode)) return;
-        if (errorCode !== 0) throw new Error(`partition ${partitionIndex}: ${errorName(errorCode)}`);
-        if (records === null) continue;
-        positions[partitionIndex] = eachBatchHead(records, positions[partitionIndex]!, onBatch);
-      }
+  while (!isOver()) {
+    const response = await wire.request(apis.Fetch, version, {
+      maxWaitMs,
+      minBytes: 1,
+      maxBytes: bytesMax,
+      isolationLevel: 0,
+      rackId: "",
+      ...session.request(partitions.map(wanted), version),
+    });
+    if (response.errorCode !== 0) {
+      if (session.refused(response.errorCode)) continue;
+      throw new Error(`a fetch was refused: ${errorName(response.errorCode)}`);
     }
-  } finally {
-    wire.close();
+    if (session.answered(response) === null) continue;
+    for (const { partitionIndex, errorCode, records } of response.responses.flatMap(
+      (one) => one.partitions,
+    )) {
+      if (isTransient(errorCode)) return;
+      if (errorCode !== 0) throw new Error(`partition ${partitionIndex}: ${errorName(errorCode)}`);
+      if (records === null) continue;
+      positions[partitionIndex] = eachBatchHead(records, positions[partitionIndex]!, onBatch);
+    }
   }
 }
 
 const readMs = 300_000;
 
-/** Compares the number of expected records with those that arrived. */
-class Tally {
-  readonly #meter: Meter;
-  readonly #records: number;
-  readonly #done: () => void;
-  #have = 0;
-
-  constructor(meter: Meter, records: number, done: () => void) {
-    this.#meter = meter;
-    this.#records = records;
-    this.#done = done;
-  }
-
-  take(value: Uint8Array | null): void {
-    if (this.#have === this.#records) return;
-    if (this.#have === 0) this.#meter.begin();
-    this.#meter.answered(0, value?.length ?? 0);
-    if (++this.#have < this.#records) return;
-    this.#meter.end();
-    this.#done();
-  }
-}
-
+/** The clock runs from the first record to the last, so joining the group does not count. */
 export async function runGroupReadLoad(spec: GroupReadLoad): Promise<LoadResult> {
   const meter = new Meter(spec.serverPids);
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const timer = setTimeout(() => reject(new Error(`not read within ${readMs} ms`)), readMs);
-  const tally = new Tally(meter, spec.records, resolve);
-  const stop = await (spec.client === "kafkajs" ? kafkajsReads : ottlaReads)(spec, tally, reject);
+  let records = 0;
+  const take: Take = (value) => {
+    if (meter.isOver) return;
+    if (records === 0) meter.begin();
+    meter.completed(0, value?.length ?? 0);
+    if (++records < spec.records) return;
+    meter.end();
+    resolve();
+  };
+  const stop = await (spec.client === "kafkajs" ? kafkajsReads : ottlaReads)(spec, take, reject);
   try {
     await promise;
     return meter.result();
@@ -229,11 +204,12 @@ export async function runGroupReadLoad(spec: GroupReadLoad): Promise<LoadResult>
   }
 }
 
+type Take = (value: Uint8Array | null) => void;
 type Stop = () => Promise<void>;
 
 async function ottlaReads(
   { connection, topic, groupId, handler }: GroupReadLoad,
-  tally: Tally,
+  take: Take,
   fail: (error: Error) => void,
 ): Promise<Stop> {
   const consumer = new Consumer({ ...connection, groupId, offsetReset: "earliest" });
@@ -242,17 +218,17 @@ async function ottlaReads(
     handler === "batch"
       ? consumer.run({
           eachBatch: ({ records }) => {
-            for (const { value } of records) tally.take(value);
+            for (const { value } of records) take(value);
           },
         })
-      : consumer.run({ eachRecord: ({ value }) => tally.take(value) });
+      : consumer.run({ eachRecord: ({ value }) => take(value) });
   running.catch(fail);
   return () => consumer.close();
 }
 
 async function kafkajsReads(
   { connection, topic, groupId, handler }: GroupReadLoad,
-  tally: Tally,
+  take: Take,
   fail: (error: Error) => void,
 ): Promise<Stop> {
   const { Kafka, logLevel } = await import("kafkajs").catch(() => {
@@ -267,10 +243,10 @@ async function kafkajsReads(
     handler === "batch"
       ? {
           eachBatch: async ({ batch }) => {
-            for (const { value } of batch.messages) tally.take(value);
+            for (const { value } of batch.messages) take(value);
           },
         }
-      : { eachMessage: async ({ message }) => tally.take(message.value) },
+      : { eachMessage: async ({ message }) => take(message.value) },
   );
   return () => consumer.disconnect();
 }
@@ -302,7 +278,7 @@ export async function runWholeReadLoad(spec: WholeReadLoad): Promise<LoadResult>
     const sinceMs = performance.now();
     const records = await readOnce();
     if (records !== wanted) meter.failed(`${records} records were read, but expected ${wanted}`);
-    meter.answered(performance.now() - sinceMs, logBytes, records);
+    meter.completed(performance.now() - sinceMs, logBytes, records);
   } while (performance.now() < endMs);
   meter.end();
   return meter.result();

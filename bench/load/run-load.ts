@@ -1,89 +1,66 @@
 // adapter: runs loads in a separate process.
-import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { interruption } from "../interruption.ts";
-import type { LoadNews, LoadOrder, LoadResult, LoadSpec } from "./load-spec.ts";
+import { Child } from "../child.ts";
+import type { BenchCluster } from "../systems/bench-cluster.ts";
+import type { LoadCommand, LoadEvent, LoadResult, LoadSpec, LoadTarget } from "./load-spec.ts";
 
 /** The package contains JavaScript instead of the TypeScript sources. */
 const main = fileURLToPath(
   new URL(`./load-main.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url),
 );
 
-export interface RunningLoad {
-  /** Rejects when the load could not run, or had any error. */
-  readonly result: Promise<LoadResult>;
-  order(order: LoadOrder): void;
-  /**
-   * Resolves when the process has ended and its members have left their group. Has no effect after a result.
-   */
-  stop(): Promise<void>;
-}
-
 /** Time for leaving a group; after it the process is killed. */
 const leaveMs = 3_000;
 
-/** `onNews` receives the reports before the result. */
-export function startLoad(spec: LoadSpec, onNews: (news: LoadNews) => void = () => {}): RunningLoad {
-  const { results, ...running } = startLoads([spec], onNews);
-  return { ...running, result: results.then(([result]) => result!) };
-}
+/** Runs loads in sequence in one process, so that the later ones find their code compiled. */
+export class LoadProcess implements AsyncDisposable {
+  /** Rejects when a load could not run, or had any error. */
+  readonly results: Promise<LoadResult[]>;
+  readonly #child: Child<LoadEvent | { results: LoadResult[] }>;
 
-function startLoads(
-  specs: readonly LoadSpec[],
-  onNews: (news: LoadNews) => void,
-): Omit<RunningLoad, "result"> & { results: Promise<LoadResult[]> } {
-  const child = fork(main, {
-    stdio: ["ignore", "inherit", "inherit", "ipc"],
-    signal: interruption,
-  });
-  const ended = new Promise<void>((resolve) => {
-    child.once("exit", () => resolve());
-    if (child.pid === undefined) resolve();
-  });
-  return {
-    results: resultsOf(child, specs, onNews),
-    order: (order) => void (child.connected && child.send(order)),
-    async stop() {
-      child.kill();
-      const timer = setTimeout(() => child.kill("SIGKILL"), leaveMs);
-      await ended;
-      clearTimeout(timer);
-    },
-  };
+  constructor(specs: readonly LoadSpec[], onEvent: (event: LoadEvent) => void = () => {}) {
+    this.#child = Child.fork("the load process", main, (message) => {
+      if ("event" in message) onEvent(message);
+    });
+    this.results = this.#child
+      .next((message) => "results" in message)
+      .then(({ results }) => checked(results));
+    this.#child.send(specs);
+  }
+
+  async result(): Promise<LoadResult> {
+    return (await this.results)[0]!;
+  }
+
+  send(command: LoadCommand): void {
+    this.#child.send(command);
+  }
+
+  /** Resolves when the process has ended and its consumers have left their group. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.results.catch(() => undefined);
+    const timer = setTimeout(() => this.#child.process.kill("SIGKILL"), leaveMs);
+    await this.#child.stop("SIGTERM");
+    clearTimeout(timer);
+  }
 }
 
 export function runLoad(spec: LoadSpec): Promise<LoadResult> {
-  return startLoad(spec).result;
+  return new LoadProcess([spec]).result();
 }
 
-/**
- * Runs several loads in sequence in the same process, where the later ones find their code compiled.
- */
-export function runLoads(specs: readonly LoadSpec[]): Promise<LoadResult[]> {
-  return startLoads(specs, () => {}).results;
-}
-
-async function resultsOf(
-  child: ChildProcess,
-  specs: readonly LoadSpec[],
-  onNews: (news: LoadNews) => void,
-): Promise<LoadResult[]> {
-  const results = await new Promise<LoadResult[] | { failed: string }>((resolve, reject) => {
-    child.on("message", (message: LoadNews | LoadResult[] | { failed: string }) =>
-      "news" in message ? onNews(message) : resolve(message),
-    );
-    // An interrupted process reports an error on its channel at once, although it may still write. Only its
-    // exit counts.
-    child.once("error", (error) => void (child.pid === undefined && reject(error)));
-    child.once("exit", (code, signal) => reject(new Error(`the load process exited with ${signal ?? code}`)));
-    child.send(specs);
-  });
-  if ("failed" in results) throw new Error(`the load did not run: ${results.failed}`);
+function checked(results: LoadResult[]): LoadResult[] {
   const errors = results.flatMap((result) => Object.entries(result.errors));
-  if (errors.length > 0) {
-    throw new Error(
-      `the load failed with errors: ${errors.map(([name, times]) => `${name} (${times})`).join(", ")}`,
-    );
-  }
-  return results;
+  if (errors.length === 0) return results;
+  const counts = errors.map(([name, times]) => `${name} (${times})`);
+  throw new Error(`the load failed with errors: ${counts.join(", ")}`);
+}
+
+/** The part of a specification that all loads share. */
+export function targetOf(
+  { warmupMs, measureMs }: Pick<LoadTarget, "warmupMs" | "measureMs">,
+  { connection, pids }: Pick<BenchCluster, "connection" | "pids">,
+  topic: string,
+): LoadTarget {
+  return { connection, topic, warmupMs, measureMs, serverPids: [...pids().values()] };
 }

@@ -1,7 +1,6 @@
 // adapter: loads with transactions, by Ottla's client: a producer that commits repeatedly while it
 // writes as much as it can, small transactions in sequence, and a topic that is filled by
 // transactions.
-import { setTimeout as sleep } from "node:timers/promises";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { ProducerRecord, Transaction } from "../../client/index.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
@@ -18,7 +17,7 @@ import { olderProtocolEnv } from "./older-protocol.ts";
 
 /**
  * Enough to keep the brokers busy. With the default a commit would first have to wait until 32 MiB are
- * written, and so there would be fewer commits than asked for.
+ * written, and so there would be fewer commits than requested.
  */
 const bufferBytes = 4 * 2 ** 20;
 /** Transactions that may wait in an open loop. With more of them the system is too slow for the rate. */
@@ -26,7 +25,7 @@ const waitingMax = 1_000;
 
 let producers = 0;
 
-/** Records go to all partitions in turn, so that each transaction has many. */
+/** Records go to all partitions round-robin, so that each transaction spans many. */
 function producerFor(
   { connection }: Pick<StreamLoad, "connection">,
   protocol: TransactionProtocol | null,
@@ -43,11 +42,10 @@ function recordOf({ topic, valueBytes }: { topic: string; valueBytes: number }):
 }
 
 export async function runStreamLoad(spec: StreamLoad): Promise<LoadResult> {
-  const { protocol, commitEveryMs, valueBytes, warmupMs, measureMs } = spec;
+  const { protocol, commitEveryMs, valueBytes } = spec;
   const meter = new Meter(spec.serverPids);
   await using producer = producerFor(spec, protocol);
   const record = recordOf(spec);
-  let isStopped = false;
   const onDelivered = (error: Error | null): void => {
     if (error === null) meter.counted(valueBytes, 1);
     else meter.failed(error.message);
@@ -60,7 +58,7 @@ export async function runStreamLoad(spec: StreamLoad): Promise<LoadResult> {
     }
   };
   const writeAll = async (): Promise<void> => {
-    while (!isStopped) {
+    while (!meter.isOver) {
       if (protocol === null) {
         await writeFor(producer);
         continue;
@@ -69,67 +67,44 @@ export async function runStreamLoad(spec: StreamLoad): Promise<LoadResult> {
       await writeFor(transaction);
       const sinceMs = performance.now();
       await transaction.commit();
-      meter.answered(performance.now() - sinceMs, 0, 0);
+      meter.completed(performance.now() - sinceMs, 0, 0);
     }
   };
-  const writing = writeAll().catch((error: Error) => meter.failed(error.message));
-  await sleep(warmupMs);
-  meter.begin();
-  await sleep(measureMs);
-  meter.end();
-  isStopped = true;
-  await writing;
+  await Promise.all([writeAll().catch((error: Error) => meter.failed(error.message)), meter.measure(spec)]);
   return meter.result();
 }
 
 export async function runTransactionLoad(spec: TransactionLoad): Promise<LoadResult> {
-  const { protocol, recordsPerTransaction, valueBytes, perSecond, warmupMs, measureMs } = spec;
+  const { protocol, recordsPerTransaction, valueBytes, perSecond } = spec;
   const meter = new Meter(spec.serverPids);
   await using producer = producerFor(spec, protocol);
   const record = recordOf(spec);
   const bytes = recordsPerTransaction * valueBytes;
-  let isStopped = false;
-  const fail = (reason: string): void => {
-    isStopped = true;
-    meter.failed(reason);
-  };
   const runOne = async (dueMs: number): Promise<void> => {
     try {
       await producer.transaction(async (transaction) => {
         for (let n = 0; n < recordsPerTransaction; n++) await transaction.enqueue(record);
       });
-      meter.answered(performance.now() - dueMs, bytes, recordsPerTransaction);
+      meter.completed(performance.now() - dueMs, bytes, recordsPerTransaction);
     } catch (error) {
-      fail((error as Error).message);
+      meter.abort((error as Error).message);
     }
   };
   const runClosed = async (): Promise<void> => {
-    while (!isStopped) await runOne(performance.now());
+    while (!meter.isOver) await runOne(performance.now());
   };
   const runOpen = async (rate: number): Promise<void> => {
     let waiting = 0;
     let last = Promise.resolve();
-    await atRate({
-      perSecond: rate,
-      isStopped: () => isStopped,
-      run: (_, dueMs) => {
-        waiting++;
-        // The producer runs transactions in order, so the last one finishes last.
-        last = runOne(dueMs).then(() => void waiting--);
-      },
-      check: () => {
-        if (waiting > waitingMax) fail(`the system cannot keep up with ${rate} transactions per second`);
-      },
+    await atRate(rate, meter, (_, dueMs) => {
+      // The producer runs transactions in order, so the last one finishes last.
+      last = runOne(dueMs).then(() => void waiting--);
+      if (++waiting > waitingMax)
+        meter.abort(`the system cannot keep up with ${rate} transactions per second`);
     });
     await last;
   };
-  const running = perSecond === null ? runClosed() : runOpen(perSecond);
-  await sleep(warmupMs);
-  meter.begin();
-  await sleep(measureMs);
-  meter.end();
-  isStopped = true;
-  await running;
+  await Promise.all([perSecond === undefined ? runClosed() : runOpen(perSecond), meter.measure(spec)]);
   return meter.result();
 }
 
@@ -150,7 +125,7 @@ export async function runTransactionFill(spec: TransactionFill): Promise<LoadRes
         continue;
       }
       await transaction.commit();
-      meter.answered(0, recordsPerTransaction * valueBytes, recordsPerTransaction);
+      meter.completed(0, recordsPerTransaction * valueBytes, recordsPerTransaction);
     }
   };
   meter.begin();

@@ -2,20 +2,21 @@
 // behind a port, and the read-ahead of a disk; also claims free memory before a measurement.
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
-import { availableParallelism, freemem } from "node:os";
+import { availableParallelism, cpus, freemem, totalmem } from "node:os";
+import type { Machine } from "../systems/bench-cluster.ts";
 
 const ticksPerSecond = 100;
 
 /** User and system time so far, in seconds; 0 if the process has ended. */
 export function cpuSecondsOf(pid: number): number {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The command's name is in parentheses and may contain spaces. User and system time are fields 14 and 15.
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
-  } catch {
-    return 0;
-  }
+  const stat = read(`/proc/${pid}/stat`);
+  // The command's name is in parentheses and may contain spaces. User and system time are fields 14 and 15.
+  const [user = 0, system = 0] = stat
+    .slice(stat.lastIndexOf(")") + 2)
+    .split(" ")
+    .slice(11, 13)
+    .map(Number);
+  return (user + system) / ticksPerSecond;
 }
 
 export function cpuSecondsOfAll(pids: readonly number[]): number {
@@ -24,12 +25,7 @@ export function cpuSecondsOfAll(pids: readonly number[]): number {
 
 /** Resident memory in MiB; 0 if the process has ended. */
 export function residentMiBOf(pid: number): number {
-  try {
-    const kib = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-    return kib === undefined ? 0 : Math.round(Number(kib) / 1_024);
-  } catch {
-    return 0;
-  }
+  return Math.round(Number(/^VmRSS:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0) / 1_024);
 }
 
 const listening = "0A";
@@ -55,50 +51,49 @@ function inodesOf(table: string, port: number): string[] {
 }
 
 function descriptorsOf(pid: string): string[] {
+  const descriptors = orElse(() => readdirSync(`/proc/${pid}/fd`), []);
+  return descriptors.map((fd) => orElse(() => readlinkSync(`/proc/${pid}/fd/${fd}`), ""));
+}
+
+/** Files in /proc vanish with their process, and other systems do not have them. */
+function orElse<Value>(attempt: () => Value, fallback: Value): Value {
   try {
-    return readdirSync(`/proc/${pid}/fd`).map((fd) => {
-      try {
-        return readlinkSync(`/proc/${pid}/fd/${fd}`);
-      } catch {
-        return "";
-      }
-    });
+    return attempt();
   } catch {
-    return [];
+    return fallback;
   }
 }
 
 function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return orElse(() => readFileSync(path, "utf8"), "");
+}
+
+export function thisMachine(): Machine {
+  return {
+    cores: cpus().length,
+    cpu: cpus()[0]?.model ?? "?",
+    memoryGiB: Math.round(totalmem() / 2 ** 30),
+    kernel: read("/proc/sys/kernel/osrelease").trim() || "?",
+    node: process.version,
+  };
 }
 
 /** In KiB; null if the folder's block device is unknown or its setting cannot be read. */
 export function readAheadKiBOf(folder: string | null): number | null {
   if (folder === null) return null;
-  try {
+  return orElse(() => {
     const device = deviceName(statSync(folder, { bigint: true }).dev);
     return readAheadOf(device) ?? readAheadOf(sourceOf(device));
-  } catch {
-    return null;
-  }
+  }, null);
 }
 
 function readAheadOf(device: string | null): number | null {
-  if (device === null) return null;
   // A partition has no queue of its own; it uses that of its disk.
-  for (const queue of ["queue", "../queue"]) {
-    try {
-      const text = readFileSync(`/sys/dev/block/${device}/${queue}/read_ahead_kb`, "utf8");
-      return /^\d+\s*$/.test(text) ? Number(text) : null;
-    } catch {
-      // Try the other path.
-    }
-  }
-  return null;
+  const [own, ofDisk] = ["queue", "../queue"].map((queue) =>
+    read(`/sys/dev/block/${device}/${queue}/read_ahead_kb`),
+  );
+  const text = own || ofDisk!;
+  return /^\d+\s*$/.test(text) ? Number(text) : null;
 }
 
 /** File systems such as btrfs have a device number of their own; the table of mounts names the disk. */

@@ -1,5 +1,5 @@
-// core: one row of a benchmark: the median of each side over all turns, and the ratio of the first side to
-// each other one.
+// core: combines repeated runs: the median and range of a figure, the ratio of two sides, and a row of a
+// report, which has both for every side.
 import type { SystemName } from "../systems/bench-cluster.ts";
 
 /**
@@ -7,63 +7,65 @@ import type { SystemName } from "../systems/bench-cluster.ts";
  */
 export type SideName = SystemName | "bare TCP" | "bare gRPC" | "kafkajs" | "no authorizer" | "one broker";
 
+export interface SideRuns<Result, Name extends string = string> {
+  name: Name;
+  runs: Result[];
+  /** Why a run failed. The side is not run again after that. */
+  failed: string | null;
+}
+
 export interface Measurement {
   /** The figure of the row, in its unit. */
   value: number;
   /** Further figures. The report has the median of each, or the maximum if the name starts with `max`. */
-  also: Readonly<Record<string, number>>;
+  also?: Readonly<Record<string, number>>;
 }
 
-export interface Side {
-  value: Spread;
-  turns: number;
-  also: Record<string, number>;
-}
-
-export interface BenchRow {
+export interface RowHead {
   name: string;
   unit: string;
-  /** Empty if nothing is written to a disk. */
-  flush: string;
+  /** Left out if nothing is written to a disk. */
+  flush?: string;
+}
+
+export interface BenchRow extends Required<RowHead> {
   isLowerBetter: boolean;
-  sides: Partial<Record<SideName, Side>>;
+  /** `turns` is the number of runs. */
+  sides: Partial<Record<SideName, { value: Spread; turns: number; also: Record<string, number> }>>;
   /** Ratio of the first side to each other side. */
   ratios: Partial<Record<SideName, Spread>>;
 }
 
-export type RowHead = Pick<BenchRow, "name" | "unit" | "flush" | "isLowerBetter">;
-
-export function makeRow(head: RowHead, turns: ReadonlyMap<SideName, readonly Measurement[]>): BenchRow {
-  const sides: Partial<Record<SideName, Side>> = {};
-  for (const [name, measured] of turns) sides[name] = sideOf(measured);
-  const ratios: Partial<Record<SideName, Spread>> = {};
-  const [first, ...others] = [...turns].map(([name, side]) => ({
-    name,
-    values: side.map(({ value }) => value),
-  }));
-  for (const { name, values } of others) {
-    const ratio = pairRatios(first!.values, values) ?? sideRatio(first!.values, values);
-    if (ratio !== null) ratios[name] = ratio;
+export function makeRow(
+  { name, unit, flush = "" }: RowHead,
+  sides: readonly { name: SideName; runs: readonly Measurement[] }[],
+): BenchRow {
+  const isRate = unit.endsWith("/s") || unit === "of the rate";
+  const row: BenchRow = { name, unit, flush, isLowerBetter: !isRate, sides: {}, ratios: {} };
+  const values = sides.map(({ runs }) => runs.map(({ value }) => value));
+  for (const [at, { name: side, runs }] of sides.entries()) {
+    const { median: middle, min, max } = spread(values[at]!);
+    const value = { median: round(middle), min: round(min), max: round(max) };
+    row.sides[side] = { value, turns: runs.length, also: furtherFigures(runs) };
+    const ratio = at === 0 ? null : ratioOf(values[0]!, values[at]!);
+    if (ratio !== null) row.ratios[side] = ratio;
   }
-  return { ...head, sides, ratios };
+  return row;
 }
 
-function sideOf(measured: readonly Measurement[]): Side {
-  const names = new Set(measured.flatMap(({ also }) => Object.keys(also)));
-  const also: Record<string, number> = {};
-  for (const name of names) {
-    const seen = measured.flatMap(({ also: one }) => (one[name] === undefined ? [] : [one[name]]));
-    // A stall occurs in one turn only, so a median would hide it.
-    also[name] = round(name.startsWith("max ") ? Math.max(...seen) : median(seen));
+function furtherFigures(runs: readonly Measurement[]): Record<string, number> {
+  const figures: Record<string, number> = {};
+  for (const name of new Set(runs.flatMap(({ also = {} }) => Object.keys(also)))) {
+    const values = runs.flatMap(({ also }) => also?.[name] ?? []);
+    // A stall occurs in one run only, so a median would hide it.
+    figures[name] = round(name.startsWith("max ") ? Math.max(...values) : median(values));
   }
-  const { median: middle, min, max } = spread(measured.map(({ value }) => value));
-  return { value: { median: round(middle), min: round(min), max: round(max) }, turns: measured.length, also };
+  return figures;
 }
 
-/** Rounds to three significant digits. */
-export function round(value: number): number {
-  if (value >= 100) return Math.round(value);
-  return Number(value.toPrecision(3));
+/** Rounds to three significant digits, or to a whole number. */
+function round(value: number): number {
+  return value >= 100 ? Math.round(value) : Number(value.toPrecision(3));
 }
 
 export interface Spread {
@@ -84,38 +86,17 @@ export function spread(values: readonly number[]): Spread {
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 }
 
-/** Alternates the sides (A B A B ...), so that drifts in the machine's speed affect both equally. */
-export function turnOrder<Name>(names: readonly Name[], pairs: number): Name[] {
-  return Array.from({ length: pairs }, () => names).flat();
-}
-
-/** Ratio of two systems, pair by pair; null if a pair is incomplete. */
-export function pairRatios(over: readonly number[], under: readonly number[]): Spread | null {
-  if (over.length === 0 || over.length !== under.length) return null;
-  const ratios = over.map((value, pair) => value / under[pair]!);
-  return ratios.every(Number.isFinite) ? spread(ratios) : null;
-}
-
 /**
- * For sides that were not measured in pairs: the ratio of the medians, with the widest spread that any two
- * turns could give. Null if a side is missing or has the value 0.
+ * The ratio of two sides, pair by pair. If their numbers of runs differ, it is the ratio of the medians, with
+ * the widest range that any two runs could give. Null if a side has no runs, or the ratio is not a number.
  */
-export function sideRatio(over: readonly number[], under: readonly number[]): Spread | null {
+export function ratioOf(over: readonly number[], under: readonly number[]): Spread | null {
   if (over.length === 0 || under.length === 0) return null;
   const high = spread(over);
   const low = spread(under);
-  const ratio = { median: high.median / low.median, min: high.min / low.max, max: high.max / low.min };
+  const ratio =
+    over.length === under.length
+      ? spread(over.map((value, pair) => value / under[pair]!))
+      : { median: high.median / low.median, min: high.min / low.max, max: high.max / low.min };
   return Object.values(ratio).every(Number.isFinite) ? ratio : null;
-}
-
-/** Adds an entry `N/FIRST` for each `N`, with its ratio to the first one. */
-export function withShares(measured: ReadonlyMap<number, Measurement>): Record<string, Measurement> {
-  const all: Record<string, Measurement> = {};
-  const [first] = measured.keys();
-  for (const [count, one] of measured) {
-    all[count] = one;
-    const under = measured.get(first!)!.value;
-    if (count !== first) all[`${count}/${first}`] = { value: one.value / under, also: one.also };
-  }
-  return all;
 }

@@ -1,12 +1,12 @@
-// test: results of several turns: medians and spreads, latency curves over all turns, ratios pair by pair,
+// test: results of several runs: medians and spreads, latency curves over all runs, ratios pair by pair,
 // and no result when a side failed.
 import { describe, expect, it } from "vitest";
 import { WaitHistogram } from "../measure/histogram.ts";
 import { readProcessMetrics } from "./broker-metrics.ts";
-import { pointResult, runMs, turnMs, waitCurve } from "./points.ts";
-import type { TurnResult } from "./run-types.ts";
+import { estimatedRunMs, pointResult, waitCurve } from "./points.ts";
+import type { RunResult } from "./run-types.ts";
 
-function turn(rate: number, waitMs: number, more: Partial<TurnResult> = {}): TurnResult {
+function runOf(rate: number, waitMs: number, more: Partial<RunResult> = {}): RunResult {
   const waits = new WaitHistogram();
   for (let n = 0; n < 1_000; n++) waits.add(waitMs);
   return {
@@ -30,10 +30,10 @@ function turn(rate: number, waitMs: number, more: Partial<TurnResult> = {}): Tur
 const point = { partitions: 6, flush: "os" };
 
 describe("a point", () => {
-  it("has the medians of its turns, and ratios of pairs", () => {
+  it("has the medians of its runs, and ratios of pairs", () => {
     const result = pointResult(point, [
-      { name: "one", turns: [turn(100, 1), turn(300, 2), turn(200, 3)], failed: null },
-      { name: "other", turns: [turn(50, 2), turn(100, 2), turn(100, 2)], failed: null },
+      { name: "one", runs: [runOf(100, 1), runOf(300, 2), runOf(200, 3)], failed: null },
+      { name: "other", runs: [runOf(50, 2), runOf(100, 2), runOf(100, 2)], failed: null },
     ]);
     const summary = result.sides[0]!.summary!;
     expect(summary.recordsPerSecond).toEqual({ median: 200, min: 100, max: 300 });
@@ -49,8 +49,8 @@ describe("a point", () => {
 
   it("keeps what failed, without figures and ratios", () => {
     const result = pointResult(point, [
-      { name: "one", turns: [turn(100, 1)], failed: null },
-      { name: "other", turns: [turn(50, 2)], failed: "it went away" },
+      { name: "one", runs: [runOf(100, 1)], failed: null },
+      { name: "other", runs: [runOf(50, 2)], failed: "it went away" },
     ]);
     expect(result.sides[1]).toMatchObject({ name: "other", failed: "it went away", summary: null });
     expect(result.sides[1]!.turns).toHaveLength(1);
@@ -58,15 +58,15 @@ describe("a point", () => {
   });
 
   it("has null for unknown figures", () => {
-    const unseen = turn(100, 1, { waits: null, waitCounts: new WaitHistogram().counts(), brokers: [] });
-    const { summary } = pointResult(point, [{ name: "one", turns: [unseen], failed: null }]).sides[0]!;
+    const unseen = runOf(100, 1, { waits: null, waitCounts: new WaitHistogram().counts(), brokers: [] });
+    const { summary } = pointResult(point, [{ name: "one", runs: [unseen], failed: null }]).sides[0]!;
     expect(summary).toMatchObject({ waits: null, cpuPercent: null, mebibytesMax: null, curve: [] });
   });
 });
 
 describe("waits", () => {
   it("form a curve as far as there are enough of them", () => {
-    const counts = turn(1, 4).waitCounts;
+    const counts = runOf(1, 4).waitCounts;
     expect(waitCurve([counts]).at(-1)).toEqual({ share: 0.999, ms: 4 });
     const ten = Array.from({ length: 10 }, () => counts);
     expect(waitCurve(ten).at(-1)!.share).toBe(0.9999);
@@ -75,12 +75,9 @@ describe("waits", () => {
 });
 
 describe("an estimate", () => {
-  it("covers all turns, with their preparation", () => {
-    const times = { warmupMs: 1_000, measureMs: 4_000 };
-    expect(turnMs(times, 1_000)).toBeGreaterThan(turnMs(times, 1));
-    const once = runMs(times, { partitions: [1, 6], systems: 1, pairs: 1 });
-    expect(once).toBe(turnMs(times, 1) + turnMs(times, 6));
-    expect(runMs(times, { partitions: [1, 6], systems: 2, pairs: 3 })).toBe(once * 6);
+  it("includes the preparation of a run", () => {
+    expect(estimatedRunMs(5_000, 1)).toBeGreaterThan(5_000);
+    expect(estimatedRunMs(5_000, 1_000)).toBeGreaterThan(estimatedRunMs(5_000, 1));
   });
 });
 

@@ -1,18 +1,18 @@
-// core: combines the turns of one point: median, minimum and maximum of each figure, the latencies of all
-// turns together, and the ratio of the first side to each other one. Also estimates how long a run takes.
-import type { ProduceLoad } from "../load/load-spec.ts";
+// core: combines the runs of one point: median, minimum and maximum of each figure, the latencies of all
+// runs together, and the ratio of the first side to each other one. Also estimates how long a run takes.
+import type { LoadTarget, ProduceLoad } from "../load/load-spec.ts";
 import { type WaitCounts, WaitHistogram, type WaitSummary } from "../measure/histogram.ts";
-import { pairRatios, type Spread, spread } from "../measure/row.ts";
+import { ratioOf, type SideRuns, type Spread, spread } from "../measure/row.ts";
 import type {
   CurvePoint,
+  LoadShape,
+  Point,
   PointRatio,
   PointResult,
-  RunPoint,
-  RunShape,
+  RunResult,
   SideResult,
   SideSummary,
   Steadiness,
-  TurnResult,
   WaitSpreads,
 } from "./run-types.ts";
 
@@ -21,34 +21,30 @@ const shares = [
   ...[0.99, 0.9925, 0.995, 0.997, 0.998, 0.999, 0.9995, 0.9998, 0.9999, 0.99999],
 ];
 
-interface SideTurns {
-  name: string;
-  turns: readonly TurnResult[];
-  failed: string | null;
-}
-
-export function pointResult(point: RunPoint, sides: readonly SideTurns[]): PointResult {
-  const results = sides.map((side): SideResult => {
-    const isWhole = side.failed === null && side.turns.length > 0;
-    return { ...side, summary: isWhole ? sideSummary(side.turns) : null };
+export function pointResult({ partitions, flush }: Point, all: readonly SideRuns<RunResult>[]): PointResult {
+  const sides = all.map(({ name, runs, failed }): SideResult => {
+    return {
+      name,
+      turns: runs,
+      failed,
+      summary: failed === null && runs.length > 0 ? sideSummary(runs) : null,
+    };
   });
-  const [first, ...others] = results;
-  const ratios = others.flatMap((other) => (first === undefined ? [] : [ratioOf(first, other)]));
-  return { ...point, sides: results, ratios };
+  return { partitions, flush, sides, ratios: all.slice(1).map((other) => ratiosOf(all[0]!, other)) };
 }
 
-function sideSummary(turns: readonly TurnResult[]): SideSummary {
-  const of = (figure: (turn: TurnResult) => number): Spread => spread(turns.map(figure));
-  const known = turns.every(({ brokers }) => brokers.length > 0);
-  const waits = turns.flatMap((turn) => (turn.waits === null ? [] : [turn.waits]));
-  const readers = turns.flatMap((turn) => (turn.readers === null ? [] : [turn.readers]));
-  const steadiness = steadinessOf(turns);
+function sideSummary(runs: readonly RunResult[]): SideSummary {
+  const of = (figure: (run: RunResult) => number): Spread => spread(runs.map(figure));
+  const known = runs.every(({ brokers }) => brokers.length > 0);
+  const waits = runs.flatMap((run) => (run.waits === null ? [] : [run.waits]));
+  const readers = runs.flatMap((run) => (run.readers === null ? [] : [run.readers]));
+  const steadiness = steadinessOf(runs);
   return {
     ...(steadiness === null ? {} : { steadiness }),
-    turns: turns.length,
-    recordsPerSecond: of((turn) => turn.recordsPerSecond),
-    megabytesPerSecond: of((turn) => turn.megabytesPerSecond),
-    batchMegabytesPerSecond: of((turn) => turn.batchMegabytesPerSecond),
+    turns: runs.length,
+    recordsPerSecond: of((run) => run.recordsPerSecond),
+    megabytesPerSecond: of((run) => run.megabytesPerSecond),
+    batchMegabytesPerSecond: of((run) => run.batchMegabytesPerSecond),
     waits: waits.length === 0 ? null : waitSpreads(waits),
     readers:
       readers.length === 0
@@ -60,8 +56,8 @@ function sideSummary(turns: readonly TurnResult[]): SideSummary {
           },
     cpuPercent: known ? of(({ brokers }) => brokers.reduce((sum, one) => sum + one.cpuPercent, 0)) : null,
     mebibytesMax: known ? of(({ brokers }) => Math.max(...brokers.map((one) => one.mebibytesMax))) : null,
-    loadCpuPercent: of((turn) => turn.loadCpuPercent),
-    curve: waitCurve(turns.map(({ waitCounts }) => waitCounts)),
+    loadCpuPercent: of((run) => run.loadCpuPercent),
+    curve: waitCurve(runs.map(({ waitCounts }) => waitCounts)),
     readersCurve: waitCurve(readers.map(({ waitCounts }) => waitCounts)),
   };
 }
@@ -86,21 +82,21 @@ function waitSpreads(waits: readonly WaitSummary[]): WaitSpreads {
   };
 }
 
-function ratioOf(first: SideResult, other: SideResult): PointRatio {
+function ratiosOf(first: SideRuns<RunResult>, other: SideRuns<RunResult>): PointRatio {
   const isWhole = first.failed === null && other.failed === null;
-  const ratio = (figure: (turn: TurnResult) => number): Spread | null =>
-    isWhole ? pairRatios(first.turns.map(figure), other.turns.map(figure)) : null;
+  const ratio = (figure: (run: RunResult) => number): Spread | null =>
+    isWhole ? ratioOf(first.runs.map(figure), other.runs.map(figure)) : null;
   return {
     over: other.name,
-    throughput: ratio((turn) => turn.recordsPerSecond),
-    p99: ratio((turn) => turn.waits?.p99Ms ?? Number.NaN),
-    readersP99: ratio((turn) => turn.readers?.waits.p99Ms ?? Number.NaN),
+    throughput: ratio((run) => run.recordsPerSecond),
+    p99: ratio((run) => run.waits?.p99Ms ?? Number.NaN),
+    readersP99: ratio((run) => run.readers?.waits.p99Ms ?? Number.NaN),
   };
 }
 
-/** Longest times and sums over all turns; null where no turn has a value. */
-function steadinessOf(turns: readonly { steadiness?: Steadiness }[]): Steadiness | null {
-  const all = turns.flatMap(({ steadiness }) => (steadiness === undefined ? [] : [steadiness]));
+/** Longest times and sums over all runs; null where no run has a value. */
+function steadinessOf(runs: readonly { steadiness?: Steadiness }[]): Steadiness | null {
+  const all = runs.flatMap(({ steadiness }) => (steadiness === undefined ? [] : [steadiness]));
   if (all.length === 0) return null;
   const sum = (figure: (one: Steadiness) => number): number =>
     all.reduce((total, one) => total + figure(one), 0);
@@ -140,41 +136,12 @@ export function unsteadyText(steadiness: Steadiness): string | null {
   return changes.length === 0 ? null : changes.join("; ");
 }
 
-/**
- * Approximate time to create a topic, write to it once, count its records and delete it; more with many
- * partitions.
- */
-const aroundMs = 3_000;
-const aroundPartitionMs = 8;
-
-export function turnMs(times: { warmupMs: number; measureMs: number }, partitions: number): number {
-  return times.warmupMs + times.measureMs + aroundMs + partitions * aroundPartitionMs;
+/** Approximate length of a run. Creating and deleting the topic takes longer with many partitions. */
+export function estimatedRunMs(loadMs: number, partitions: number): number {
+  return loadMs + 3_000 + partitions * 8;
 }
 
-export function runMs(
-  times: { warmupMs: number; measureMs: number },
-  run: { partitions: readonly number[]; systems: number; pairs: number },
-): number {
-  const { partitions, systems, pairs } = run;
-  const once = partitions.reduce((sum, count) => sum + turnMs(times, count), 0);
-  return once * systems * pairs;
-}
-
-type ShapeLoad = Pick<
-  ProduceLoad,
-  | "acks"
-  | "recordsPerBatch"
-  | "valueBytes"
-  | "codec"
-  | "contentFile"
-  | "depth"
-  | "connections"
-  | "connectionsPerLeader"
-  | "requestsPerSecond"
-  | "isRetrying"
->;
-
-export function shapeLoad(shape: RunShape): ShapeLoad {
+export function shapeLoad(shape: LoadShape): Omit<ProduceLoad, keyof LoadTarget | "kind"> {
   const { acks, recordsPerBatch, recordBytes, codec, contentFile, depth } = shape;
   const { producers, recordsPerSecond } = shape;
   return {
@@ -186,13 +153,7 @@ export function shapeLoad(shape: RunShape): ShapeLoad {
     valueBytes: recordBytes,
     connections: producers,
     connectionsPerLeader: producers,
-    requestsPerSecond: recordsPerSecond === null ? null : recordsPerSecond / recordsPerBatch,
+    requestsPerSecond: recordsPerSecond === null ? undefined : recordsPerSecond / recordsPerBatch,
     isRetrying: shape.steady !== undefined,
   };
-}
-
-/** The same load without a rate limit: at a given rate a cold system is as fast as a warm one. */
-export function warmingLoad(shape: RunShape): ShapeLoad {
-  // Without responses the rate of the system would be unknown.
-  return { ...shapeLoad(shape), acks: shape.acks === 0 ? 1 : shape.acks, requestsPerSecond: null };
 }

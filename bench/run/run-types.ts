@@ -1,9 +1,9 @@
-// port: the description of a load, the results of its turns, and the interface that shows their progress.
+// port: the description of a load, the results of its runs, and the interface that shows their progress.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
 import type { Spread } from "../measure/row.ts";
 
-export interface RunShape {
+export interface LoadShape {
   /** Size of each record's value. Records have no keys. */
   recordBytes: number;
   recordsPerBatch: number;
@@ -31,7 +31,7 @@ export interface RunShape {
 }
 
 /** One of the measured loads. */
-export interface RunPoint {
+export interface Point {
   partitions: number;
   flush: string;
 }
@@ -84,7 +84,7 @@ export interface Steadiness {
   missing: number;
 }
 
-export interface TurnResult {
+export interface RunResult {
   seconds: number;
   records: number;
   recordsPerSecond: number;
@@ -107,22 +107,23 @@ export interface TurnResult {
   steadiness?: Steadiness;
 }
 
-/** The results of all turns of one system at one point. */
+/** The results of all runs of one system at one point. */
 export interface SideSummary {
+  /** Number of runs. */
   turns: number;
   recordsPerSecond: Spread;
   megabytesPerSecond: Spread;
   batchMegabytesPerSecond: Spread;
-  /** Figures of the single turns; null with acks=0. */
+  /** Figures of the single runs; null with acks=0. */
   waits: WaitSpreads | null;
   readers: { recordsPerSecond: Spread; megabytesPerSecond: Spread; waits: WaitSpreads } | null;
   /** CPU of all brokers together, and memory of the largest one; null if unknown. */
   cpuPercent: Spread | null;
   mebibytesMax: Spread | null;
   loadCpuPercent: Spread;
-  /** Longest times and sums over all turns. */
+  /** Longest times and sums over all runs. */
   steadiness?: Steadiness;
-  /** Latency in ms that a share of the requests of all turns did not exceed. */
+  /** Latency in ms that a share of the requests of all runs did not exceed. */
   curve: readonly CurvePoint[];
   readersCurve: readonly CurvePoint[];
 }
@@ -136,10 +137,11 @@ export type WaitSpreads = Record<"p50Ms" | "p95Ms" | "p99Ms" | "p999Ms" | "maxMs
 
 export interface SideResult {
   name: string;
-  turns: readonly TurnResult[];
-  /** Null if a turn failed. */
+  /** Its runs. */
+  turns: readonly RunResult[];
+  /** Null if a run failed. */
   summary: SideSummary | null;
-  /** Reason of a failure; the turns before it are still in the result. */
+  /** Reason of a failure; the runs before it are still in the result. */
   failed: string | null;
 }
 
@@ -151,25 +153,25 @@ export interface PointRatio {
   readersP99: Spread | null;
 }
 
-export interface PointResult extends RunPoint {
+export interface PointResult extends Point {
   sides: readonly SideResult[];
   ratios: readonly PointRatio[];
 }
 
-type TurnPhase = "creating the topic" | "warm-up" | "measuring" | "counting";
+type RunPhase = "creating the topic" | "warm-up" | "measuring" | "counting";
 
-export interface RunWatcher {
-  /** Called with the number of turns and the approximate length of each. */
-  begin(turns: number, turnMs: number): void;
-  /** Called repeatedly while a system is warmed up before its first turn. */
+export interface ProgressListener {
+  /** Called with the number of runs and the approximate length of each. */
+  begin(runs: number, runMs: number): void;
+  /** Called repeatedly while a system is warmed up before its first run. */
   warming(text: string): void;
   /** `name` contains the system and the point. */
-  turnBegins(name: string): void;
-  phase(phase: TurnPhase): void;
+  runBegins(name: string): void;
+  phase(phase: RunPhase): void;
   rate(now: { recordsPerSecond: number; megabytesPerSecond: number }): void;
-  /** Called after each turn, with all turns so far of that system at that point. */
+  /** Called after each run, with all runs so far of that system at that point. */
   measured?(point: PointResult): void;
-  turnEnds(): void;
-  say(text: string): void;
+  runEnds(): void;
+  log(text: string): void;
   end(): void;
 }

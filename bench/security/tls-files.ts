@@ -1,7 +1,8 @@
 // adapter: a throwaway authority and node certificate, as settings that Ottla and Apache Kafka both accept.
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createAuthority, issueCertificate } from "../../base/real/tls/authority.ts";
+import { scratchFolder } from "../child.ts";
 
 export interface TlsFiles extends Disposable {
   /** Mutual TLS between nodes, and `protocol` on the listener for clients. */
@@ -12,11 +13,9 @@ export interface TlsFiles extends Disposable {
 export async function createTlsFiles(within: string): Promise<TlsFiles> {
   const authority = await createAuthority({ commonName: "ottla-bench" });
   const node = await issueCertificate(authority, { commonName: "node", hosts: ["127.0.0.1", "localhost"] });
-  const folder = mkdtempSync(join(within, "ottla-bench-tls-"));
-  const remove = (): void => rmSync(folder, { recursive: true, force: true });
-  process.once("exit", remove);
-  const keyStore = join(folder, "node.pem");
-  const trustStore = join(folder, "ca.pem");
+  const folder = scratchFolder(within, "ottla-bench-tls-");
+  const keyStore = join(folder.path, "node.pem");
+  const trustStore = join(folder.path, "ca.pem");
   writeFileSync(keyStore, `${node.key}\n${node.certificate}`, { mode: 0o600 });
   writeFileSync(trustStore, authority.certificate);
   return {
@@ -29,9 +28,6 @@ export async function createTlsFiles(within: string): Promise<TlsFiles> {
       "ssl.truststore.location": trustStore,
     }),
     ssl: { ca: authority.certificate },
-    [Symbol.dispose]() {
-      process.off("exit", remove);
-      remove();
-    },
+    [Symbol.dispose]: folder[Symbol.dispose],
   };
 }

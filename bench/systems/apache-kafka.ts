@@ -32,7 +32,7 @@ const run = promisify(execFile);
 const readyMs = 120_000;
 /**
  * Makes Kafka remove the files of a deleted topic right away, as Ottla does, rather than a minute later
- * during the other system's turn.
+ * during the other system's run.
  */
 const fixedSettings = { "log.segment.delete.delay.ms": "1000", "log.initial.task.delay.ms": "1000" };
 
@@ -63,7 +63,7 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
     const connection = { ...access, bootstrap: ids.map((id) => `127.0.0.1:${port + id}`).join(",") };
     if (!isColdStart) await waitForNodes(connection, brokers);
     return {
-      system: "kafka",
+      name: "kafka",
       connection,
       spawnedMs,
       dataFolder: data,
@@ -74,7 +74,7 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
         await call("node.sh", ["start", String(id)]);
         await until(`node ${id} listens`, readyMs, async () => listeningProcess(port + id) !== null);
       },
-      async stop() {
+      async [Symbol.asyncDispose]() {
         process.off("exit", stopNow);
         stopNow();
       },

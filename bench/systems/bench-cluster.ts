@@ -1,14 +1,15 @@
 // port: a cluster for benchmarks, of Ottla or of another system, and the function that starts one.
 import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
+import type { WireConfig } from "../../operations/canary/wire.ts";
 
-/** Passed whole to every client and socket of a benchmark. It reaches child processes as JSON. */
-export type BenchConnection = ConnectionConfig & { readonly bootstrap: string };
+export type BenchConnection = WireConfig;
 
 export type SystemName = "ottla" | "kafka";
 
-export interface BenchCluster {
-  readonly system: SystemName;
+/** Disposing of it stops a cluster that the benchmark has started. */
+export interface BenchCluster extends AsyncDisposable {
+  readonly name: SystemName;
   readonly connection: BenchConnection;
   /** Monotonic time just before the first process was started, with its folder already formatted. */
   readonly spawnedMs: number;
@@ -27,13 +28,12 @@ export interface BenchCluster {
   terminate(id: number): Promise<void>;
   /** Starts a killed or stopped broker again; resolves when it is ready. */
   revive(id: number): Promise<void>;
-  stop(): Promise<void>;
 }
 
 export interface BenchClusterOptions {
   brokers: number;
   /** Server settings, with the names of the system that is started. */
-  settings: Readonly<Record<string, string>>;
+  settings?: Readonly<Record<string, string>>;
   /** What clients need besides the address, such as `ssl`. */
   connection?: Omit<ConnectionConfig, "bootstrap"> | undefined;
   /** Additional environment variables of the processes. */
@@ -43,3 +43,12 @@ export interface BenchClusterOptions {
 }
 
 export type StartBenchCluster = (options: BenchClusterOptions) => Promise<BenchCluster>;
+
+/** The machine that runs the benchmark. */
+export interface Machine {
+  cores: number;
+  cpu: string;
+  memoryGiB: number;
+  kernel: string;
+  node: string;
+}

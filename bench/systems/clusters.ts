@@ -28,8 +28,8 @@ interface MetricsOptions {
 }
 
 const policyName = "ottla.flush.policy";
-/** A broker that does not answer within this time counts as missing. */
-const answerMs = 10_000;
+/** A broker that does not respond within this time counts as missing. */
+const responseTimeoutMs = 10_000;
 const loopback = new Set(["127.0.0.1", "localhost", "::1", "[::1]"]);
 /** `ottla dev` uses the port for Kafka clients plus this number for HTTP. */
 const httpAbove = 2;
@@ -38,7 +38,7 @@ export async function existingCluster(
   connection: BenchConnection,
   options: MetricsOptions & { folder?: string } = {},
 ): Promise<ExistingCluster> {
-  await using admin = new Admin({ ...connection, apiTimeoutMs: answerMs });
+  await using admin = new Admin({ ...connection, apiTimeoutMs: responseTimeoutMs });
   const { brokers } = await admin.describeCluster();
   const configs = await admin.describeConfigs(brokers.map(({ id }) => ({ type: "broker", id })));
   const policies = new Set(
@@ -48,29 +48,15 @@ export async function existingCluster(
   const pids = pidsOf(brokers, options.known ?? []);
   const isOttla = policy !== null && policy !== undefined;
   const metrics = pids.size > 0 && !isOttla ? new Map() : await metricsOf(brokers, options);
-  const refuse = async (): Promise<void> => {
-    throw new Error(
-      `the cluster at ${connection.bootstrap} was not started by this benchmark, so it cannot be stopped`,
-    );
+  const cluster: BenchCluster = {
+    ...runningCluster(connection),
+    name: isOttla ? "ottla" : "kafka",
+    metrics,
+    httpAccess: options.httpAccess,
+    ...(options.folder === undefined ? {} : { diskFolder: options.folder }),
+    pids: () => new Map([...pids].filter(([, pid]) => existsSync(`/proc/${pid}`))),
   };
-  return {
-    brokers: brokers.length,
-    flushPolicy: policies.size === 1 ? (policy ?? null) : null,
-    cluster: {
-      system: isOttla ? "ottla" : "kafka",
-      connection,
-      spawnedMs: Number.NaN,
-      dataFolder: null,
-      metrics,
-      httpAccess: options.httpAccess,
-      ...(options.folder === undefined ? {} : { diskFolder: options.folder }),
-      pids: () => new Map([...pids].filter(([, pid]) => existsSync(`/proc/${pid}`))),
-      kill: refuse,
-      terminate: refuse,
-      revive: refuse,
-      stop: async () => {},
-    },
-  };
+  return { cluster, brokers: brokers.length, flushPolicy: policies.size === 1 ? (policy ?? null) : null };
 }
 
 interface Address {
@@ -105,24 +91,24 @@ async function metricsOf(
   return found.size === brokers.length ? found : new Map();
 }
 
-/** For a cluster that is already running; it is neither stopped nor killed. */
-export async function kafkaAt(connection: BenchConnection): Promise<BenchCluster> {
+/** A running cluster that is taken to be Kafka, without asking it. */
+export function runningCluster(connection: BenchConnection): BenchCluster {
   const { bootstrap } = connection;
-  const notOurs = async (): Promise<void> => {
+  const refuse = async (): Promise<void> => {
     throw new Error(
       `the cluster at ${bootstrap} was not started by this benchmark; use --kafka to stop brokers`,
     );
   };
   return {
-    system: "kafka",
+    name: "kafka",
     connection,
     spawnedMs: Number.NaN,
     dataFolder: null,
     pids: () => pidsByPort(bootstrap),
-    kill: notOurs,
-    terminate: notOurs,
-    revive: notOurs,
-    stop: async () => {},
+    kill: refuse,
+    terminate: refuse,
+    revive: refuse,
+    [Symbol.asyncDispose]: async () => {},
   };
 }
 

@@ -33,7 +33,7 @@ export class Counters implements Disposable {
     return counters;
   }
 
-  /** What the brokers did for `request`, including what follows the response, such as telling followers. */
+  /** What the brokers did for `request`, including what follows the response, such as notifying followers. */
   async during(request: () => Promise<void>): Promise<Work> {
     const heapBytes = await this.#heapBytes();
     const before = await this.#callsAtRest();
@@ -47,13 +47,13 @@ export class Counters implements Disposable {
   }
 
   async #heapBytes(): Promise<number> {
-    const asked = this.#probes.map(async ({ pid, socket, lines }) => {
+    const counts = this.#probes.map(async ({ pid, socket, lines }) => {
       socket.write("?");
       const line = await lines.next();
       if (line.done) throw new Error(`the broker with process id ${pid} ended during the measurement`);
       return Number(line.value);
     });
-    return (await Promise.all(asked)).reduce((sum, bytes) => sum + bytes, 0);
+    return (await Promise.all(counts)).reduce((sum, bytes) => sum + bytes, 0);
   }
 
   /** Waits until every main thread sleeps. One that waits for a CPU does not, however busy the machine is. */

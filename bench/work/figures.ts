@@ -1,12 +1,9 @@
 // core: turns counter readings into work per request, and compares the repeats of two source trees.
+import { median } from "../measure/row.ts";
+
 export const figures = ["heapBytes", "calls"] as const;
 export type Figure = (typeof figures)[number];
 export type Work = Record<Figure, number>;
-
-function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
-}
 
 /**
  * `samples` holds the work of single requests, and `empty` that of reading the counters without a request.

@@ -1,20 +1,23 @@
 // adapter: the requests whose work is counted. Each case has one connection with one request in flight, so
 // that the brokers cannot batch more on a busy machine than on a quiet one.
 import { realCodecs } from "../../base/real/codecs.ts";
+import {
+  makeBatch,
+  makeProduceFrame,
+  produceVersions,
+  readProduceResponse,
+} from "../../operations/canary/produce-frame.ts";
+import { BrokerWire } from "../../operations/canary/wire.ts";
 import { errorName } from "../../proto/errors.ts";
 import {
   commitVersions,
-  makeBatch,
   makeCommitFrame,
   makeFetchFrame,
-  makeProduceFrame,
-  produceVersions,
-  readCommitAnswer,
-  readFetchAnswer,
-  readProduceAnswer,
+  readCommitResponse,
+  readFetchResponse,
   setFetchOffset,
 } from "../load/frames.ts";
-import { BrokerWire, coordinatorsOf, leadersOf } from "../load/wire.ts";
+import { coordinatorsOf, leadersOf } from "../load/leaders.ts";
 import type { BenchConnection } from "../systems/bench-cluster.ts";
 
 export const workCases = ["produce", "fetch", "commit", "replication"] as const;
@@ -55,12 +58,12 @@ function senderOf(name: WorkCase, wire: BrokerWire, { topic, records }: Target):
   if (name === "commit") {
     const version = commitVersions.min;
     const frame = makeCommitFrame({ groupId: topic, group: 0, topic, partitions: 1, version });
-    return async () => check(readCommitAnswer(await wire.exchange(frame)));
+    return async () => check(readCommitResponse(await wire.exchange(frame)));
   }
   const batch = makeBatch({ records, valueBytes: 1_024 }, realCodecs, Date.now());
   const acks = name === "replication" ? -1 : 1;
   const frame = makeProduceFrame({ topic, partition: 0, acks, version: produceVersions.min, batch });
-  const produce = async (): Promise<void> => check(readProduceAnswer(await wire.exchange(frame)));
+  const produce = async (): Promise<void> => check(readProduceResponse(await wire.exchange(frame)));
   if (name !== "fetch") return produce;
 
   const fetch = makeFetchFrame({ topic, partition: 0, bytesMax: batch.length });
@@ -69,9 +72,11 @@ function senderOf(name: WorkCase, wire: BrokerWire, { topic, records }: Target):
   return async () => {
     for (; written < fetchedBatches; written++) await produce();
     setFetchOffset(fetch, (fetched++ % fetchedBatches) * records);
-    const answer = readFetchAnswer(await wire.exchange(fetch.bytes));
-    check(answer);
-    if (answer.recordsBytes !== batch.length)
-      throw new Error(`a fetch returned ${answer.recordsBytes} bytes; expected one batch of ${batch.length}`);
+    const response = readFetchResponse(await wire.exchange(fetch.bytes));
+    check(response);
+    if (response.recordsBytes !== batch.length)
+      throw new Error(
+        `a fetch returned ${response.recordsBytes} bytes; expected one batch of ${batch.length}`,
+      );
   };
 }

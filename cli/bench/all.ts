@@ -2,11 +2,11 @@
 // that a failed one does not stop the others.
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Command } from "commander";
+import { thisMachine } from "../../bench/measure/machine.ts";
 import { checkFiles, progress } from "../output/print.ts";
-import { UsageError } from "../usage-error.ts";
-import type { BenchReport } from "./report.ts";
-import { deliver, filesOf } from "./run.ts";
-import { thisMachine } from "./table.ts";
+import { deliver, filesOf } from "./measure.ts";
+import { chosen, type OutputOptions, withOutput } from "./options.ts";
+import { type BenchReport, rowsText } from "./report.ts";
 import { argumentsFor } from "./unused-flags.ts";
 
 /** Benchmarks that report rows, in the order in which they run. */
@@ -29,32 +29,22 @@ const names = [
   "testing",
 ];
 
-interface AllOptions {
-  only?: string;
-  skip?: string;
-  report?: string;
-  save?: string;
-  json?: boolean;
-}
-
 export function addAllCommand(bench: Command): void {
-  bench
-    .command("all")
+  withOutput(bench.command("all"))
     .description("run the benchmarks listed under --only in sequence, passing other options on to each")
     .option("--only <name,...>", `any of ${names.join(", ")}`)
     .option("--skip <name,...>", "skip these benchmarks")
-    .option("--report <file>", "also write the tables to a Markdown file")
-    .option("--save <file>", "also write the results to a JSON file")
-    .option("--json", "print JSON instead of tables")
     .allowUnknownOption()
     .allowExcessArguments()
     .action(benchAll);
 }
 
-async function benchAll(options: AllOptions, command: Command): Promise<void> {
-  const only = listed(options.only, "--only");
-  const skip = listed(options.skip, "--skip");
-  const wanted = names.filter((name) => (only?.includes(name) ?? true) && !skip?.includes(name));
+async function benchAll(
+  options: OutputOptions & { only?: string; skip?: string },
+  command: Command,
+): Promise<void> {
+  const skipped = options.skip === undefined ? [] : chosen(options.skip, names, "--skip");
+  const wanted = chosen(options.only, names, "--only").filter((name) => !skipped.includes(name));
   checkFiles(filesOf(options));
   let running: ChildProcess | null = null;
   let isStopped = false;
@@ -74,14 +64,7 @@ async function benchAll(options: AllOptions, command: Command): Promise<void> {
   }
   if (isStopped) progress(`stopped after ${reports.length} of ${wanted.length} benchmarks`);
   if (isStopped || reports.some(({ rows }) => rows.length === 0)) process.exitCode = 1;
-  if (reports.length > 0) deliver(reports, { reports }, options);
-}
-
-function listed(text: string | undefined, option: string): string[] | null {
-  const list = text?.split(",") ?? null;
-  const unknown = list?.find((name) => !names.includes(name));
-  if (unknown === undefined) return list;
-  throw new UsageError(`${option} "${unknown}" is unknown; expected one of ${names.join(", ")}`);
+  if (reports.length > 0) deliver(options, { reports }, reports.map(rowsText));
 }
 
 async function runOne(

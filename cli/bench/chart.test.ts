@@ -30,7 +30,7 @@ describe("a chart", () => {
     expect(svg).toContain("<title>one: 50</title>");
   });
 
-  it("shows how far turns are apart, and where one is", () => {
+  it("shows how far runs are apart, and where one is", () => {
     const points = [{ x: 1, y: 2, low: 1, high: 4 }];
     const svg = chartSvg({
       ...chart,

@@ -1,5 +1,5 @@
-// core: draws a line chart as inline SVG, with axes, a legend and the spread of each point. The page defines
-// colors and fonts, for light and dark.
+// core: draws a line chart as SVG, with axes, a legend and the spread of each point. A page that embeds
+// charts includes `chartStyle` once.
 import {
   type Attributes,
   element,
@@ -24,7 +24,7 @@ export interface ChartPoint {
 
 export interface ChartSeries {
   name: string;
-  /** Index of the color in the page's style, from 0. `dash` is the index of the line style. */
+  /** Index of the color in `chartStyle`, from 0. `dash` is the index of the line style. */
   colour: number;
   dash: number;
   points: readonly ChartPoint[];
@@ -187,4 +187,38 @@ function legendOf(series: readonly ChartSeries[]): { parts: string[]; lines: num
     across += wide;
   }
   return { parts, lines: series.length === 0 ? 0 : line + 1 };
+}
+
+/** The first two colors are for systems, the others for figures that compare them. */
+const light = ["#1f5fd1", "#d4631a", "#1f8a5f", "#9b3fb5", "#b3261e", "#6b7280"];
+const dark = ["#6ea8fe", "#ffa45c", "#5fd3a0", "#d79af0", "#ff8a80", "#a3aab5"];
+
+const colours = (all: readonly string[]): string => all.map((colour, at) => `--s${at}:${colour}`).join(";");
+const classes = light
+  .map((_, at) => `.s${at}{stroke:var(--s${at})}.d${at}{fill:var(--s${at})}.k${at}{background:var(--s${at})}`)
+  .join("");
+
+export const font = 'system-ui,-apple-system,"Segoe UI",Roboto,sans-serif';
+
+/** The theme, light and dark, and the look of a chart. */
+export const chartStyle = `:root{color-scheme:light dark;
+--bg:#fff;--card:#fff;--fg:#16191d;--muted:#59616b;--line:#dfe3e8;--grid:#eceff2;
+${colours(light)}}
+@media(prefers-color-scheme:dark){:root{
+--bg:#101317;--card:#161a20;--fg:#e8eaed;--muted:#9aa3ae;--line:#2b313a;--grid:#232932;
+${colours(dark)}}}
+svg{font:12px ${font}}
+svg text{fill:var(--muted);font-variant-numeric:tabular-nums}
+svg .ct{fill:var(--fg);font-size:14px;font-weight:650}svg .lg{fill:var(--fg)}
+path{fill:none;stroke-width:2;stroke-linejoin:round;stroke-linecap:round}
+.g{stroke:var(--grid);stroke-width:1}.a{stroke:var(--line);stroke-width:1}
+.mk{stroke:var(--muted);stroke-width:1;stroke-dasharray:2 4}
+.fa{stroke-width:1;opacity:.35}.sp{stroke-width:5;opacity:.3}
+${classes}`;
+
+/** The chart as a file of its own. */
+export function chartFile(chart: Chart): string {
+  const root =
+    '<svg xmlns="http://www.w3.org/2000/svg" width="720" height="480" style="background:var(--card)" ';
+  return `${chartSvg(chart).replace("<svg ", root).replace("\n", `\n<style>${chartStyle}</style>\n`)}\n`;
 }

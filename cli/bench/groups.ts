@@ -1,24 +1,24 @@
 // adapter: `ottla bench groups`: rebalances, commits, loading of offsets, idle groups, and the rate at which
 // groups read.
 import type { Command } from "commander";
-import { type Systems, withSystems } from "../../bench/both-systems.ts";
-import type { Bench } from "../../bench/compare.ts";
+import { withSystems } from "../../bench/both-systems.ts";
+import { type Bench, inSequence } from "../../bench/compare.ts";
 import {
-  loadingEnvironment,
-  loadingSettings,
+  loadingCluster,
   measureCommits,
   measureCoordinator,
   measureIdleGroups,
   measureLoading,
 } from "../../bench/groups/coordinator.ts";
 import { type GroupBench, type Move, measureMoves } from "../../bench/groups/moves.ts";
-import { measureClients, measureGroupRate, type RateShape, rateIn } from "../../bench/groups/rate.ts";
+import { measureClients, measureGroupRate, type RateShape, rateName } from "../../bench/groups/rate.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { wholeNumber } from "../options/options.ts";
 import { checkFiles, writeFiles } from "../output/print.ts";
-import { linePlot } from "./line-plot.ts";
-import { type BenchCommandOptions, chosen, runBench, withBench } from "./run.ts";
+import { type ChartSeries, chartFile } from "./chart.ts";
+import { runBench } from "./measure.ts";
+import { type BenchCommandOptions, chosen, numbers, withOwnFlush } from "./options.ts";
 
 const moves: readonly Move[] = ["start", "join", "leave", "kill", "growth"];
 const steady = ["coordinator", "commits", "idle", "rate", "clients"] as const;
@@ -47,11 +47,10 @@ interface GroupsOptions extends BenchCommandOptions {
 
 export function addGroupsCommand(bench: Command): void {
   const count = wholeNumber(1);
-  withBench(bench.command("groups"))
+  withOwnFlush(bench.command("groups"))
     .description("consumer groups: rebalances, commits, offset loading, idle groups and throughput")
     .option("--cases <name,...>", `any of ${cases.join(", ")} (all)`)
     .option("--protocols <name,...>", `any of ${protocols.join(", ")}`, "classic,consumer")
-    .option("--flush <policy>", "Ottla's flush policy; Kafka uses its default", "durable")
     .option("--members <n>", "members that start together (10; with --quick 3)", wholeNumber(2))
     .option("--partitions <n>", "partitions that the members share (900; with --quick 30)", count)
     .option("--replicas <n>", "replication factor of those partitions", count, 3)
@@ -63,41 +62,43 @@ export function addGroupsCommand(bench: Command): void {
     .option("--load-groups <n>", "groups to load after a restart (10000; with --quick 100)", count)
     .option("--load-partitions <n>", "committed offsets per loaded group (100; with --quick 10)", count)
     .option("--fill <mib>", "topic size for the rate and clients cases (256; with --quick 8)", count)
-    .option("--consumers <n,...>", "group sizes for the rate case", numbers, [1, 2, 4])
+    .option("--consumers <n,...>", "group sizes for the rate case", numbers(1), [1, 2, 4])
     .option(
       "--rate-partitions <n,...>",
       "partition counts for the rate case (1,6,24,96; with --quick 1,6)",
-      numbers,
+      numbers(1),
     )
     .option("--plot <file>", "write an SVG chart of the rate case")
     .action(benchGroups);
 }
 
-function numbers(text: string): number[] {
-  return text.split(",").map(wholeNumber(1));
-}
-
-type Case = (typeof cases)[number];
-
 async function benchGroups(options: GroupsOptions, command: Command): Promise<void> {
-  const { flush, plot } = options;
-  const wanted = chosen<Case>(options.cases, cases, "--cases");
+  const { quick = false, flush, plot } = options;
+  const wanted = chosen(options.cases, cases, "--cases");
   const group = groupOf(options);
-  const rows: BenchRow[] = [];
+  const session = String(group.sessionTimeoutMs);
+  const running = {
+    brokers: wanted.some((name) => name !== "loading") ? [3] : [],
+    flush: [flush],
+    // In the consumer protocol the broker sets the session timeout, and Kafka has a minimum for it.
+    settings: { "group.consumer.session.timeout.ms": session },
+    kafkaSettings: { "group.consumer.min.session.timeout.ms": session },
+  };
+  const restarted = { ...loadingCluster, brokers: wanted.includes("loading") ? [1] : [], flush: [flush] };
+  const { loadGroups: groups = quick ? 100 : 10_000, loadPartitions: partitions = quick ? 10 : 100 } =
+    options;
+  const isWanted = (name: (typeof cases)[number]): boolean => wanted.includes(name);
+  let rows: BenchRow[] = [];
   checkFiles({ plot });
   await runBench(options, command, async (bench, systems) => {
-    if (wanted.some((name) => name !== "loading")) {
-      const running = withSession(systems, group.sessionTimeoutMs);
-      await withSystems(bench, running, { brokers: [3], flush: [flush] }, async ({ clusters }) => {
-        const moved = moves.filter((move) => wanted.includes(move));
-        rows.push(...(await measureMoves(bench, clusters, group, moved)));
-        for (const name of steady.filter((one) => wanted.includes(one))) {
-          rows.push(...(await measureSteady(bench, clusters, options, name)));
-        }
-      });
-    }
-    if (wanted.includes("loading")) rows.push(...(await loading(bench, systems, options)));
-    return rows;
+    rows = await withSystems(bench, systems, running, async ({ clusters }) => [
+      ...(await measureMoves(bench, clusters, group, moves.filter(isWanted))),
+      ...(await inSequence(steady.filter(isWanted), (name) => measureSteady(bench, clusters, options, name))),
+    ]);
+    const loaded = await withSystems(bench, systems, restarted, ({ clusters }) =>
+      measureLoading(bench, clusters, { groups, partitions, flush }),
+    );
+    return [...rows, ...loaded];
   });
   writeFiles({ plot }, { plot: () => ratePlot(rows, rateShape(options)) });
 }
@@ -117,95 +118,52 @@ function rateShape(options: GroupsOptions): RateShape {
   return { consumers, partitions: ratePartitions, mebibytes, sessionTimeoutMs, flush };
 }
 
-async function measureSteady(
+function measureSteady(
   bench: Bench,
   clusters: readonly BenchCluster[],
   options: GroupsOptions,
   name: (typeof steady)[number],
 ): Promise<BenchRow[]> {
-  const { quick = false, flush, pipeline: depth } = options;
-  const rows: BenchRow[] = [];
+  const { quick = false, flush, pipeline: depth, idleGroups = quick ? 20 : 1_000 } = options;
+  const { commitGroups = quick ? 50 : 1_000, commitRate: perSecond = quick ? 500 : 10_000 } = options;
   switch (name) {
     case "coordinator":
-      return await measureCoordinator(bench, clusters, flush);
-    case "commits": {
-      const { commitGroups: groups = quick ? 50 : 1_000 } = options;
-      const { commitRate: perSecond = quick ? 500 : 10_000 } = options;
-      return await measureCommits(bench, clusters, { groups, depth, perSecond, flush });
-    }
+      return measureCoordinator(bench, clusters, flush);
+    case "commits":
+      return measureCommits(bench, clusters, { groups: commitGroups, depth, perSecond, flush });
     case "idle": {
-      const { idleGroups: groups = quick ? 20 : 1_000 } = options;
-      for (const protocol of ["classic", "consumer"] as const) {
-        if (!groupOf(options).protocols.includes(protocol)) continue;
-        rows.push(...(await measureIdleGroups(bench, clusters, { protocol, groups, flush })));
-      }
-      return rows;
+      const named = groupOf(options).protocols.filter((protocol) => protocol !== "cooperative");
+      return inSequence(named, (protocol) =>
+        measureIdleGroups(bench, clusters, { protocol, groups: idleGroups, flush }),
+      );
     }
     case "rate":
-      return await measureGroupRate(bench, clusters, rateShape(options));
-    case "clients": {
-      const { mebibytes } = rateShape(options);
-      for (const cluster of clusters) {
-        rows.push(...(await measureClients(bench, cluster, { partitions: 6, mebibytes, flush })));
-      }
-      return rows;
-    }
+      return measureGroupRate(bench, clusters, rateShape(options));
+    case "clients":
+      return inSequence(clusters, (cluster) =>
+        measureClients(bench, cluster, { ...rateShape(options), partitions: 6 }),
+      );
   }
 }
 
-/** Uses clusters of its own, with a single partition of __consumer_offsets. */
-async function loading(bench: Bench, systems: Systems, options: GroupsOptions): Promise<BenchRow[]> {
-  const { quick = false, flush } = options;
-  const { loadGroups: groups = quick ? 100 : 10_000, loadPartitions: partitions = quick ? 10 : 100 } =
-    options;
-  const own = withSettings(systems, loadingSettings, {}, loadingEnvironment);
-  const rows: BenchRow[] = [];
-  await withSystems(bench, own, { brokers: [1], flush: [flush] }, async ({ clusters }) => {
-    rows.push(...(await measureLoading(bench, clusters, { groups, partitions, flush })));
-  });
-  return rows;
-}
-
-/** Sets the session timeout for members of the consumer protocol. Kafka has a minimum that must allow it. */
-function withSession(systems: Systems, sessionTimeoutMs: number): Systems {
-  const session = { "group.consumer.session.timeout.ms": String(sessionTimeoutMs) };
-  const least = { "group.consumer.min.session.timeout.ms": String(sessionTimeoutMs) };
-  return withSettings(systems, session, least);
-}
-
-/** Adds settings to both systems, and further settings and environment to Kafka. */
-function withSettings(
-  { startOttla, startKafka, warmupMs }: Systems,
-  both: Readonly<Record<string, string>>,
-  kafkas: Readonly<Record<string, string>>,
-  environment: Readonly<Record<string, string>> = {},
-): Systems {
-  return {
-    warmupMs,
-    startOttla: (more) => startOttla({ ...more, settings: { ...more.settings, ...both } }),
-    startKafka:
-      startKafka &&
-      ((more) => startKafka({ ...more, settings: { ...more.settings, ...both, ...kafkas }, environment })),
-  };
-}
-
-const systems = ["ottla", "kafka"] as const;
-
 export function ratePlot(
   rows: readonly BenchRow[],
-  { consumers: counts, partitions: at }: { consumers: readonly number[]; partitions: readonly number[] },
+  shape: Pick<RateShape, "consumers" | "partitions">,
 ): string {
-  const lines = systems.flatMap((system) =>
-    counts.map((consumers) => ({
-      name: `${system}, ${consumers} consumer(s)`,
-      values: at.map((partitions) => rateIn(rows, system, { consumers, partitions })),
-    })),
+  const series = (["ottla", "kafka"] as const).flatMap((system, dash) =>
+    shape.consumers.map((size, colour): ChartSeries => {
+      const points = shape.partitions.map((x) => {
+        const row = rows.find(({ name }) => name === rateName(size, x));
+        return { x, y: row?.sides[system]?.value.median ?? null };
+      });
+      return { name: `${system}, ${size} consumer(s)`, colour: colour % 6, dash, points, hasDots: true };
+    }),
   );
-  return linePlot({
+  const ticks = shape.partitions.map((at) => ({ at, label: String(at) }));
+  return chartFile({
     title: "A group reads cached 1 KiB records",
-    places: "partitions",
-    unit: "MB/s",
-    at,
-    lines: lines.filter(({ values }) => values.some((value) => value !== null)),
+    x: { label: "partitions (log scale)", scale: "log", ticks },
+    y: { label: "MB/s", scale: "linear" },
+    series: series.filter(({ points }) => points.some(({ y }) => y !== null)),
   });
 }

@@ -1,7 +1,7 @@
 // test: the load that options describe, and the flush policy for the systems of a comparison.
 import { describe, expect, it } from "vitest";
 import { UsageError } from "../usage-error.ts";
-import { byteSize, flushOfAll, type LoadOptions, type RunningSystem, runShapeOf } from "./load-shape.ts";
+import { byteSize, flushOfAll, type LoadOptions, loadShapeOf, type RunningSystem } from "./load-shape.ts";
 
 const options: LoadOptions = {
   recordSize: 1_000,
@@ -14,7 +14,7 @@ const options: LoadOptions = {
   acks: "all",
 };
 const times = { warmupMs: 1_000, measureMs: 2_000 };
-const shapeOf = (more: Partial<LoadOptions>) => runShapeOf({ ...options, ...more }, times, "flights.csv");
+const shapeOf = (more: Partial<LoadOptions>) => loadShapeOf({ ...options, ...more }, times, "flights.csv");
 
 describe("sizes", () => {
   it("are bytes, KiB or MiB", () => {
@@ -76,7 +76,7 @@ const kafka: RunningSystem = { system: "kafka", bootstrap: "k:9092", flushPolicy
 const both = ["os", "durable"];
 
 describe("how systems flush", () => {
-  it("is as asked where nothing runs that was told already", () => {
+  it("is the requested one unless an Ottla cluster is running", () => {
     expect(flushOfAll([], null, both)).toEqual(both);
     expect(flushOfAll([kafka], ["durable"], both)).toEqual(["durable"]);
   });
@@ -92,8 +92,8 @@ describe("how systems flush", () => {
     [[ottla("b:1", "os")], ["durable"], "--flush durable: the cluster at b:1 runs with os"],
     [[ottla("b:1", "os")], both, "--flush os,durable"],
     [[ottla("a:1", null)], null, "the brokers at a:1 have different flush policies"],
-  ])("is refused where it differs: %j", (running, asked, text) => {
-    expect(() => flushOfAll(running, asked, both)).toThrow(UsageError);
-    expect(() => flushOfAll(running, asked, both)).toThrow(text);
+  ])("is refused where it differs: %j", (running, requested, text) => {
+    expect(() => flushOfAll(running, requested, both)).toThrow(UsageError);
+    expect(() => flushOfAll(running, requested, both)).toThrow(text);
   });
 });

@@ -2,7 +2,7 @@
 // comparison run. Conflicting options are a usage error.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import { batchBytesOf, recordsInBatch } from "../../bench/load/batches.ts";
-import type { RunShape } from "../../bench/run/run-types.ts";
+import type { LoadShape } from "../../bench/run/run-types.ts";
 import type { SystemName } from "../../bench/systems/bench-cluster.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -46,11 +46,11 @@ export function byteSize(text: string): number | null {
 }
 
 /** The values are cut from `contentFile` unless the options name another file. */
-export function runShapeOf(
+export function loadShapeOf(
   options: LoadOptions,
   times: { warmupMs: number; measureMs: number },
   contentFile: string,
-): RunShape {
+): LoadShape {
   const { recordSize, batchSize, codec, producers, depth, consumers, replicas } = options;
   const { group: isGroup = false, rate = null } = options;
   if (isGroup && consumers === 0) {
@@ -93,16 +93,16 @@ const remedy = "start it with --set ottla.flush.policy=...";
 
 /**
  * A running Ottla cluster cannot change its policy, so the other system has to use the same one. Otherwise
- * the comparison would measure durability and not the systems. `asked` is null without --flush. `preset` is
- * the default for clusters that start with a policy, or set it by topic.
+ * the comparison would measure durability and not the systems. `requested` is null without --flush, and
+ * `preset` then applies if no Ottla cluster is running.
  */
 export function flushOfAll(
   running: readonly RunningSystem[],
-  asked: readonly string[] | null,
+  requested: readonly string[] | null,
   preset: readonly string[],
 ): readonly string[] {
   const [first, ...others] = running.filter(({ system }) => system === "ottla");
-  if (first === undefined) return asked ?? preset;
+  if (first === undefined) return requested ?? preset;
   for (const { bootstrap, flushPolicy } of [first, ...others]) {
     if (flushPolicy === null) {
       throw new UsageError(
@@ -117,9 +117,9 @@ export function flushOfAll(
     }
   }
   const policy = first.flushPolicy!;
-  if (asked !== null && asked.join() !== policy) {
+  if (requested !== null && requested.join() !== policy) {
     throw new UsageError(
-      `--flush ${asked.join()}: the cluster at ${first.bootstrap} runs with ${policy}; ` +
+      `--flush ${requested.join()}: the cluster at ${first.bootstrap} runs with ${policy}; ` +
         `leave the option out, or ${remedy}`,
     );
   }

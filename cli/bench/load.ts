@@ -1,87 +1,107 @@
 // adapter: `ottla bench run | steady | partitions`: user-defined loads, on a new or a running cluster, alone
 // or compared with another system.
-
-import { tmpdir } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";
 import { withConnection } from "../options/connection.ts";
 import { withHttpAccess } from "../options/http-access.ts";
 import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
-import { type KafkaOption, kafkaOption } from "./kafka-option.ts";
 import { byteSize, codecNames } from "./load-shape.ts";
-import { type PointsOptions, runPoints } from "./points.ts";
+import { runRounds } from "./measure.ts";
 import {
-  type BenchCommandOptions,
-  benchOf,
-  chosen,
+  flushOf,
+  flushText,
   numbers,
+  type Options,
   policies,
-  runRounds,
-  systemsOf,
   warmupSeconds,
   withFlush,
-} from "./run.ts";
+  withSystemOptions,
+} from "./options.ts";
+import { type PointsOptions, runPoints } from "./points.ts";
 
-interface RunOptions extends PointsOptions {
-  partitions: number;
+interface TimedOptions extends PointsOptions {
   brokers: number;
   flush?: string;
   duration: number;
-  warmup: number;
   systemWarmup?: number;
-  pairs?: number;
-  against?: string;
-  kafka?: KafkaOption;
-  data: string;
-  built?: boolean;
 }
 
 export function addRunCommand(bench: Command): void {
+  const flush =
+    "flush policy (durable, or that of a running cluster); for Kafka, durable is flush.messages=1";
   const command = bench
     .command("run")
-    .description("measure throughput, latency, CPU and memory under a load that you describe");
-  withReport(withLoad(command))
+    .description("measure throughput, latency, CPU and memory under a load that you describe")
     .option("--partitions <n>", "number of partitions", wholeNumber(1, 100_000), 6)
-    .option(
-      "--replicas <n>",
-      "replication factor (3, or the number of brokers if that is less)",
-      wholeNumber(1, 1_000),
-    )
-    .option(
-      "--depth <n>",
-      "requests in flight per connection, unless --rate is given",
-      wholeNumber(1, 10_000),
-      1,
-    )
-    .option("--duration <seconds>", "measured seconds per turn", wholeNumber(1), 10)
-    .option("--warmup <seconds>", "unmeasured load before each turn", wholeNumber(0), 5)
-    .option("--brokers <n>", "number of brokers to start", wholeNumber(1, 50), 3)
-    .addOption(
-      new Option(
-        "--flush <policy>",
-        "flush policy (durable, or that of a running cluster); for Kafka, durable is flush.messages=1",
-      ).choices(policies),
-    )
-    .option("--pairs <n>", "turns per system (1; 3 in a comparison)", wholeNumber(1))
-    .action(benchRun);
-  withSystems(command);
+    .addOption(new Option("--flush <policy>", flush).choices(policies))
+    .option("--pairs <n>", "runs per system (1; 3 in a comparison)", wholeNumber(1));
+  withTimedLoad(withLoad(command), { depth: 1, duration: 10 }).action(
+    (options: TimedOptions & { partitions: number }) =>
+      runPoints(timed(options), command, {
+        title: "Throughput and waits",
+        partitions: [options.partitions],
+        flush: options.flush === undefined ? null : [options.flush],
+        flushPreset: ["durable"],
+        brokers: options.brokers,
+      }),
+  );
 }
 
-function benchRun(options: RunOptions, command: Command): Promise<void> {
-  const { against, kafka, duration, warmup, partitions } = options;
-  const isAlone = against === undefined && kafka === undefined;
-  const systemWarmupMs = 1_000 * (options.systemWarmup ?? (isAlone ? 0 : warmupSeconds));
-  return runPoints(options, command, {
-    partitions: [partitions],
-    flush: options.flush === undefined ? null : [options.flush],
-    flushPreset: ["durable"],
-    brokers: options.brokers,
-    pairs: options.pairs ?? (isAlone ? 1 : 3),
-    times: { warmupMs: warmup * 1_000, measureMs: duration * 1_000 },
-    systemWarmupMs: { ottla: systemWarmupMs, kafka: systemWarmupMs },
-    title: "Throughput and waits",
-  });
+type SteadyOptions = TimedOptions & { partitions: number[]; againstDuration?: number; keep: number };
+
+export function addSteadyCommand(bench: Command): void {
+  const otherDuration = "measured seconds for the other system (default: --duration)";
+  const command = bench
+    .command("steady")
+    .description("sustained heavy load: throughput over time, worst latency and leader changes")
+    .option(
+      "--partitions <n,...>",
+      "partition counts, each measured separately",
+      numbers(1, 100_000),
+      [6, 1_000],
+    )
+    .option("--flush <policy,...>", flushText)
+    .option("--pairs <n>", "runs per system", wholeNumber(1), 1)
+    .option("--against-duration <seconds>", otherDuration, wholeNumber(1))
+    .option("--keep <mib>", "about how much of the topic each broker retains", wholeNumber(16), 8_192);
+  withLoad(command, { batchBytes: 65_536, producers: 12 });
+  withTimedLoad(command, { depth: 5, duration: 600 }).action((options: SteadyOptions) =>
+    runPoints(timed(options), command, {
+      title: "Under a heavy load for a long time",
+      partitions: options.partitions,
+      flush: options.flush === undefined ? null : flushOf(options),
+      flushPreset: policies,
+      brokers: options.brokers,
+      otherSeconds: options.againstDuration,
+      steady: { keptBytes: options.keep * 2 ** 20 },
+    }),
+  );
+}
+
+/** The options that `run` and `steady` share. */
+function withTimedLoad(command: Command, { depth, duration }: { depth: number; duration: number }): Command {
+  const texts = {
+    replicas: "replication factor (3, or the number of brokers if that is less)",
+    depth: "requests in flight per connection, unless --rate is given",
+    warmup: `time limit for the warm-up of each system (0; ${warmupSeconds} in a comparison)`,
+    data: "where to keep temporary data; or the folder of a running `ottla dev`, to measure that cluster",
+  };
+  command
+    .option("--replicas <n>", texts.replicas, wholeNumber(1, 1_000))
+    .option("--depth <n>", texts.depth, wholeNumber(1, 10_000), depth)
+    .option("--duration <seconds>", "measured seconds per run", wholeNumber(1), duration)
+    .option("--warmup <seconds>", "unmeasured load before each run", wholeNumber(0), 5)
+    .option("--brokers <n>", "number of brokers to start", wholeNumber(1, 50), 3)
+    .option("--system-warmup <seconds>", texts.warmup, wholeNumber(0));
+  return withSystemOptions(withReport(command), texts.data);
+}
+
+/** Translates them into the options of the other benchmarks. */
+function timed(options: TimedOptions): PointsOptions {
+  const isAlone = options.against === undefined && options.kafka === undefined;
+  const { duration, pairs = isAlone ? 1 : 3, systemWarmup = isAlone ? 0 : warmupSeconds } = options;
+  return { ...options, pairs, seconds: duration, ottlaWarmup: systemWarmup, kafkaWarmup: systemWarmup };
 }
 
 /** `presets` are the defaults of the load. */
@@ -117,30 +137,6 @@ function withLoad(command: Command, presets = { batchBytes: 16_384, producers: 4
     );
 }
 
-/** Options that select the systems and the report's output. */
-function withSystems(command: Command): void {
-  command
-    .option(
-      "--system-warmup <seconds>",
-      `time limit for warming up each system before its first turn (0; ${warmupSeconds} in a comparison)`,
-      wholeNumber(0),
-    )
-    .addOption(
-      new Option("--against <host:port,...>", "compare with this running cluster").conflicts("kafka"),
-    )
-    .option("--against-config <file>", "client.properties with the TLS and login settings for --against")
-    .addOption(kafkaOption())
-    .option(
-      "--data <folder>",
-      "where to keep temporary data; or the folder of a running `ottla dev`, to measure that cluster",
-      tmpdir(),
-    )
-    .option("--built", "run the built package (npm run build) instead of the sources")
-    .option("--save <file>", "also write the results to a JSON file")
-    .option("--report <file>", "also write the tables to a Markdown file")
-    .option("--json", "print JSON instead of tables");
-}
-
 function withReport(command: Command): Command {
   const bootstrap = new Option(
     "--bootstrap <host:port,...>",
@@ -163,90 +159,7 @@ function size(text: string): number {
   return bytes;
 }
 
-interface SteadyOptions extends PointsOptions {
-  partitions: number[];
-  flush?: string;
-  duration: number;
-  againstDuration?: number;
-  warmup: number;
-  systemWarmup?: number;
-  keep: number;
-  pairs: number;
-  brokers: number;
-  against?: string;
-  kafka?: KafkaOption;
-  data: string;
-  built?: boolean;
-}
-
-const heavy = { batchBytes: 65_536, producers: 12 };
-
-export function addSteadyCommand(bench: Command): void {
-  const command = bench
-    .command("steady")
-    .description("sustained heavy load: throughput over time, worst latency and leader changes");
-  withReport(withLoad(command, heavy))
-    .option("--partitions <n,...>", "partition counts, each measured separately", counts, [6, 1_000])
-    .option("--flush <policy,...>", "os, durable or both (Kafka: flush.messages=1 for durable)")
-    .option(
-      "--replicas <n>",
-      "replication factor (3, or the number of brokers if that is less)",
-      wholeNumber(1, 1_000),
-    )
-    .option(
-      "--depth <n>",
-      "requests in flight per connection, unless --rate is given",
-      wholeNumber(1, 10_000),
-      5,
-    )
-    .option("--duration <seconds>", "measured seconds per turn", wholeNumber(1), 600)
-    .option(
-      "--against-duration <seconds>",
-      "measured seconds for the other system (default: --duration)",
-      wholeNumber(1),
-    )
-    .option("--warmup <seconds>", "unmeasured load before each turn", wholeNumber(0), 5)
-    .option("--pairs <n>", "turns per system", wholeNumber(1), 1)
-    .option(
-      "--keep <mib>",
-      "approximate amount of the topic that each broker retains",
-      wholeNumber(16),
-      8_192,
-    )
-    .option("--brokers <n>", "number of brokers to start", wholeNumber(1, 50), 3)
-    .action(benchSteady);
-  withSystems(command);
-}
-
-function counts(text: string): number[] {
-  return text.split(",").map(wholeNumber(1, 100_000));
-}
-
-function benchSteady(options: SteadyOptions, command: Command): Promise<void> {
-  const { against, kafka, duration, warmup, partitions, flush, brokers, pairs, keep } = options;
-  const isAlone = against === undefined && kafka === undefined;
-  const systemWarmupMs = 1_000 * (options.systemWarmup ?? (isAlone ? 0 : warmupSeconds));
-  return runPoints(options, command, {
-    partitions,
-    brokers,
-    pairs,
-    flush: flush === undefined ? null : chosen(flush, policies, "--flush"),
-    flushPreset: policies,
-    times: { warmupMs: warmup * 1_000, measureMs: duration * 1_000 },
-    otherMeasureMs: (options.againstDuration ?? duration) * 1_000,
-    systemWarmupMs: { ottla: systemWarmupMs, kafka: systemWarmupMs },
-    title: "Under a heavy load for a long time",
-    steady: { keptBytes: keep * 2 ** 20 },
-  });
-}
-
-interface PartitionsOptions extends BenchCommandOptions, Omit<PointsOptions, keyof BenchCommandOptions> {
-  flush: string;
-  partitions: number[];
-  list?: number[];
-}
-
-const brokers = 3;
+type PartitionsOptions = Options<PointsOptions & { partitions: number[]; list?: number[] }>;
 
 export function addPartitionsCommand(bench: Command): void {
   const command = withFlush(bench.command("partitions"), "os,durable")
@@ -259,7 +172,7 @@ export function addPartitionsCommand(bench: Command): void {
     .option(
       "--partitions <n,...>",
       "partition counts for a throughput table, without --list",
-      numbers,
+      numbers(0),
       [10, 100, 1_000],
     );
   const shared = new Set(command.options);
@@ -286,27 +199,23 @@ function refuseUnused(command: Command, unused: readonly Option[], isTable: bool
 
 function benchPartitions(options: PartitionsOptions, command: Command): Promise<void> {
   const { partitions, list } = options;
-  const flush = chosen(options.flush, policies, "--flush");
+  const flush = flushOf(options);
   if (list === undefined) {
-    return runRounds(options, command, { brokers: [brokers], flush }, (one, round) =>
-      measurePartitions(one, round.clusters, { partitions, flush: round.flush }),
+    return runRounds(options, command, { brokers: [3], flush }, (bench, round) =>
+      measurePartitions(bench, round.clusters, { partitions, flush: round.flush }),
     );
   }
-  const { pairs, warmupMs, measureMs } = benchOf(options);
   return runPoints(options, command, {
+    title: "Throughput against the number of partitions",
     partitions: list,
     flush: command.getOptionValueSource("flush") === "default" ? null : flush,
     flushPreset: flush,
-    brokers,
-    pairs,
-    times: { warmupMs, measureMs },
-    systemWarmupMs: systemsOf(options).warmupMs,
-    title: "Throughput against the number of partitions",
+    brokers: 3,
   });
 }
 
 function partitionCounts(text: string): number[] {
-  const all = numbers(text);
+  const all = numbers(0)(text);
   if (all.some((count) => count < 1)) {
     throw new UsageError(`--list ${text}: expected partition counts of at least 1, such as 1,6,24`);
   }

@@ -1,171 +1,136 @@
-// adapter: measures a load at some points (numbers of partitions, flush policies) on one or two systems,
-// shows progress and writes the report. The exit code is 1 if a point failed or acknowledged records are
-// missing.
-
+// adapter: measures a load at some points (partition counts, flush policies) on one or two systems, shows
+// progress and writes the report. The exit code is 1 if a point failed or acknowledged records are missing.
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
-import { typedCommand } from "../../base/shell-command.ts";
 import { version } from "../../base/version.ts";
-import { type Systems, withSystems } from "../../bench/both-systems.ts";
+import { type System, type Systems, withSystems } from "../../bench/both-systems.ts";
 import type { Bench } from "../../bench/compare.ts";
-import { endOnSignals } from "../../bench/interruption.ts";
-import { touchMemory } from "../../bench/measure/machine.ts";
-import { runMs, warmingLoad } from "../../bench/run/points.ts";
-import type { PointResult, RunShape, RunWatcher, SideResult } from "../../bench/run/run-types.ts";
-import { type Contender, measurePoints } from "../../bench/run/turn.ts";
-import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
-import { type ExistingCluster, existingCluster } from "../../bench/systems/clusters.ts";
-import { writing } from "../../bench/warm-cluster.ts";
-import type { WarmUp } from "../../bench/warm-up.ts";
-import { ClusterFolder } from "../launch/cluster-folder.ts";
-import { type CommandConnection, connectionOf, otherConnectionOf } from "../options/connection.ts";
-import { type HttpFlags, httpAccessOf } from "../options/http-access.ts";
+import { measurePoints, warmingLoad } from "../../bench/run/measure-points.ts";
+import { estimatedRunMs } from "../../bench/run/points.ts";
+import type { LoadShape, ProgressListener, SideResult } from "../../bench/run/run-types.ts";
+import type { ExistingCluster } from "../../bench/systems/clusters.ts";
 import { spanText } from "../output/amounts.ts";
-import { checkFiles, printJson, type ReportFiles, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { type KafkaOption, kafkaStarter } from "./kafka-option.ts";
-import { flushOfAll, type LoadOptions, type RunningSystem, runShapeOf } from "./load-shape.ts";
-import { parentWatcher } from "./parent-watcher.ts";
-import { ProgressBar } from "./progress-bar.ts";
-import { type MeasuredSystem, type RunReport, reportJson } from "./report.ts";
-import { ottlaFrom } from "./run.ts";
+import { flushOfAll, type LoadOptions, loadShapeOf } from "./load-shape.ts";
+import { benchOf, deliver, prepare } from "./measure.ts";
+import type { BenchCommandOptions } from "./options.ts";
+import { ProgressBar, parentListener } from "./progress-bar.ts";
+import { type PointsReport, pointsText, reportJson } from "./report.ts";
 import { runHtml } from "./run-html.ts";
-import { runMarkdown, showRun, thisMachine } from "./table.ts";
+import { type PlaceOptions, runningOf, systemsOf } from "./systems.ts";
 
-type Options = Omit<PointsOptions, "replicas"> &
-  SystemOptions & { replicas?: number; touchMemory?: boolean; quick?: boolean };
+export interface PointsOptions
+  extends Omit<LoadOptions, "replicas">,
+    PlaceOptions,
+    Omit<BenchCommandOptions, "connections"> {
+  replicas?: number;
+  title?: string;
+  name?: string;
+  againstName?: string;
+  progress?: boolean;
+}
 
-export async function runPoints(options: Options, command: Command, plan: PointsPlan): Promise<void> {
-  checkFiles(filesOf(options));
-  endOnSignals();
-  const chosen = await chooseSystems(options, plan);
-  const { steady } = plan;
-  const shape = {
-    ...runShapeOf({ ...options, replicas: chosen.replicas }, plan.times, contentFile()),
-    ...(steady === undefined ? {} : { steady }),
+interface PointsPlan {
+  title: string;
+  partitions: readonly number[];
+  /** Null if not given: a running cluster keeps its policy, and a new one uses `flushPreset`. */
+  flush: readonly string[] | null;
+  flushPreset: readonly string[];
+  brokers: number;
+  /** Measured seconds of the other system's runs, if they differ. */
+  otherSeconds?: number | undefined;
+  /** Set for loads of many minutes. */
+  steady?: LoadShape["steady"];
+}
+
+export async function runPoints(options: PointsOptions, command: Command, plan: PointsPlan): Promise<void> {
+  const head = await prepare(options, command);
+  const { systems, flush, brokers, replicas } = await chooseSystems(options, plan);
+  const progress = options.json && !options.progress ? parentListener() : new ProgressBar(process.stderr);
+  const bench: Bench = {
+    ...benchOf(options),
+    progress: (text) => progress.log(text),
+    warming: (text) => progress.warming(text),
   };
-  const watcher = options.json && !options.progress ? parentWatcher() : new ProgressBar(process.stderr);
-  sayPlan(watcher, plan, chosen);
-  if (options.touchMemory) await touchMemory();
+  const { pairs, warmupMs, measureMs, warmUps } = bench;
+  const { partitions, steady, otherSeconds = measureMs / 1_000 } = plan;
+  const load = {
+    ...loadShapeOf({ ...options, replicas }, { warmupMs, measureMs }, contentFile()),
+    ...(steady && { steady }),
+  };
+  const shapes = [load, { ...load, measureMs: otherSeconds * 1_000 }].slice(0, systems.length);
+  const wanted = {
+    brokers: [brokers],
+    flush,
+    warmReplicas: replicas,
+    warmLoads: [warmingLoad(load)],
+    // Retention must run often: a steady load writes more in minutes than a disk holds.
+    ...(steady && { settings: { "log.retention.check.interval.ms": "5000" } }),
+  };
   const date = new Date().toISOString();
-  const seen = new Map<string, MeasuredSystem>();
-  const warmUps: WarmUp[] = [];
-  const points = await measureAll({ plan, chosen, shape, watcher, seen, warmUps, options });
-  const report: RunReport = {
-    title: options.title ?? titleOf(plan, [...seen.keys()]),
-    command: typedCommand(["ottla", "bench", command.name(), ...process.argv.slice(4)]),
+  announce(progress, { systems, flush, partitions, pairs, shapes });
+  let measured: PointsReport["systems"] = [];
+  const points = await withSystems(bench, systems, wanted, (round) => {
+    const contenders = round.clusters.map((cluster, at) => ({
+      name: systems[at]!.label!,
+      cluster,
+      shape: shapes[at]!,
+    }));
+    measured = contenders.map(({ name, cluster }) => ({
+      name,
+      system: cluster.name,
+      bootstrap: cluster.connection.bootstrap,
+    }));
+    const all = partitions.map((count) => ({ partitions: count, flush: round.flush }));
+    return measurePoints(contenders, all, { pairs, progress });
+  }).finally(() => progress.end());
+  const { title = `${plan.title}: ${namesOf(systems)}` } = options;
+  const report = {
+    title,
+    ...head,
     date,
     ottla: version,
-    machine: thisMachine(),
-    systems: [...seen.values()],
+    systems: measured,
     warmUps,
-    load: shape,
-    pairs: plan.pairs,
+    load,
+    pairs,
     points,
   };
-  deliver(report, options);
+  deliver(options, reportJson(report), [pointsText(report)], () => runHtml(report));
   const isWhole = ({ failed, summary }: SideResult): boolean =>
     failed === null && (summary?.steadiness?.missing ?? 0) === 0;
   if (!points.every(({ sides }) => sides.every(isWhole))) process.exitCode = 1;
 }
 
-async function measureAll(run: {
-  plan: PointsPlan;
-  chosen: ChosenSystems;
-  shape: RunShape;
-  watcher: RunWatcher;
-  seen: Map<string, MeasuredSystem>;
-  warmUps: WarmUp[];
-  options: Options;
-}): Promise<PointResult[]> {
-  const { plan, chosen, shape, watcher, seen, warmUps, options } = run;
-  const { pairs, times } = plan;
-  const bench: Bench = {
-    pairs,
-    ...times,
-    connections: 12,
-    depth: 1,
-    isQuick: options.quick ?? false,
-    missing: [],
-    warmUps,
-    progress: (text) => watcher.say(text),
-    warming: (text) => watcher.warming(text),
-  };
-  const wanted = {
-    brokers: [chosen.brokers],
-    flush: chosen.flush,
-    warmReplicas: chosen.replicas,
-    warmLoads: [writing("the measured load", "16", warmingLoad(shape))],
-    // Retention must run often: a steady load writes more in minutes than a disk holds.
-    ...(shape.steady === undefined ? {} : { settings: { "log.retention.check.interval.ms": "5000" } }),
-  };
-  const all: PointResult[] = [];
-  const turns = plan.partitions.length * chosen.names.length * pairs * chosen.flush.length;
-  watcher.begin(turns, wholeMs(plan, chosen) / turns);
-  try {
-    await withSystems(bench, chosen.systems, wanted, async ({ clusters, flush }) => {
-      const contenders = clusters.map((cluster, index): Contender => {
-        return { name: chosen.names[index]!, cluster, measureMs: timesOf(plan, index).measureMs };
-      });
-      for (const { name, cluster } of contenders) seen.set(name, measuredSystem(name, cluster));
-      const points = plan.partitions.map((partitions) => ({ partitions, flush }));
-      all.push(...(await measurePoints(contenders, points, shape, { pairs, watcher })));
-    });
-  } finally {
-    watcher.end();
-  }
-  return all;
+function namesOf(systems: Systems): string {
+  return systems.map(({ label }) => label).join(" and ");
 }
 
-function measuredSystem(name: string, { system, connection }: BenchCluster): MeasuredSystem {
-  return { name, system, bootstrap: connection.bootstrap };
-}
-
-function sayPlan(watcher: RunWatcher, plan: PointsPlan, { names, flush, systems }: ChosenSystems): void {
-  const { partitions, pairs } = plan;
-  const { ottla, kafka } = systems.warmupMs;
-  const warmupMs = ottla * flush.length + (names.length > 1 ? kafka : 0);
-  const ms = wholeMs(plan, { names, flush });
+/** Says what will be measured, and about how long that takes. */
+function announce(
+  progress: ProgressListener,
+  plan: {
+    systems: Systems;
+    flush: readonly string[];
+    partitions: readonly number[];
+    pairs: number;
+    shapes: readonly LoadShape[];
+  },
+): void {
+  const { systems, flush, partitions, pairs, shapes } = plan;
+  const lengths = shapes.flatMap(({ warmupMs, measureMs }) =>
+    partitions.map((count) => estimatedRunMs(warmupMs + measureMs, count)),
+  );
+  const runs = lengths.length * flush.length * pairs;
+  const runMs = lengths.reduce((sum, ms) => sum + ms, 0) / lengths.length;
+  const warmupMs = systems[0].warmupMs * flush.length + (systems[1]?.warmupMs ?? 0);
   const before = warmupMs === 0 ? "" : `, after a warm-up of at most ${spanText(warmupMs)}`;
-  const turns = partitions.length * names.length * flush.length * pairs;
-  watcher.say(
-    `${names.join(" and ")}; flush ${flush.join(" and ")}; ${partitions.join(", ")} partitions: ` +
-      `${turns} ${turns === 1 ? "turn" : "turns"}, about ${spanText(ms)}${before}`,
+  progress.log(
+    `${namesOf(systems)}; flush ${flush.join(" and ")}; ${partitions.join(", ")} partitions: ` +
+      `${runs} ${runs === 1 ? "run" : "runs"}, about ${spanText(runs * runMs)}${before}`,
   );
-}
-
-/** Without the warm-up of the systems. */
-function wholeMs(plan: PointsPlan, { names, flush }: Pick<ChosenSystems, "names" | "flush">): number {
-  const { partitions, pairs } = plan;
-  const ofEach = names.map((_, index) =>
-    runMs(timesOf(plan, index), { partitions, systems: flush.length, pairs }),
-  );
-  return ofEach.reduce((sum, ms) => sum + ms, 0);
-}
-
-/** Turn durations for the first system (0) or the other one. */
-function timesOf({ times, otherMeasureMs }: PointsPlan, index: number): PointsPlan["times"] {
-  return index === 0 ? times : { ...times, measureMs: otherMeasureMs ?? times.measureMs };
-}
-
-function titleOf({ title }: PointsPlan, names: readonly string[]): string {
-  return `${title}: ${names.join(" and ")}`;
-}
-
-/** Prints the report first, so that a file that cannot be written does not lose it. */
-function deliver(report: RunReport, options: Options): void {
-  if (options.json) printJson(reportJson(report));
-  else showRun(report);
-  writeFiles(filesOf(options), {
-    html: () => runHtml(report),
-    report: () => runMarkdown(report),
-    save: () => `${JSON.stringify(reportJson(report), null, 2)}\n`,
-  });
-}
-
-function filesOf({ html, save, report }: Options): ReportFiles {
-  return { html, save, report };
+  progress.begin(runs, runMs);
 }
 
 /** The path differs between a clone and the built package. */
@@ -175,133 +140,36 @@ function contentFile(): string {
   return files.find((file) => existsSync(file)) ?? files[0]!;
 }
 
-interface SystemOptions extends PlaceOptions, Pick<ReportOptions, "name" | "againstName"> {
-  data: string;
-  built?: boolean;
-  kafka?: KafkaOption;
-  against?: string;
-  againstConfig?: string;
-  replicas?: number;
-  content?: string;
-}
-
-interface ChosenSystems {
-  systems: Systems;
-  /** Names of the first system and, if there is one, of the other. */
-  names: readonly string[];
-  flush: readonly string[];
-  brokers: number;
-  replicas: number;
-}
-
 const productNames = { ottla: "Ottla", kafka: "Apache Kafka" } as const;
 
+/** Uses running clusters where the options name them, and finds a load that fits all systems. */
 async function chooseSystems(
-  options: SystemOptions,
-  plan: Pick<PointsPlan, "brokers" | "flush" | "flushPreset" | "systemWarmupMs">,
-): Promise<ChosenSystems> {
-  const { data, kafka, against, built: isBuilt = false, content } = options;
-  if (content !== undefined && !existsSync(content)) {
-    throw new UsageError(`--content ${content}: there is no such file`);
+  options: PointsOptions,
+  plan: PointsPlan,
+): Promise<{ systems: Systems; flush: readonly string[]; brokers: number; replicas: number }> {
+  if (options.content !== undefined && !existsSync(options.content)) {
+    throw new UsageError(`--content ${options.content}: there is no such file`);
   }
-  const startKafka = kafkaStarter(kafka, data);
-  const existing = await existingOf(options);
-  const other =
-    against === undefined ? null : await reached(otherConnectionOf(against, options.againstConfig), {});
-  const running = [existing, other].flatMap((one) => (one === null ? [] : [runningSystem(one)]));
-  const preset = existing?.cluster.system === "kafka" ? ["os"] : plan.flushPreset;
-  const flush = flushOfAll(running, plan.flush, preset);
-  const brokers = existing?.brokers ?? plan.brokers;
+  const [ottla, kafka] = systemsOf(options);
+  const [first, other] = await runningOf(options);
+  const running = [first, other].flatMap((one) =>
+    one === null ? [] : { ...one, system: one.cluster.name, bootstrap: one.cluster.connection.bootstrap },
+  );
+  const flush = flushOfAll(running, plan.flush, first?.cluster.name === "kafka" ? ["os"] : plan.flushPreset);
+  const brokers = first?.brokers ?? plan.brokers;
   const least = Math.min(brokers, other?.brokers ?? brokers);
-  const replicas = options.replicas ?? Math.min(3, least);
+  const { replicas = Math.min(3, least), name = productNames[first?.cluster.name ?? "ottla"] } = options;
   if (replicas > least) {
     throw new UsageError(`--replicas ${replicas}: there are ${least} brokers, so the maximum is ${least}`);
   }
-  const first = options.name ?? productNames[existing?.cluster.system ?? "ottla"];
-  const names = [first];
-  const otherSystem = other?.cluster.system ?? (kafka === undefined ? null : "kafka");
-  if (otherSystem !== null) names.push(options.againstName ?? otherName(productNames[otherSystem], first));
-  if (names.length > 1 && names[0] === names[1]) {
-    throw new UsageError(`--name and --against-name are both "${first}"; use different names`);
+  const product = productNames[other?.cluster.name ?? "kafka"];
+  const { againstName = product === name ? `${product} (the other)` : product } = options;
+  if (kafka !== undefined && name === againstName) {
+    throw new UsageError(`--name and --against-name are both "${name}"; use different names`);
   }
-  return {
-    names,
-    brokers,
-    replicas,
-    flush,
-    systems: {
-      startOttla: existing === null ? ottlaFrom({ data, isBuilt }) : async () => existing.cluster,
-      startKafka: other !== null ? async () => other.cluster : startKafka,
-      warmupMs: plan.systemWarmupMs,
-      names: { ottla: names[0]!, kafka: names[1] ?? names[0]! },
-    },
+  const labelled = (system: System, label: string, existing: ExistingCluster | null): System => {
+    return { ...system, label, start: existing === null ? system.start : async () => existing.cluster };
   };
+  const own = labelled(ottla, name, first);
+  return { brokers, replicas, flush, systems: kafka ? [own, labelled(kafka, againstName, other)] : [own] };
 }
-
-function runningSystem({ cluster, flushPolicy }: ExistingCluster): RunningSystem {
-  return { system: cluster.system, bootstrap: cluster.connection.bootstrap, flushPolicy };
-}
-
-function otherName(name: string, first: string): string {
-  return name === first ? `${name} (the other)` : name;
-}
-
-/** Null if no cluster runs and a new one is to be started. */
-async function existingOf(options: SystemOptions): Promise<ExistingCluster | null> {
-  const { bootstrap, data, metrics } = options;
-  const file = new ClusterFolder(data).read();
-  const at = bootstrap ?? file?.bootstrap;
-  if (at === undefined) return null;
-  return await reached(connectionOf({ ...options, bootstrap: at }), {
-    known: file?.brokers ?? [],
-    httpAccess: await httpAccessOf(options),
-    ...(metrics === undefined ? {} : { metrics: metrics.split(",") }),
-    ...(file?.bootstrap === at ? { folder: data } : {}),
-  });
-}
-
-async function reached(
-  connection: CommandConnection,
-  options: Parameters<typeof existingCluster>[1],
-): Promise<ExistingCluster> {
-  try {
-    return await existingCluster(connection, options);
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`no cluster answers at ${connection.bootstrap}: ${reason}; check the address`);
-  }
-}
-
-interface PointsPlan {
-  partitions: readonly number[];
-  /** Null if not given: a running cluster keeps its policy, and a new one uses `flushPreset`. */
-  flush: readonly string[] | null;
-  flushPreset: readonly string[];
-  brokers: number;
-  pairs: number;
-  times: { warmupMs: number; measureMs: number };
-  /** Measured time of the other system's turns, if it differs. */
-  otherMeasureMs?: number;
-  systemWarmupMs: Readonly<Record<"ottla" | "kafka", number>>;
-  title: string;
-  /** Set for loads of many minutes. */
-  steady?: NonNullable<RunShape["steady"]>;
-}
-
-export interface ReportOptions {
-  title?: string;
-  name?: string;
-  againstName?: string;
-  html?: string;
-  save?: string;
-  report?: string;
-  json?: boolean;
-  progress?: boolean;
-}
-
-export interface PlaceOptions extends HttpFlags {
-  bootstrap?: string;
-  metrics?: string;
-}
-
-export type PointsOptions = LoadOptions & ReportOptions & PlaceOptions;

@@ -4,9 +4,9 @@ import { leftMs, type ProgressState, progressText, shareDone, spanText } from ".
 import { ProgressBar } from "./progress-bar.ts";
 
 const state: ProgressState = {
-  turns: 4,
-  turnsDone: 1,
-  plannedTurnMs: 10_000,
+  runs: 4,
+  runsDone: 1,
+  plannedRunMs: 10_000,
   doneMs: 20_000,
   elapsedMs: 5_000,
   name: "Ottla, 6 partitions",
@@ -16,10 +16,10 @@ const state: ProgressState = {
 };
 
 describe("progress", () => {
-  it("estimates the time that is left from the finished turns", () => {
+  it("estimates the time that is left from the finished runs", () => {
     expect(shareDone(state)).toBe(0.312_5);
     expect(leftMs(state)).toBe(55_000);
-    expect(leftMs({ ...state, turnsDone: 0 })).toBe(35_000);
+    expect(leftMs({ ...state, runsDone: 0 })).toBe(35_000);
     expect(progressText(state, 200)).toBe(
       "[######--------------] 31%  55 s left  Ottla, 6 partitions: measuring  12,345 records/s, 12.3 MB/s",
     );
@@ -27,16 +27,16 @@ describe("progress", () => {
 
   it("is cut to fit, and never done before it is", () => {
     expect(progressText(state, 30)).toBe("[######--------------] 31%  55");
-    const late = { ...state, turnsDone: 3, doneMs: 30_000, elapsedMs: 99_000 };
+    const late = { ...state, runsDone: 3, doneMs: 30_000, elapsedMs: 99_000 };
     expect(shareDone(late)).toBeLessThan(1);
     expect(leftMs(late)).toBe(0);
-    const over = { ...state, turnsDone: 4, name: "", phase: "", rate: null };
+    const over = { ...state, runsDone: 4, name: "", phase: "", rate: null };
     expect(progressText(over, 80)).toBe("[####################]100%  done");
   });
 
-  it("says what is warmed, and how long the turns take after that", () => {
+  it("says what is warmed, and how long the runs take after that", () => {
     const warming = "Apache Kafka warms up with 16 KiB batches: 40 s of at most 300 s, 12.3 MB/s";
-    expect(progressText({ ...state, turnsDone: 0, elapsedMs: 0, warming }, 200)).toBe(
+    expect(progressText({ ...state, runsDone: 0, elapsedMs: 0, warming }, 200)).toBe(
       `[--------------------]  0%  ${warming}  then 40 s`,
     );
   });
@@ -60,10 +60,10 @@ describe("the bar", () => {
   it("is one line of a terminal, below what is said, and goes at the end", () => {
     const { written, bar } = shown(true);
     bar.begin(2, 1_000);
-    bar.turnBegins("Ottla");
+    bar.runBegins("Ottla");
     vi.advanceTimersByTime(200);
-    bar.say("kafka is slow");
-    bar.turnEnds();
+    bar.log("kafka is slow");
+    bar.runEnds();
     bar.end();
     vi.advanceTimersByTime(10_000);
     expect(written).toHaveLength(4);
@@ -81,7 +81,7 @@ describe("the bar", () => {
     vi.advanceTimersByTime(5_000);
     bar.warming("Ottla warms up");
     vi.advanceTimersByTime(5_000);
-    bar.turnBegins("Ottla");
+    bar.runBegins("Ottla");
     bar.phase("measuring");
     vi.advanceTimersByTime(11_000);
     bar.end();

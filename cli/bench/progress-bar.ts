@@ -1,6 +1,7 @@
 // adapter: shows the progress of a benchmark on standard error: a line that is updated on a terminal, or a
 // new line every five seconds. Messages appear above it.
-import type { RunWatcher } from "../../bench/run/run-types.ts";
+import type { ProgressListener } from "../../bench/run/run-types.ts";
+import { tellParent } from "../launch/child-command.ts";
 import { type ProgressState, progressText } from "../output/amounts.ts";
 import { visibleText } from "../output/visible.ts";
 
@@ -8,26 +9,34 @@ const lineMs = 200;
 const plainLineMs = 5_000;
 const clearLine = "\r\x1b[K";
 
-/** Shows nothing, for scripts. */
-export const silentWatcher: RunWatcher = {
-  begin() {},
-  warming() {},
-  turnBegins() {},
-  phase() {},
-  rate() {},
-  turnEnds() {},
-  say() {},
-  end() {},
-};
+/** Reports to the console, if that has started the benchmark, and otherwise to nobody. */
+export function parentListener(): ProgressListener {
+  let run = "";
+  const ignore = (): void => {};
+  return {
+    begin: ignore,
+    runEnds: ignore,
+    log: ignore,
+    end: ignore,
+    warming: (step) => tellParent({ step }),
+    runBegins(name) {
+      run = name;
+      tellParent({ step: run, recordsPerSecond: null });
+    },
+    phase: (phase) => tellParent({ step: `${run}: ${phase}` }),
+    rate: ({ recordsPerSecond }) => tellParent({ recordsPerSecond }),
+    measured: (point) => tellParent({ point }),
+  };
+}
 
 type Output = Pick<NodeJS.WriteStream, "write" | "isTTY" | "columns">;
 
-export class ProgressBar implements RunWatcher {
+export class ProgressBar implements ProgressListener {
   readonly #output: Output;
   #state: ProgressState = {
-    turns: 0,
-    turnsDone: 0,
-    plannedTurnMs: 1,
+    runs: 0,
+    runsDone: 0,
+    plannedRunMs: 1,
     doneMs: 0,
     elapsedMs: 0,
     name: "",
@@ -35,17 +44,17 @@ export class ProgressBar implements RunWatcher {
     rate: null,
     warming: "",
   };
-  #turnBeganMs = Number.NaN;
+  #runBeganMs = Number.NaN;
   #timer: NodeJS.Timeout | null = null;
 
   constructor(output: Output) {
     this.#output = output;
   }
 
-  begin(turns: number, turnMs: number): void {
+  begin(runs: number, runMs: number): void {
     this.end();
     const warming = "starting the clusters";
-    this.#state = { ...this.#state, warming, turns, turnsDone: 0, doneMs: 0, plannedTurnMs: turnMs };
+    this.#state = { ...this.#state, warming, runs, runsDone: 0, doneMs: 0, plannedRunMs: runMs };
     this.#timer = setInterval(() => this.#draw(), this.#output.isTTY ? lineMs : plainLineMs);
     this.#timer.unref();
   }
@@ -54,8 +63,8 @@ export class ProgressBar implements RunWatcher {
     this.#state = { ...this.#state, warming: text };
   }
 
-  turnBegins(name: string): void {
-    this.#turnBeganMs = performance.now();
+  runBegins(name: string): void {
+    this.#runBeganMs = performance.now();
     this.#state = { ...this.#state, name, phase: "", rate: null, warming: "" };
   }
 
@@ -67,21 +76,21 @@ export class ProgressBar implements RunWatcher {
     this.#state = { ...this.#state, rate };
   }
 
-  turnEnds(): void {
-    const { turnsDone, doneMs } = this.#state;
-    const tookMs = performance.now() - this.#turnBeganMs;
-    this.#turnBeganMs = Number.NaN;
+  runEnds(): void {
+    // A run that was skipped after a failure never began.
+    const doneMs = this.#state.doneMs + (performance.now() - this.#runBeganMs || 0);
+    this.#runBeganMs = Number.NaN;
     this.#state = {
       ...this.#state,
-      turnsDone: turnsDone + 1,
-      doneMs: doneMs + tookMs,
+      runsDone: this.#state.runsDone + 1,
+      doneMs,
       name: "",
       phase: "",
       rate: null,
     };
   }
 
-  say(text: string): void {
+  log(text: string): void {
     this.#output.write(`${this.#output.isTTY ? clearLine : ""}${visibleText(text)}\n`);
     if (this.#output.isTTY && this.#timer !== null) this.#draw();
   }
@@ -95,7 +104,7 @@ export class ProgressBar implements RunWatcher {
   }
 
   #draw(): void {
-    const since = performance.now() - this.#turnBeganMs;
+    const since = performance.now() - this.#runBeganMs;
     const state = { ...this.#state, elapsedMs: Number.isNaN(since) ? 0 : since };
     if (!this.#output.isTTY) this.#output.write(`${progressText(state, 200)}\n`);
     // A character in the last column would wrap on some terminals.

@@ -1,66 +1,104 @@
-// core: reports of benchmarks: their types, which are also the JSON of --json, cells for tables, and
-// Markdown.
-
+// core: the reports of benchmarks: their types, which are also the JSON of --json, and their tables.
 import { figure } from "../../base/svg.ts";
-import type { BenchRow, Side, SideName, Spread } from "../../bench/measure/row.ts";
+import type { BenchRow, SideName, Spread } from "../../bench/measure/row.ts";
 import { retriesOf, unsteadyText } from "../../bench/run/points.ts";
 import type {
+  LoadShape,
+  Point,
   PointRatio,
   PointResult,
-  RunPoint,
-  RunShape,
-  SideResult,
   SideSummary,
   Steadiness,
   WaitSpreads,
 } from "../../bench/run/run-types.ts";
+import type { Machine } from "../../bench/systems/bench-cluster.ts";
 import { type WarmUp, warmUpText } from "../../bench/warm-up.ts";
 
-export interface MeasuredSystem {
-  name: string;
-  system: string;
-  bootstrap: string;
+export interface ReportHead {
+  machine: Machine;
+  command: string;
+  /** Warm-up of each system before its first run. */
+  warmUps: readonly WarmUp[];
 }
 
-export interface RunReport {
+/** The report of a fixed benchmark. */
+export interface BenchReport extends ReportHead {
+  rows: readonly BenchRow[];
+  missing: readonly { row: string; reason: string }[];
+}
+
+/** The report of a load that the user describes. */
+export interface PointsReport extends ReportHead {
   title: string;
-  command: string;
-  /** Start of the run, ISO 8601. */
+  /** When the benchmark started, in ISO 8601. */
   date: string;
   ottla: string;
-  machine: Machine;
-  systems: readonly MeasuredSystem[];
-  /** Warm-up of each system before its first turn. */
-  warmUps: readonly WarmUp[];
-  load: RunShape;
+  systems: readonly { name: string; system: string; bootstrap: string }[];
+  load: LoadShape;
   pairs: number;
   points: readonly PointResult[];
 }
 
-/** The report without its latency histograms, which the curves summarize. */
-export function reportJson(report: RunReport): unknown {
-  const points = report.points.map((point) => ({
-    ...point,
-    sides: point.sides.map((side) => ({
-      ...side,
-      turns: side.turns.map(({ waitCounts: _, readers, ...turn }) => ({
-        ...turn,
-        readers: readers === null ? null : withoutCounts(readers),
-      })),
-    })),
-  }));
-  return { ...report, points };
+/** Either report as one table, for the terminal and for Markdown. */
+export interface ReportText extends ReportHead {
+  title?: string;
+  head: readonly string[];
+  rows: readonly (readonly string[])[];
+  notes: readonly string[];
 }
 
-function withoutCounts<Readers extends { waitCounts: unknown }>(
-  readers: Readers,
-): Omit<Readers, "waitCounts"> {
-  const { waitCounts: _, ...rest } = readers;
-  return rest;
+/** The first columns of every table name the measurement and the system. */
+export const nameColumns = 3;
+
+export function machineLine({ cores, cpu, memoryGiB, kernel, node }: Machine): string {
+  return `${cores} cores (${cpu}), ${memoryGiB} GiB, Linux ${kernel}, Node ${node}; all on one machine`;
+}
+
+export function introLines({ title, machine, warmUps }: ReportText): string[] {
+  return [...(title === undefined ? [] : [title]), machineLine(machine), ...warmUps.map(warmUpText)];
+}
+
+export function markdown(text: ReportText): string {
+  const { command, head, rows, notes } = text;
+  const table = [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`);
+  const intro = introLines(text).map((line) => `* ${line}`);
+  const blocks = [
+    `    ${command}`,
+    intro.join("\n"),
+    ...(rows.length > 0 ? [table.join("\n")] : []),
+    ...notes,
+  ];
+  return `${blocks.join("\n\n")}\n`;
+}
+
+/** A line for each side of each row. */
+export function rowsText(report: BenchReport): ReportText {
+  const sides = report.rows.flatMap((row) =>
+    Object.entries(row.sides).map(([name, side], at) => ({ row, name: name as SideName, ...side, at })),
+  );
+  const further = [...new Set(sides.flatMap(({ also }) => Object.keys(also)))];
+  return {
+    ...report,
+    head: ["", "flush", "system", "median (min-max)", "ottla / other", ...further, "runs"],
+    rows: sides.map(({ row, name, value, also, turns, at }) => [
+      ...(at === 0 ? [row.name, row.flush] : ["", ""]),
+      name,
+      `${value.median} (${value.min}-${value.max}) ${row.unit}`,
+      ratioText(row.ratios[name] ?? null) ?? "",
+      ...further.map((column) => String(also[column] ?? "-")),
+      String(turns),
+    ]),
+    notes: report.missing.map(({ row, reason }) => `left out: ${row}: ${reason}`),
+  };
+}
+
+/** The report without its latency histograms, which the curves summarize. */
+export function reportJson(report: PointsReport): unknown {
+  return JSON.parse(JSON.stringify(report, (name, value) => (name === "waitCounts" ? undefined : value)));
 }
 
 /** The load in words. */
-export function loadText(load: RunShape): string {
+export function loadText(load: LoadShape): string {
   const batch = `${load.recordsPerBatch} ${load.recordsPerBatch === 1 ? "record" : "records"} a batch`;
   const acks = load.acks === -1 ? "all" : String(load.acks);
   const rate =
@@ -89,7 +127,7 @@ interface Column {
   of: (summary: SideSummary, ratios: readonly PointRatio[]) => string | null;
 }
 
-/** The maximum is over all turns, because the median of maxima would hide a stall. */
+/** The maximum is over all runs, because the median of maxima would hide a stall. */
 const latencies = [
   ["p50 ms", ({ p50Ms }) => p50Ms.median],
   ["p95 ms", ({ p95Ms }) => p95Ms.median],
@@ -130,7 +168,7 @@ function columnsOf(points: readonly PointResult[]): Column[] {
     { head: "brokers CPU %", of: ({ cpuPercent }) => cpuPercent && figure(cpuPercent.median) },
     { head: "MiB a broker", of: ({ mebibytesMax }) => mebibytesMax && figure(mebibytesMax.median) },
     { head: "load CPU %", of: ({ loadCpuPercent }) => figure(loadCpuPercent.median) },
-    { head: "turns", of: ({ turns }) => String(turns) },
+    { head: "runs", of: ({ turns }) => String(turns) },
   ];
 }
 
@@ -164,14 +202,16 @@ export function runCells(points: readonly PointResult[]): RunCells {
 }
 
 /** Like `6 partitions, flush os`. */
-export function pointText({ partitions, flush }: RunPoint): string {
+export function pointText({ partitions, flush }: Point): string {
   return `${figure(partitions)} ${partitions === 1 ? "partition" : "partitions"}, flush ${flush}`;
 }
 
 /** Failed points, one line each. */
 export function failuresOf(points: readonly PointResult[]): string[] {
   return points.flatMap((point) =>
-    point.sides.flatMap((side) => (side.failed === null ? [] : [failureText(point, side)])),
+    point.sides.flatMap((side) =>
+      side.failed === null ? [] : `failed: ${side.name}, ${pointText(point)}: ${side.failed}`,
+    ),
   );
 }
 
@@ -183,10 +223,6 @@ export function unsteadyLines(points: readonly PointResult[]): string[] {
       return changes ? [`${name}, ${pointText(point)}: ${changes}`] : [];
     }),
   );
-}
-
-function failureText(point: PointResult, side: SideResult): string {
-  return `failed: ${side.name}, ${pointText(point)}: ${side.failed}`;
 }
 
 /** Like `Ottla over Apache Kafka, 6 partitions, flush os: throughput 1.9 (1.7-2.2), p99 0.4 (0.3-0.6)`. */
@@ -215,81 +251,14 @@ function spreadText({ median, min, max }: Spread): string {
   return min === max ? figure(median) : `${figure(median)} (${figure(min)}-${figure(max)})`;
 }
 
-export interface Machine {
-  cores: number;
-  cpu: string;
-  memoryGiB: number;
-  kernel: string;
-  node: string;
-}
-
-export interface BenchReport {
-  machine: Machine;
-  command: string;
-  /** Warm-up of each system before its first turn. */
-  warmUps: readonly WarmUp[];
-  rows: readonly BenchRow[];
-  missing: readonly { row: string; reason: string }[];
-}
-
-/** Additional figures, shown for all systems in one cell. */
-const figures = ["p50 ms", "p99 ms", "server CPU s/GB", "load CPU s/GB", "server CPU s"];
-
-export function machineLine({ cores, cpu, memoryGiB, kernel, node }: Machine): string {
-  return `${cores} cores (${cpu}), ${memoryGiB} GiB, Linux ${kernel}, Node ${node}; all on one machine`;
-}
-
-export function benchMarkdown(reports: readonly BenchReport[]): string {
-  return reports.map(reportMarkdown).join("\n");
-}
-
-function reportMarkdown(report: BenchReport): string {
-  const lines = [`    ${report.command}`, "", `${machineLine(report.machine)}.`, ""];
-  for (const warmUp of report.warmUps) lines.push(`* ${warmUpText(warmUp)}`);
-  if (report.warmUps.length > 0) lines.push("");
-  if (report.rows.length > 0) lines.push(...tableOf(report.rows), "");
-  for (const { row, reason } of report.missing) lines.push(`Left out: ${row}: ${reason}`, "");
-  return lines.join("\n");
-}
-
-function tableOf(rows: readonly BenchRow[]): string[] {
-  const sides = [...new Set(rows.flatMap(sideNames))];
-  const others = sides.filter((name) => rows.some(({ ratios }) => ratios[name] !== undefined));
-  const shownFigures = figures.filter((figure) =>
-    rows.some((row) => sidesOf(row).some(({ also }) => figure in also)),
-  );
-  const head = ["", "flush", "", ...sides, ...others.map((name) => `over ${name}`), ...shownFigures, "turns"];
-  const cells = rows.map((row) => [
-    row.name,
-    row.flush,
-    row.unit,
-    ...sides.map((name) => shown(row.sides[name]?.value)),
-    ...others.map((name) => shownRatio(row.ratios[name])),
-    ...shownFigures.map((figure) => each(row, ({ also }) => also[figure])),
-    each(row, ({ turns }) => turns),
-  ]);
-  return [head, head.map(() => "---"), ...cells].map((line) => `| ${line.join(" | ")} |`);
-}
-
-function sideNames({ sides }: BenchRow): SideName[] {
-  return Object.keys(sides) as SideName[];
-}
-
-function sidesOf({ sides }: BenchRow): Side[] {
-  return Object.values(sides);
-}
-
-function each(row: BenchRow, figure: (side: Side) => number | undefined): string {
-  const values = sidesOf(row).map((side) => figure(side) ?? "-");
-  return values.every((value) => value === "-") ? "" : values.join(" / ");
-}
-
-function shown(value: Spread | undefined): string {
-  return value === undefined ? "" : `${value.median} (${value.min}-${value.max})`;
-}
-
-function shownRatio(ratio: Spread | undefined): string {
-  if (ratio === undefined) return "";
-  const { median, min, max } = ratio;
-  return `**${median.toFixed(2)}** (${min.toFixed(2)}-${max.toFixed(2)})`;
+export function pointsText(report: PointsReport): ReportText {
+  const { title, load, points } = report;
+  const { head, rows } = runCells(points);
+  return {
+    ...report,
+    title: `${title}: ${loadText(load)}`,
+    head,
+    rows: rows.filter(({ failed }) => failed === null).map(({ cells }) => cells),
+    notes: [...ratioLines(points), ...unsteadyLines(points), ...failuresOf(points)],
+  };
 }

@@ -1,4 +1,4 @@
-// core: the charts of a run: throughput, latency, CPU and memory by number of partitions, and each point over
+// core: the charts of a report: throughput, latency, CPU and memory by partition count, and each point over
 // time. Each system has the same color in all charts. The second flush policy is dashed.
 
 import { figure, type Tick } from "../../base/svg.ts";
@@ -6,9 +6,9 @@ import { median, type Spread } from "../../bench/measure/row.ts";
 import type {
   PointResult,
   RateSample,
+  RunResult,
   SideResult,
   SideSummary,
-  TurnResult,
 } from "../../bench/run/run-types.ts";
 import type { Axis, Chart, ChartPoint, ChartSeries } from "./chart.ts";
 import { pointText } from "./report.ts";
@@ -60,7 +60,9 @@ const samplesMax = 200;
  * The rate over time at each point of a steady load, with all systems in one chart. Empty for other loads.
  */
 export function steadyCharts(points: readonly PointResult[]): Chart[] {
-  const isSteady = points.some(({ sides }) => sides.some(({ turns }) => turns.some((one) => one.steadiness)));
+  const isSteady = points.some(({ sides }) =>
+    sides.some(({ turns: runs }) => runs.some((one) => one.steadiness)),
+  );
   const all = points.map((point): Chart => {
     const series = point.sides.flatMap((side, colour) => overTime(side.name, colour, 0, ratesOf(side)));
     return { title: pointText(point), x: seconds, y: mbPerSecond, series };
@@ -68,8 +70,8 @@ export function steadyCharts(points: readonly PointResult[]): Chart[] {
   return isSteady ? all.filter(isFilled) : [];
 }
 
-function ratesOf({ turns }: SideResult): RateSample[][] {
-  return turns.map(({ overTime: samples }) => {
+function ratesOf({ turns: runs }: SideResult): RateSample[][] {
+  return runs.map(({ overTime: samples }) => {
     const together = Math.ceil(samples.length / samplesMax);
     return Array.from({ length: Math.ceil(samples.length / together) }, (_, at) => {
       const some = samples.slice(at * together, (at + 1) * together);
@@ -86,7 +88,7 @@ function ratesOf({ turns }: SideResult): RateSample[][] {
 
 /** Charts of one point: rates over time, and the distribution of latency. */
 export function pointCharts(point: PointResult): Chart[] {
-  const whole = point.sides.filter(({ turns }) => turns.length > 0);
+  const whole = point.sides.filter(({ turns: runs }) => runs.length > 0);
   const all: Chart[] = [
     { title: "Throughput over time", x: seconds, y: mbPerSecond, series: whole.flatMap(rateSeries) },
     {
@@ -190,10 +192,10 @@ function ratioCharts(
   return all.length === 0 ? [] : [...all, beside];
 }
 
-/** One faint line for each turn, and their median. Consumers are dashed. */
+/** One faint line for each run, and their median. Consumers are dashed. */
 function rateSeries(side: SideResult, colour: number): ChartSeries[] {
   const writers = ratesOf(side);
-  const readers = side.turns.flatMap((turn) => (turn.readers === null ? [] : [turn.readers.overTime]));
+  const readers = side.turns.flatMap((run) => (run.readers === null ? [] : [run.readers.overTime]));
   return [
     ...overTime(side.name, colour, 0, writers),
     ...overTime(`${side.name}, consumers`, colour, 1, readers),
@@ -204,9 +206,9 @@ function overTime(
   name: string,
   colour: number,
   dash: number,
-  turns: readonly (readonly { atSeconds: number; megabytesPerSecond: number }[])[],
+  runs: readonly (readonly { atSeconds: number; megabytesPerSecond: number }[])[],
 ): ChartSeries[] {
-  const lines = turns.map((samples) =>
+  const lines = runs.map((samples) =>
     samples.map(({ atSeconds, megabytesPerSecond }) => ({ x: atSeconds, y: megabytesPerSecond })),
   );
   if (lines.every((points) => points.length === 0)) return [];
@@ -216,7 +218,7 @@ function overTime(
   return [...lines.map((points) => ({ ...look, points, isFaint: true })), middle];
 }
 
-/** The median of each sample that all turns have. */
+/** The median of each sample that all runs have. */
 function middleOf(lines: readonly (readonly { x: number; y: number }[])[]): ChartPoint[] {
   const shortest = Math.min(...lines.map(({ length }) => length));
   return Array.from({ length: shortest }, (_, at) => ({
@@ -247,7 +249,7 @@ function ticksWithin(sides: readonly SideResult[]): Tick[] {
 function brokerSeries(
   side: SideResult,
   colour: number,
-  seen: (sample: TurnResult["brokers"][number]["samples"][number]) => number,
+  seen: (sample: RunResult["brokers"][number]["samples"][number]) => number,
 ): ChartSeries[] {
   const ids = [...new Set(side.turns.flatMap(({ brokers }) => brokers.map(({ id }) => id)))];
   return ids.map((id, dash) => {

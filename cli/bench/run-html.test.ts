@@ -3,12 +3,12 @@
 import { describe, expect, it } from "vitest";
 import { WaitHistogram } from "../../bench/measure/histogram.ts";
 import { pointResult } from "../../bench/run/points.ts";
-import type { PointResult, TurnResult } from "../../bench/run/run-types.ts";
+import type { PointResult, RunResult } from "../../bench/run/run-types.ts";
 import { warmUpOf } from "../../bench/warm-up.ts";
 import {
   failuresOf,
   loadText,
-  type RunReport,
+  type PointsReport,
   ratioLines,
   reportJson,
   runCells,
@@ -17,7 +17,7 @@ import {
 import { overviewCharts, pointCharts, steadyCharts } from "./run-charts.ts";
 import { runHtml } from "./run-html.ts";
 
-function turn(rate: number, waitMs: number): TurnResult {
+function runOf(rate: number, waitMs: number): RunResult {
   const waits = new WaitHistogram();
   for (let n = 1; n <= 1_000; n++) waits.add((waitMs * n) / 1_000);
   const overTime = [0.5, 1, 1.5].map((atSeconds) => {
@@ -43,15 +43,15 @@ function turn(rate: number, waitMs: number): TurnResult {
 
 function point(partitions: number, failed: string | null = null): PointResult {
   return pointResult({ partitions, flush: "os" }, [
-    { name: "Ottla", turns: [turn(20_000, 10), turn(30_000, 12)], failed: null },
-    { name: "Kafka <4>", turns: [turn(10_000, 20), turn(10_000, 30)], failed },
+    { name: "Ottla", runs: [runOf(20_000, 10), runOf(30_000, 12)], failed: null },
+    { name: "Kafka <4>", runs: [runOf(10_000, 20), runOf(10_000, 30)], failed },
   ]);
 }
 
 const windows = [10, 10].map((seconds) => ({ seconds, megabytesPerSecond: 12 }));
 const warmed = { brokers: 3, flush: null, limitSeconds: 300, readAheadKiB: 128 };
 
-const report: RunReport = {
+const report: PointsReport = {
   warmUps: [
     warmUpOf({ ...warmed, system: "Ottla", loads: [{ name: "it", windows, ended: "settled" }] }),
     warmUpOf({ ...warmed, system: "Kafka <4>", loads: [{ name: "it", windows, ended: "limit" }] }),
@@ -109,7 +109,7 @@ describe("a report", () => {
     }
   });
 
-  it("has the ratio in the row of the system that it is of, and the longest wait of all turns", () => {
+  it("has the ratio in the row of the system that it is of, and the longest wait of all runs", () => {
     const { head, rows } = runCells(report.points);
     const column = (name: string): string[] => rows.map(({ cells }) => cells[head.indexOf(name)]!);
     const ottla = "2.50x (2.00-3.00)";
@@ -167,8 +167,8 @@ describe("a steady load", () => {
   const moved = { ...still, leadersMoved: 2, fenced: 1, retries: { NOT_LEADER_OR_FOLLOWER: 7 } };
   const points = [1, 6].map((partitions) =>
     pointResult({ partitions, flush: "os" }, [
-      { name: "Ottla", turns: [{ ...turn(20_000, 10), steadiness: still }], failed: null },
-      { name: "Other", turns: [{ ...turn(10_000, 20), steadiness: moved }], failed: null },
+      { name: "Ottla", runs: [{ ...runOf(20_000, 10), steadiness: still }], failed: null },
+      { name: "Other", runs: [{ ...runOf(10_000, 20), steadiness: moved }], failed: null },
     ]),
   );
 

@@ -1,23 +1,24 @@
-// core: the report of a run as one HTML page that loads nothing else: setup, main figures, charts, a table of
+// core: the report of a load as one self-contained HTML page: setup, main figures, charts, a table of
 // all figures, and failures. It is legible in light and dark mode, on small screens and on paper.
 
 import { escaped, figure } from "../../base/svg.ts";
 import type { PointResult, SideResult } from "../../bench/run/run-types.ts";
 import { warmUpText } from "../../bench/warm-up.ts";
-import { type Chart, chartSvg } from "./chart.ts";
+import { type Chart, chartStyle, chartSvg, font } from "./chart.ts";
 import {
   failuresOf,
   loadText,
   machineLine,
+  nameColumns,
+  type PointsReport,
   pointText,
-  type RunReport,
   ratioText,
   runCells,
   unsteadyLines,
 } from "./report.ts";
 import { overviewCharts, pointCharts, steadyCharts } from "./run-charts.ts";
 
-export function runHtml(report: RunReport): string {
+export function runHtml(report: PointsReport): string {
   const { points, title } = report;
   const steady = points.length > 1 ? steadyCharts(points) : [];
   // For a steady load the charts over time matter, not those by number of partitions.
@@ -39,8 +40,8 @@ export function runHtml(report: RunReport): string {
   return htmlPage(title, sections.filter((section) => section !== "").join("\n"));
 }
 
-function facts({ date, ottla, machine, systems, warmUps, load, pairs, command }: RunReport): string {
-  const turns = pairs === 1 ? "one turn of each" : `${pairs} turns of each, A B A B`;
+function facts({ date, ottla, machine, systems, warmUps, load, pairs, command }: PointsReport): string {
+  const runs = pairs === 1 ? "one run of each" : `${pairs} runs of each, A B A B`;
   const [measured, warmed] = [load.measureMs, load.warmupMs].map((ms) => `${figure(ms / 1_000)} s`);
   const warm = `each measured for ${measured} after ${warmed} of warm-up`;
   const all = [
@@ -49,7 +50,7 @@ function facts({ date, ottla, machine, systems, warmUps, load, pairs, command }:
     ["Version", `Ottla ${ottla}`],
     ["Systems", systems.map(({ name, bootstrap }) => `${name} (${bootstrap})`).join("; ")],
     ...warmUps.map((warmUp) => ["Warm-up", warmUpText(warmUp)]),
-    ["Turns", `${turns}; ${warm}`],
+    ["Runs", `${runs}; ${warm}`],
   ];
   const list = all.map(([name, value]) => `<dt>${name}</dt><dd>${escaped(value!)}</dd>`);
   return `<dl>${list.join("")}</dl>\n<pre><code>${escaped(command)}</code></pre>`;
@@ -108,18 +109,15 @@ function charts(all: readonly Chart[]): string {
   return `<div class="charts">\n${drawn.join("\n")}\n</div>`;
 }
 
-/** The first three columns are names. */
-const named = 3;
-
 function figures(points: readonly PointResult[]): string {
   const { head, rows } = runCells(points);
   const cell = (tag: string, text: string, at: number): string =>
-    `<${tag}${at > 0 && at < named ? ' class="l"' : ""}>${escaped(text)}</${tag}>`;
+    `<${tag}${at > 0 && at < nameColumns ? ' class="l"' : ""}>${escaped(text)}</${tag}>`;
   const lines = rows.map(({ cells, failed: reason }) => {
     if (reason === null)
-      return cells.map((text, at) => (at < named ? cell("td", text, at) : spread(text))).join("");
-    const names = cells.slice(0, named).map((text, at) => cell("td", text, at));
-    const span = head.length - named;
+      return cells.map((text, at) => (at < nameColumns ? cell("td", text, at) : spread(text))).join("");
+    const names = cells.slice(0, nameColumns).map((text, at) => cell("td", text, at));
+    const span = head.length - nameColumns;
     return `${names.join("")}<td class="bad" colspan="${span}">failed: ${escaped(reason)}</td>`;
   });
   const heads = head.map((text, at) => cell("th", text, at)).join("");
@@ -141,14 +139,14 @@ function pointSection(point: PointResult): string {
   return `<details><summary>${escaped(pointText(point))}</summary>\n${charts(drawn)}\n</details>`;
 }
 
-function notes({ load, pairs }: RunReport): string {
+function notes({ load, pairs }: PointsReport): string {
   const waits =
     load.recordsPerSecond === null
       ? "Latency runs from sending a request to its response. Every connection is kept busy, " +
         "so latency grows with the load."
       : "Latency runs from when a request was due, even if it was sent later, to its response.";
-  const middle = "Each figure is the median of its turns, with the range in parentheses or as a bar";
-  const most = "max is the highest latency of any turn";
+  const middle = "Each figure is the median of its runs, with the range in parentheses or as a bar";
+  const most = "max is the highest latency of any run";
   const ratio = "a ratio is the median of the pairs' ratios";
   const acknowledged = load.steady
     ? "acknowledged records that were not found are reported as missing"
@@ -161,30 +159,13 @@ function notes({ load, pairs }: RunReport): string {
       : `<p>${waits} MB are 10<sup>6</sup> bytes of values, before compression.</p>`,
     pairs > 1
       ? `<p>${middle}; ${most}; ${ratio}.</p>`
-      : "<p>There was only one turn, so the variation is unknown.</p>",
-    `<p>After each turn the records in the topic were counted: ${counted}.</p>`,
+      : "<p>There was only one run, so the variation is unknown.</p>",
+    `<p>After each run the records in the topic were counted: ${counted}.</p>`,
     "</footer>",
   ].join("\n");
 }
 
-/** The first two colors are for systems, the others for figures that compare them. */
-const light = ["#1f5fd1", "#d4631a", "#1f8a5f", "#9b3fb5", "#b3261e", "#6b7280"];
-const dark = ["#6ea8fe", "#ffa45c", "#5fd3a0", "#d79af0", "#ff8a80", "#a3aab5"];
-
-const colours = (all: readonly string[]): string => all.map((colour, at) => `--s${at}:${colour}`).join(";");
-const classes = light
-  .map((_, at) => `.s${at}{stroke:var(--s${at})}.d${at}{fill:var(--s${at})}.k${at}{background:var(--s${at})}`)
-  .join("");
-
-const font = 'system-ui,-apple-system,"Segoe UI",Roboto,sans-serif';
-
 const style = `
-:root{color-scheme:light dark;
---bg:#fff;--card:#fff;--fg:#16191d;--muted:#59616b;--line:#dfe3e8;--grid:#eceff2;
-${colours(light)}}
-@media(prefers-color-scheme:dark){:root{
---bg:#101317;--card:#161a20;--fg:#e8eaed;--muted:#9aa3ae;--line:#2b313a;--grid:#232932;
-${colours(dark)}}}
 *{box-sizing:border-box}
 body{margin:0;background:var(--bg);color:var(--fg);font:15px/1.5 ${font}}
 main{max-width:1200px;margin:0 auto;padding:clamp(16px,3vw,40px)}
@@ -207,14 +188,8 @@ dt{color:var(--muted)}dd{margin:0;overflow-wrap:anywhere}
 .key{display:inline-block;width:10px;height:10px;border-radius:3px;margin-right:7px}
 .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(min(100%,460px),1fr));gap:16px}
 figure{margin:0;border:1px solid var(--line);border-radius:10px;padding:10px 8px 4px;background:var(--card)}
-svg{display:block;width:100%;height:auto;font:12px ${font}}
-svg text{fill:var(--muted);font-variant-numeric:tabular-nums}
-svg .ct{fill:var(--fg);font-size:14px;font-weight:650}svg .lg{fill:var(--fg)}
-path{fill:none;stroke-width:2;stroke-linejoin:round;stroke-linecap:round}
-.g{stroke:var(--grid);stroke-width:1}.a{stroke:var(--line);stroke-width:1}
-.mk{stroke:var(--muted);stroke-width:1;stroke-dasharray:2 4}
-.fa{stroke-width:1;opacity:.35}.sp{stroke-width:5;opacity:.3}
-${classes}
+svg{display:block;width:100%;height:auto}
+${chartStyle}
 .wide{overflow-x:auto;border:1px solid var(--line);border-radius:10px;background:var(--card)}
 table{border-collapse:collapse;width:100%;font-size:13.5px;font-variant-numeric:tabular-nums}
 th,td{padding:7px 8px;text-align:right;border-top:1px solid var(--grid);vertical-align:top}

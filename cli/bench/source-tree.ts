@@ -2,12 +2,13 @@
 // with that version's own `ottla dev`, because an older broker cannot read a folder that this one formatted.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, symlinkSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { until } from "../../bench/interruption.ts";
+import { scratchFolder } from "../../bench/child.ts";
 import type { BenchConnection } from "../../bench/systems/bench-cluster.ts";
 import { Counters, probeEnvironment } from "../../bench/work/counters.ts";
+import { pollUntil } from "../../operations/canary/failover.ts";
 import { launcher, notReady } from "../launch/broker-process.ts";
 import { readCluster } from "../launch/cluster-folder.ts";
 import { freeFirstPort } from "../launch/ports.ts";
@@ -22,18 +23,6 @@ export interface SourceTree {
   launcher: string;
   /** What its `ottla dev` needs to start only brokers. */
   devFlags: readonly string[];
-}
-
-/** A folder that is removed on disposal, or when this process exits. */
-export function scratchFolder(within: string): { path: string } & Disposable {
-  const path = mkdtempSync(join(resolve(within), "ottla-work-"));
-  const remove = (): void => {
-    process.off("exit", remove);
-    // A broker that was just killed can still be writing.
-    rmSync(path, { recursive: true, force: true, maxRetries: 10, retryDelay: 20 });
-  };
-  process.once("exit", remove);
-  return { path, [Symbol.dispose]: remove };
 }
 
 export function thisTree(): SourceTree {
@@ -69,7 +58,7 @@ export async function withCountedCluster<Result>(
   options: { brokers: number; flush: string; data: string },
   work: (cluster: CountedCluster) => Promise<Result>,
 ): Promise<Result> {
-  using folder = scratchFolder(options.data);
+  using folder = scratchFolder(options.data, "ottla-work-");
   const port = await freeFirstPort("127.0.0.1", options.brokers);
   const flags = ["--data", folder.path, "--brokers", String(options.brokers), "--port", String(port)];
   flags.push("--set", `ottla.flush.policy=${options.flush}`, ...tree.devFlags);
@@ -95,7 +84,7 @@ export async function withCountedCluster<Result>(
       for (const { pid, http } of brokers) if (pid === 0 || (await notReady(http)) !== null) return false;
       return true;
     };
-    await until(`the brokers of ${tree.name} are ready`, readyMs, isReady, ended.signal);
+    await pollUntil(`the brokers of ${tree.name} are ready`, readyMs, isReady, ended.signal);
     const { bootstrap, brokers } = readCluster(folder.path);
     const pids = brokers.map(({ pid }) => pid);
     using counters = await Counters.open(folder.path, pids);

@@ -2,7 +2,9 @@
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type Command, Option } from "commander";
+import { scratchFolder } from "../../bench/child.ts";
 import { endOnSignals } from "../../bench/interruption.ts";
+import { thisMachine } from "../../bench/measure/machine.ts";
 import {
   type Figure,
   figures,
@@ -17,10 +19,9 @@ import { brokersOf, type WorkCase, workCases } from "../../bench/work/requests.t
 import { wholeNumber } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
+import { chosen, policies } from "./options.ts";
 import { machineLine } from "./report.ts";
-import { chosen, policies } from "./run.ts";
-import { otherTree, type SourceTree, scratchFolder, thisTree, withCountedCluster } from "./source-tree.ts";
-import { thisMachine } from "./table.ts";
+import { otherTree, type SourceTree, thisTree, withCountedCluster } from "./source-tree.ts";
 
 interface WorkOptions {
   againstCommit?: string;
@@ -34,7 +35,7 @@ interface WorkOptions {
   json?: boolean;
 }
 
-interface Turn {
+interface Run {
   name: WorkCase;
   tree: SourceTree;
   work: Work;
@@ -70,43 +71,43 @@ async function benchWork(options: WorkOptions): Promise<void> {
     throw new UsageError("bench work reads /proc/PID/io, which this system does not have; run it on Linux");
   if (!existsSync(options.data)) throw new UsageError(`--data "${options.data}" does not exist`);
   endOnSignals();
-  using scratch = scratchFolder(options.data);
+  using scratch = scratchFolder(options.data, "ottla-work-");
   const trees = [thisTree()];
   for (const name of options.againstCommit?.split(",") ?? []) trees.push(await otherTree(name, scratch.path));
-  const rows = rowsOf(await runTurns(trees, cases, options), trees, cases);
+  const rows = rowsOf(await runAll(trees, cases, options), trees, cases);
   const { flush, records } = options;
   if (options.json) return printJson({ machine: thisMachine(), flush, records, rows });
   print(`${machineLine(thisMachine())}\nflush policy ${flush}, batches of ${records} KiB\n`);
   showRows(rows);
 }
 
-async function runTurns(
+async function runAll(
   trees: readonly SourceTree[],
   cases: readonly WorkCase[],
   options: WorkOptions,
-): Promise<Turn[]> {
+): Promise<Run[]> {
   const { quick = false, flush, records, data } = options;
   const { repeats = quick ? 1 : 3, requests = quick ? 60 : 400 } = options;
   const shape = { requests, records, flush };
-  const turns: Turn[] = [];
+  const runs: Run[] = [];
   for (let repeat = 1; repeat <= repeats; repeat++) {
     for (const [brokers, names] of Map.groupBy(cases, brokersOf)) {
       for (const tree of trees) {
         progress(`run ${repeat} of ${repeats}, ${tree.name}: ${names.join(", ")}`);
         await withCountedCluster(tree, { brokers, flush, data }, async (cluster) => {
-          for (const name of names) turns.push({ name, tree, work: await measureWork(name, cluster, shape) });
+          for (const name of names) runs.push({ name, tree, work: await measureWork(name, cluster, shape) });
         });
       }
     }
   }
-  return turns;
+  return runs;
 }
 
-function rowsOf(turns: readonly Turn[], trees: readonly SourceTree[], cases: readonly WorkCase[]): WorkRow[] {
+function rowsOf(runs: readonly Run[], trees: readonly SourceTree[], cases: readonly WorkCase[]): WorkRow[] {
   return cases.flatMap((name) =>
     figures.flatMap((figure) => {
       const all = trees.map((tree) => {
-        const own = turns.filter((turn) => turn.name === name && turn.tree === tree);
+        const own = runs.filter((run) => run.name === name && run.tree === tree);
         return { case: name, figure, tree: tree.name, ...repeated(own.map(({ work }) => work[figure])) };
       });
       const own = all[0]!;

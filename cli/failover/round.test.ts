@@ -1,7 +1,7 @@
 // test: which broker a round of `ottla failover` stops.
 import { describe, expect, it } from "vitest";
-import { steadyController } from "../../bench/failover/gaps.ts";
 import type { Admin } from "../../client/index.ts";
+import { steadyController } from "../../operations/canary/failover.ts";
 import { killChoice, planFailover } from "./round.ts";
 
 const never = (): number => {

@@ -1,5 +1,5 @@
 // core: plans one round of `ottla failover`: which broker fails, and where the partition's replicas are.
-import { placeFor } from "../../bench/failover/cases.ts";
+import { placeFor } from "../../operations/canary/outage.ts";
 import { UsageError } from "../usage-error.ts";
 
 export type KillChoice = "leader" | "controller" | "follower" | "random" | number;

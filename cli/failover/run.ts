@@ -4,11 +4,17 @@
 import { randomBytes } from "node:crypto";
 import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";
 import { pause } from "../../base/real/pause.ts";
-import { gapOf, placeTopic, steadyController, writes } from "../../bench/failover/gaps.ts";
-import { PartitionWatch } from "../../bench/load/leaders.ts";
-import { NumberedWrites, OneWriter } from "../../bench/load/one-writer.ts";
-import { createTopic, inSync } from "../../bench/topics.ts";
 import { Admin } from "../../client/index.ts";
+import {
+  createTopic,
+  gapOf,
+  inSync,
+  placeTopic,
+  steadyController,
+  writes,
+} from "../../operations/canary/failover.ts";
+import { NumberedWrites, OneWriter } from "../../operations/canary/one-writer.ts";
+import { PartitionWatch } from "../../operations/canary/partition-watch.ts";
 import type { NodeEvent } from "../../operations/timeline/events.ts";
 import { type FailedBroker, isComplete, marksOf, phasesOf } from "../../operations/timeline/phases.ts";
 import { type AskNode, TimelineReader } from "../../operations/timeline/timeline-watch.ts";
@@ -154,7 +160,7 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
   const ids = nodes.map(({ id }) => id);
   const { victim, replicas } = planFailover(options.choice, controller, ids, Math.random);
   run.topics.push(topic);
-  await placeTopic(admin, "ottla", topic, replicas);
+  await placeTopic(admin, topic, replicas);
   const numbered = await NumberedWrites.begin(connection, topic);
   run.written.push({ topic, writes: numbered });
   const writer = new OneWriter(connection, topic, numbered);
@@ -224,7 +230,7 @@ async function startLoad(
   topic: string,
   perSecond: number,
 ): Promise<Load> {
-  await createTopic(admin, "ottla", topic, { partitions: loadPartitions, replicas: 3, flush: "os" });
+  await createTopic(admin, topic, { partitions: loadPartitions, replicas: 3 });
   const load = new SteadyLoad({ ...connection, topic, perSecond, keys: loadKeys });
   try {
     await load.progress(Math.min(loadBefore, perSecond));

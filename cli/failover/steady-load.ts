@@ -1,9 +1,9 @@
 // adapter: a producer that writes numbered records at a steady rate, and checks that read them back: no
 // acknowledged record may be missing, duplicated or out of order.
 import { pause } from "../../base/real/pause.ts";
-import { numberedValue } from "../../bench/load/one-writer.ts";
 import { Consumer, Producer } from "../../client/index.ts";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
+import { numberedValue } from "../../operations/canary/one-writer.ts";
 import type { TopicVerdict } from "./report.ts";
 import { isCorrect, type Seen, type Verification, verify } from "./verify-records.ts";
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
 import { RawConnection } from "../../bench/load/raw-connection.ts";
-import { ask } from "../../bench/load/wire.ts";
+import { requestOnce } from "../../operations/canary/wire.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
 import { runMain } from "../../test/support/commands/run-main.ts";
@@ -119,7 +119,7 @@ it("OTTLA_TLS=false does not turn TLS on, and a suggested command keeps the flag
 it("the load generator's raw connections use TLS and log in", async () => {
   const { bootstrap: address, clusterId } = cluster;
   const connection = connectionOf({ bootstrap: address, commandConfig: config });
-  expect(await ask(connection, address, apis.DescribeCluster, 0, {})).toMatchObject({ clusterId });
+  expect(await requestOnce(connection, address, apis.DescribeCluster, 0, {})).toMatchObject({ clusterId });
   const head = Promise.withResolvers<number>();
   const onFrame = (bytes: Uint8Array): void => head.resolve(Buffer.from(bytes).readInt32BE());
   const raw = await RawConnection.open({ connection, address, headBytes: 4, onFrame, onEnd: head.reject });
@@ -128,6 +128,6 @@ it("the load generator's raw connections use TLS and log in", async () => {
   );
   expect(await head.promise).toBe(77);
   raw.close();
-  const untrusting = ask({ ...connection, ssl: true }, address, apis.DescribeCluster, 0, {});
+  const untrusting = requestOnce({ ...connection, ssl: true }, address, apis.DescribeCluster, 0, {});
   await expect(untrusting).rejects.toThrow("not trusted");
 });

@@ -38,36 +38,36 @@ export function parseBytes(text: string): number | null {
 }
 
 export interface ProgressState {
-  turns: number;
-  turnsDone: number;
-  /** Expected time of a turn, used until one has finished. */
-  plannedTurnMs: number;
-  /** Total time of the finished turns. */
+  runs: number;
+  runsDone: number;
+  /** Expected time of a run, used until one has finished. */
+  plannedRunMs: number;
+  /** Total time of the finished runs. */
   doneMs: number;
-  /** Time since the current turn started; 0 between turns. */
+  /** Time since the current run started; 0 between runs. */
   elapsedMs: number;
   /** The system and point, and what happens there. */
   name: string;
   phase: string;
   rate: { recordsPerSecond: number; megabytesPerSecond: number } | null;
-  /** What happens before the first turn, for example a warm-up; empty during turns. */
+  /** What happens before the first run, for example a warm-up; empty during runs. */
   warming: string;
 }
 
 const barWidth = 20;
 
-/** From 0 to 1. A turn that takes longer than expected stays just below its end. */
+/** From 0 to 1. A run that takes longer than expected stays just below its end. */
 export function shareDone(state: ProgressState): number {
-  const { turns, turnsDone, elapsedMs } = state;
-  if (turns === 0 || turnsDone >= turns) return 1;
-  return (turnsDone + Math.min(0.99, elapsedMs / turnMs(state))) / turns;
+  const { runs, runsDone, elapsedMs } = state;
+  if (runs === 0 || runsDone >= runs) return 1;
+  return (runsDone + Math.min(0.99, elapsedMs / runMs(state))) / runs;
 }
 
 export function leftMs(state: ProgressState): number {
-  const { turns, turnsDone, elapsedMs } = state;
-  if (turnsDone >= turns) return 0;
-  const one = turnMs(state);
-  return (turns - turnsDone) * one - Math.min(elapsedMs, one);
+  const { runs, runsDone, elapsedMs } = state;
+  if (runsDone >= runs) return 0;
+  const one = runMs(state);
+  return (runs - runsDone) * one - Math.min(elapsedMs, one);
 }
 
 /** Cut to `width` columns. */
@@ -78,7 +78,7 @@ export function progressText(state: ProgressState, width: number): string {
   const percent = `${Math.floor(share * 100)}%`.padStart(4);
   const span = spanText(leftMs(state));
   if (state.warming !== "") return cut([`${bar}${percent}`, state.warming, `then ${span}`], width);
-  const left = state.turnsDone >= state.turns ? "done" : `${span} left`;
+  const left = state.runsDone >= state.runs ? "done" : `${span} left`;
   const what = [state.name, state.phase].filter((part) => part !== "").join(": ");
   return cut([`${bar}${percent}`, left, what, rateText(state.rate)], width);
 }
@@ -93,8 +93,8 @@ function rateText(rate: ProgressState["rate"]): string {
   return `${figure(rate.recordsPerSecond)} records/s, ${figure(rate.megabytesPerSecond)} MB/s`;
 }
 
-function turnMs({ turnsDone, doneMs, plannedTurnMs }: ProgressState): number {
-  return Math.max(1, turnsDone === 0 ? plannedTurnMs : doneMs / turnsDone);
+function runMs({ runsDone, doneMs, plannedRunMs }: ProgressState): number {
+  return Math.max(1, runsDone === 0 ? plannedRunMs : doneMs / runsDone);
 }
 
 /** For example `45 s`, `3 min 20 s`, `1 h 5 min`. */

@@ -5,13 +5,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/message-of.ts";
 import { realCodecs } from "../../base/real/codecs.ts";
-import { makeBatch, makeProduceFrame, produceVersions } from "../../bench/load/frames.ts";
-import { OneWriter, type WriterInput } from "../../bench/load/one-writer.ts";
-import type { BenchConnection } from "../../bench/systems/bench-cluster.ts";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import { nodeCount } from "../../client/core.ts";
 import { type Admin, BrokerError } from "../../client/index.ts";
 import type { CanaryListener, StartCanary } from "../../console/server/failover/canary-writer.ts";
+import { OneWriter, type WriterInput } from "../../operations/canary/one-writer.ts";
+import { makeBatch, makeProduceFrame, produceVersions } from "../../operations/canary/produce-frame.ts";
+import type { WireConfig } from "../../operations/canary/wire.ts";
 import { canaryTopic } from "../../operations/canary-topic.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { CanaryStrip } from "./observations.ts";
@@ -44,7 +44,7 @@ export class Canary {
   #problem: string | null = null;
 
   /** `connection.bootstrap` lists every broker, because any of them may have to name the new leader. */
-  constructor(admin: Admin, connection: BenchConnection, listener?: CanaryListener) {
+  constructor(admin: Admin, connection: WireConfig, listener?: CanaryListener) {
     this.#listener = listener;
     this.#admin = admin;
     this.#writer = new OneWriter(connection, canaryTopic, this.#writes());

@@ -58,7 +58,7 @@ describe("ottla bench", () => {
     const { reports } = json() as { reports: BenchReport[] };
     expect(JSON.parse(readFileSync(save!, "utf8"))).toEqual({ reports });
     expect(readFileSync(report!, "utf8")).toContain(
-      "| cached fetch, 1024 KiB requests, one consumer | os | MB/s |",
+      "| cached fetch, 1024 KiB requests, one consumer | os | ottla |",
     );
     const { rows, missing, warmUps } = reports[0]!;
     expect(missing).toEqual([]);

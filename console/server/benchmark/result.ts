@@ -57,7 +57,7 @@ const report = having({
   points: list(point, 200),
 });
 
-/** One system at one partition count. With several turns, each figure is their median. */
+/** One system at one partition count. With several runs, each figure is their median. */
 export interface Measured {
   readonly system: string;
   readonly flush: string;

@@ -21,7 +21,7 @@ export interface RunStatus {
   readonly mayHaveLeftTopics: boolean;
 }
 
-/** What the child sends; see cli/bench/parent-watcher.ts. */
+/** What the child sends; see cli/bench/progress-bar.ts. */
 interface Progress {
   readonly step?: string;
   readonly recordsPerSecond?: number | null;

@@ -33,6 +33,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   // From the server they may import only types; test/console/build.test.ts checks that.
   "console/pages": ["console", "base"],
   cli: [
+    "cli",
     "services",
     "client",
     "operations",
@@ -42,10 +43,10 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "console",
     "proto",
     "base",
-    "bench",
   ],
+  "cli/bench": ["cli", "bench", "operations", "base"],
   bench: ["services", "client", "operations", "streams", "connect", "registry", "testing", "proto", "base"],
-  scripts: ["services", "cluster", "client", "connect", "registry", "proto", "base", "cli", "bench"],
+  scripts: ["services", "cluster", "client", "connect", "registry", "proto", "base", "cli"],
   test: [
     "base",
     "proto",
@@ -77,6 +78,7 @@ export const clientEntries: Readonly<Record<string, readonly string[]>> = {
 export const bindsRealEnv = [
   "cli/",
   "bench/",
+  "operations/canary/",
   "console/server/",
   "client/index.ts",
   "streams/index.ts",

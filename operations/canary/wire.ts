@@ -1,6 +1,6 @@
-// adapter: opens the sockets of the load generator, which bypasses the client so that retries and back-off do
-// not distort a measurement. Anything that a connection option requires of a socket belongs here. A login is
-// not renewed, so the broker closes the socket when the session expires.
+// adapter: a plain connection to one broker, for measurements. It bypasses the client and never retries, so
+// that no back-off distorts a figure. It supports TLS and logins, but does not renew a login: the broker
+// closes the socket when the session expires.
 import { connect, isIP, type OnReadOpts, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { limits } from "../../base/limits.ts";
@@ -10,17 +10,21 @@ import { judgeServer } from "../../base/real/tls/connect.ts";
 import { nodeTls, secureContextOf } from "../../base/real/tls/context.ts";
 import { type LoginChannel, logIn } from "../../client/connection/login.ts";
 import { clientTlsOf } from "../../client/connection/open-socket.ts";
-import { readConnection } from "../../client/core.ts";
+import { type ConnectionConfig, readConnection } from "../../client/core.ts";
+import type { ApiDefinition } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeResponse, encodeRequest } from "../../proto/kafka/frames.ts";
-import type { BenchConnection } from "../systems/bench-cluster.ts";
+import type { Input } from "../../proto/kafka/schema.ts";
+
+/** Passed whole to every client and socket. It must survive JSON, to reach child processes. */
+export type WireConfig = ConnectionConfig & { readonly bootstrap: string };
 
 /** Certificates and salted passwords are cached for each environment. */
 const env = realClientEnv();
 
 /** Rejects if the connection or the login is refused, or takes longer than `connectTimeoutMs`. */
 export async function openSocket(
-  connection: BenchConnection,
+  connection: WireConfig,
   address: string,
   onread?: OnReadOpts,
 ): Promise<Socket> {
@@ -96,6 +100,87 @@ class RawLogin {
   }
 }
 
-export function bootstrapAddresses({ bootstrap }: BenchConnection): string[] {
+export function bootstrapAddresses({ bootstrap }: WireConfig): string[] {
   return bootstrap.split(",");
+}
+
+interface PendingRequest {
+  resolve: (frame: Uint8Array) => void;
+  reject: (error: Error) => void;
+}
+
+/** Sends requests and resolves with their responses, in order. */
+export class BrokerWire implements Disposable {
+  readonly address: string;
+  readonly #socket: Socket;
+  readonly #splitter = new FrameSplitter({ frameBytesMax: 100 * 2 ** 20, lend: false });
+  readonly #waiting: PendingRequest[] = [];
+  #over: Error | null = null;
+
+  private constructor(address: string, socket: Socket) {
+    this.address = address;
+    this.#socket = socket;
+    socket.on("data", (chunk) => {
+      for (const frame of this.#splitter.push(chunk)) this.#waiting.shift()?.resolve(frame);
+    });
+    socket.on("error", (error) => this.#end(error.message));
+    socket.on("close", () => this.#end("the connection was closed"));
+  }
+
+  /** `withinMs` overrides the connection's own connect timeout. */
+  static async open(connection: WireConfig, address: string, withinMs?: number): Promise<BrokerWire> {
+    const timeout = withinMs === undefined ? {} : { connectTimeoutMs: withinMs };
+    return new BrokerWire(address, await openSocket({ ...connection, ...timeout }, address));
+  }
+
+  get isOver(): boolean {
+    return this.#over !== null;
+  }
+
+  async request<Req, Res>(api: ApiDefinition<Req, Res>, version: number, body: Input<Req>): Promise<Res> {
+    const frame = encodeRequest({ api, version, correlationId: 1, clientId: "ottla-bench", body });
+    return decodeResponse(api, version, await this.exchange(frame)).body;
+  }
+
+  /** Sends a prepared request. The response has no length field. Rejects when the connection ends. */
+  exchange(frame: Uint8Array): Promise<Uint8Array> {
+    if (this.#over !== null) return Promise.reject(this.#over);
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ resolve, reject });
+      this.#socket.write(frame);
+    });
+  }
+
+  close(): void {
+    this.#socket.destroy();
+    this.#end("closed here");
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  #end(reason: string): void {
+    this.#over ??= new Error(`${this.address}: ${reason}`);
+    for (const { reject } of this.#waiting.splice(0)) reject(this.#over);
+  }
+}
+
+const responseTimeoutMs = 10_000;
+
+/** Sends one request on a connection of its own. */
+export async function requestOnce<Req, Res>(
+  connection: WireConfig,
+  address: string,
+  api: ApiDefinition<Req, Res>,
+  version: number,
+  body: Input<Req>,
+): Promise<Res> {
+  using wire = await BrokerWire.open(connection, address);
+  const timer = setTimeout(() => wire.close(), responseTimeoutMs);
+  try {
+    return await wire.request(api, version, body);
+  } finally {
+    clearTimeout(timer);
+  }
 }

@@ -1,8 +1,7 @@
-// adapter: writes one record at a time with acks=all to one partition, and measures the longest time
-// without an acknowledgement. Unlike a client, it does not back off, so the gap reflects only the cluster. A
-// record is sent again only when the connection ends, the leader refuses it or another broker leads. Then all
-// brokers are asked for the leader every few milliseconds. `NumberedWrites` writes numbered records of an
-// idempotent producer.
+// adapter: the writer behind `ottla watch`, `ottla failover`, `ottla bench` and the console's canary. It
+// writes one record at a time with acks=all to one partition, and measures the longest time without an
+// acknowledgement. Unlike a client, it does not back off, so the gap reflects only the cluster. It sends a
+// record again only when the connection ends, the leader refuses it, or another broker has become the leader.
 import { setTimeout as sleep } from "node:timers/promises";
 import { realClock } from "../../base/real/clock.ts";
 import { realCodecs } from "../../base/real/codecs.ts";
@@ -10,12 +9,10 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { Gaps } from "../measure/waits.ts";
-import type { BenchConnection } from "../systems/bench-cluster.ts";
-import { makeBatch, makeProduceFrame, produceVersions, readProduceAnswer } from "./frames.ts";
-import { type PartitionNow, PartitionWatch } from "./leaders.ts";
-import { bootstrapAddresses } from "./open-socket.ts";
-import { BrokerWire } from "./wire.ts";
+import { Gaps } from "./outage.ts";
+import { type PartitionState, PartitionWatch } from "./partition-watch.ts";
+import { makeBatch, makeProduceFrame, produceVersions, readProduceResponse } from "./produce-frame.ts";
+import { BrokerWire, bootstrapAddresses, requestOnce, type WireConfig } from "./wire.ts";
 
 const retryMs = 5;
 /**
@@ -44,18 +41,18 @@ export interface WriterInput {
 
 export class OneWriter {
   readonly gaps = new Gaps(performance.now());
-  readonly #connection: BenchConnection;
+  readonly #connection: WireConfig;
   readonly #watch: PartitionWatch;
   readonly #writes: WriterInput;
   readonly #running: Promise<void>;
   #wire: BrokerWire | null = null;
   /** The last known leader, and until when only a newer one is accepted. */
-  #leader: PartitionNow | null = null;
+  #leader: PartitionState | null = null;
   #onlyNewerUntilMs = 0;
   #isStopped = false;
 
   /** Writes the same record every time, unless `writes` is given. */
-  constructor(connection: BenchConnection, topic: string, writes: WriterInput = sameRecord(topic)) {
+  constructor(connection: WireConfig, topic: string, writes: WriterInput = sameRecord(topic)) {
     this.#connection = connection;
     this.#writes = writes;
     this.#watch = new PartitionWatch(connection, topic);
@@ -86,7 +83,7 @@ export class OneWriter {
   async #writeOne(): Promise<void> {
     this.#wire ??= await this.#connect();
     if (this.#wire === null || this.#isStopped) return;
-    const { errorCode } = readProduceAnswer(await this.#exchange(this.#wire));
+    const { errorCode } = readProduceResponse(await this.#exchange(this.#wire));
     if (errorCode === 0) {
       this.gaps.acknowledge(performance.now());
       this.#writes.acknowledged();
@@ -102,21 +99,21 @@ export class OneWriter {
   }
 
   /**
-   * Also rejects when another broker has become the leader: a stopped broker neither answers nor closes its
+   * Also rejects when another broker has become the leader: a stopped broker neither responds nor closes its
    * connections.
    */
   async #exchange(wire: BrokerWire): Promise<Uint8Array> {
-    const answer = wire.exchange(this.#writes.frame());
+    const response = wire.exchange(this.#writes.frame());
     for (let waitMs = silentMs; ; waitMs = retryMs) {
-      const first = await withTimeout(clock, waitMs, answer, () => null);
+      const first = await withTimeout(clock, waitMs, response, () => null);
       if (first !== null) return first;
-      const newer = await this.#watch.look(({ leaderEpoch }) => leaderEpoch > this.#leader!.leaderEpoch);
+      const newer = await this.#watch.poll(({ leaderEpoch }) => leaderEpoch > this.#leader!.leaderEpoch);
       if (newer !== null) throw new Error("another broker leads");
     }
   }
 
   async #connect(): Promise<BrokerWire | null> {
-    const found = await this.#watch.look(
+    const found = await this.#watch.poll(
       ({ leaderEpoch }) =>
         performance.now() > this.#onlyNewerUntilMs || leaderEpoch > (this.#leader?.leaderEpoch ?? -1),
     );
@@ -144,6 +141,7 @@ export function numberedValue(number: number): string {
   return `${number} ${padding}`;
 }
 
+/** Numbered records of an idempotent producer. */
 export class NumberedWrites implements WriterInput {
   readonly #topic: string;
   readonly #producer: { producerId: number; producerEpoch: number };
@@ -156,22 +154,13 @@ export class NumberedWrites implements WriterInput {
   }
 
   /** Requests a producer id; rejects if the broker has none. */
-  static async begin(connection: BenchConnection, topic: string): Promise<NumberedWrites> {
+  static async begin(connection: WireConfig, topic: string): Promise<NumberedWrites> {
     const address = bootstrapAddresses(connection)[0]!;
-    const wire = await BrokerWire.open(connection, address);
-    try {
-      const { errorCode, producerId, producerEpoch } = await wire.ask(apis.InitProducerId, initVersion, {
-        transactionalId: null,
-        transactionTimeoutMs: 60_000,
-        producerId: -1,
-        producerEpoch: -1,
-      });
-      if (errorCode !== 0)
-        throw new Error(`${address} did not return a producer id: ${errorName(errorCode)}`);
-      return new NumberedWrites(topic, { producerId: Number(producerId), producerEpoch });
-    } finally {
-      wire.close();
-    }
+    const body = { transactionalId: null, transactionTimeoutMs: 60_000, producerId: -1, producerEpoch: -1 };
+    const response = await requestOnce(connection, address, apis.InitProducerId, initVersion, body);
+    const { errorCode, producerId, producerEpoch } = response;
+    if (errorCode !== 0) throw new Error(`${address} did not return a producer id: ${errorName(errorCode)}`);
+    return new NumberedWrites(topic, { producerId: Number(producerId), producerEpoch });
   }
 
   /** Records 0 to this number (exclusive) are acknowledged. The topic may contain one more. */

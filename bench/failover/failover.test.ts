@@ -1,6 +1,6 @@
 // test: a broker that was made to fail runs again after the measurement, whatever happened.
 import { expect, it } from "vitest";
-import { withOutage } from "./outage.ts";
+import { withOutage } from "./failover.ts";
 
 function fakeCluster() {
   const calls: string[] = [];

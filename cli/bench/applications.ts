@@ -1,0 +1,102 @@
+// adapter: the benchmarks of what runs beside the brokers: Streams, Connect, the console and the npm package.
+import { existsSync } from "node:fs";
+import type { Command } from "commander";
+import { type Bench, inSequence } from "../../bench/compare.ts";
+import { measureConnect } from "../../bench/connect.ts";
+import { measureConsole } from "../../bench/console.ts";
+import type { BenchRow } from "../../bench/measure/row.ts";
+import { measureImport, measureTestCluster, type PackageEntries } from "../../bench/package-costs.ts";
+import { measureStreams } from "../../bench/streams.ts";
+import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
+import { launcher } from "../launch/broker-process.ts";
+import { wholeNumber } from "../options/options.ts";
+import { UsageError } from "../usage-error.ts";
+import { runBench } from "./measure.ts";
+import { type BenchCommandOptions, type Options, withBench } from "./options.ts";
+
+const isClone = import.meta.url.endsWith(".ts");
+const count = wholeNumber(1);
+
+export function addApplicationCommands(bench: Command): void {
+  withBench(bench.command("streams"))
+    .description("Streams: stateless map, count by key, and time to the first result")
+    .option("--records <n>", "records per pass (2,000,000; with --quick 200,000)", count)
+    .option("--keys <n>", "number of distinct keys", count, 10_000)
+    .option("--partitions <n>", "number of partitions", count, 4)
+    .option("--passes <n>", "warm-up passes per case (12; with --quick 1)", count)
+    .action(benchStreams);
+  withBench(bench.command("connect"))
+    .description("Connect: file source and sink throughput, worker memory and startup time")
+    .option("--lines <n>", "number of 200-byte lines (2,000,000; with --quick 100,000)", count)
+    .option("--passes <n>", "warm-up passes (6; with --quick 1)", count)
+    .action((options: Options<{ lines?: number; passes?: number }>, command: Command) => {
+      const { quick, lines = quick ? 100_000 : 2_000_000, passes = quick ? 1 : 6, built = false } = options;
+      const shape = { lines, warmPasses: passes, command: launcher, isBuilt: built };
+      return onOneBroker(options, command, (one, clusters) => measureConnect(one, clusters, shape));
+    });
+  withBench(bench.command("console"))
+    .description("the web console: time to list topics and groups, and search speed")
+    .option("--names <n>", "number of topics, and of groups (1,000; with --quick 50)", count)
+    .option("--records <n>", "number of records to search (1,000,000; with --quick 50,000)", count)
+    .action((options: Options<{ names?: number; records?: number }>, command: Command) => {
+      if (options.against !== undefined)
+        throw new UsageError("bench console fills clusters of its own, so use --kafka instead of --against");
+      const { quick, names = quick ? 50 : 1_000, records = quick ? 50_000 : 1_000_000 } = options;
+      const shape = { names, records, command: launcher, isBuilt: options.built ?? false };
+      return onOneBroker(options, command, (one, clusters) => measureConsole(one, clusters, shape));
+    });
+  withBench(bench.command("import"))
+    .description("CPU time to import ottla and ottla/testing")
+    .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) => {
+      const isBuilt = options.built ?? !isClone;
+      const entries = isBuilt ? builtEntries() : sourceEntries;
+      const what = isBuilt ? "the built package" : "the sources";
+      return runBench(options, command, (one) => measureImport(one, entries, what), false);
+    });
+  withBench(bench.command("testing"))
+    .description("time to start an in-process test cluster and to form groups in it")
+    .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) =>
+      runBench(options, command, measureTestCluster, false),
+    );
+}
+
+function benchStreams(
+  options: Options<{ records?: number; keys: number; partitions: number; passes?: number }>,
+  command: Command,
+): Promise<void> {
+  const { quick, keys, partitions, records = quick ? 200_000 : 2_000_000, passes = quick ? 1 : 12 } = options;
+  const shape = { records, keys, partitions, warmPasses: passes, isBuilt: options.built ?? false };
+  // Both systems delete old results while new ones are written, so that the disk does not fill.
+  const settings = { "log.retention.check.interval.ms": "1000" };
+  return onOneBroker(options, command, (bench, clusters) => measureStreams(bench, clusters, shape), settings);
+}
+
+/** Starts one broker of each system. The applications do the warm-up themselves. */
+function onOneBroker(
+  options: BenchCommandOptions,
+  command: Command,
+  measure: (bench: Bench, clusters: readonly BenchCluster[]) => Promise<BenchRow[]>,
+  settings: Record<string, string> = {},
+): Promise<void> {
+  const work: Parameters<typeof runBench>[2] = async (bench, systems) => {
+    await using stack = new AsyncDisposableStack();
+    const clusters = await inSequence(systems, async ({ start }) =>
+      stack.use(await start({ brokers: 1, settings })),
+    );
+    return await measure(bench, clusters);
+  };
+  return runBench(options, command, work, false);
+}
+
+const sourceEntries: PackageEntries = {
+  ottla: new URL("../../client/index.ts", import.meta.url),
+  "ottla/testing": new URL("../../testing/index.ts", import.meta.url),
+};
+
+/** The files that package.json exports. */
+function builtEntries(): PackageEntries {
+  const folder = new URL(isClone ? "../../dist/lib/" : "../../lib/", import.meta.url);
+  const entries = { ottla: new URL("client.js", folder), "ottla/testing": new URL("testing.js", folder) };
+  if (existsSync(entries.ottla)) return entries;
+  throw new UsageError("--built: there is no build; run npm run build first");
+}
