@@ -1,6 +1,7 @@
 // core: the client's own errors; those returned by a broker are BrokerErrors. There is one class with a code,
 // plus subclasses with extra fields. A message says what was attempted and what went wrong, and `help` says
 // what to do.
+import { shareClass } from "../base/shared-identity.ts";
 import { BrokerError, type ErrorName, errorInfo } from "../proto/errors.ts";
 import { denialIn } from "./connection/denials.ts";
 
@@ -165,6 +166,10 @@ export interface ClientErrorDetails {
  * }
  */
 export class ClientError extends Error {
+  static {
+    shareClass(ClientError, "ClientError");
+  }
+
   readonly code: ClientErrorCode;
   /** True if the same call can succeed later. */
   readonly retriable: boolean;
@@ -191,6 +196,10 @@ export class SuspectedRefusal extends ClientError {}
 
 /** The consumer's position is before the start of the log or after its end. */
 export class OffsetOutOfRangeError extends ClientError {
+  static {
+    shareClass(OffsetOutOfRangeError, "OffsetOutOfRangeError");
+  }
+
   readonly topic: string;
   readonly partition: number;
   /** The consumer's position. */
@@ -220,6 +229,10 @@ export class OffsetOutOfRangeError extends ClientError {
  * position were lost.
  */
 export class LogTruncationError extends ClientError {
+  static {
+    shareClass(LogTruncationError, "LogTruncationError");
+  }
+
   readonly topic: string;
   readonly partition: number;
   /** The consumer's position. */
@@ -250,6 +263,10 @@ export class LogTruncationError extends ClientError {
 
 /** A schema registry has refused a request. The code is SCHEMA_REFUSED. */
 export class RegistryError extends ClientError {
+  static {
+    shareClass(RegistryError, "RegistryError");
+  }
+
   /** The registry's `error_code`, such as 40401 for an unknown subject. It begins with the HTTP status. */
   readonly errorCode: number;
   /** The registry's own message. */
@@ -275,6 +292,10 @@ export interface ValidationIssue {
  * UNDECODABLE_RECORD when reading.
  */
 export class RecordFormatError extends ClientError {
+  static {
+    shareClass(RecordFormatError, "RecordFormatError");
+  }
+
   readonly topic: string;
   readonly part: "key" | "value";
   readonly issues: readonly ValidationIssue[];
@@ -311,6 +332,10 @@ export class RecordFormatError extends ClientError {
  * the handler threw, or why the record could not be moved to a retry or dead-letter topic.
  */
 export class HandlerError extends ClientError {
+  static {
+    shareClass(HandlerError, "HandlerError");
+  }
+
   readonly topic: string;
   readonly partition: number;
   /** Offset of the record, or of the first one in a batch. The next run reads it again. */

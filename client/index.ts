@@ -2,9 +2,11 @@
 // to the real clock, network and codecs, and loads no broker code, so it imports quickly. connection/ talks
 // to one broker and cluster/ tracks metadata; producer/, consumer/ (with group/) and admin/ build on those,
 // and run/ adds handlers and pipelines. Streams and Connect import core.ts and shells.ts instead.
+
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
+import { shareClass } from "../base/shared-identity.ts";
 import { AdminClient } from "./admin/admin.ts";
 import type { AdminOptions } from "./admin/admin-calls.ts";
 import { type CloseOptions, ConsumerClient, stopGraceMs } from "./consumer/consumer.ts";
@@ -200,6 +202,10 @@ function clientEnv(): ClientEnv {
  * const { partition, offset } = await producer.send({ topic: "flights", key: "LH 400", value: "landed" });
  */
 export class Producer extends ProducerClient {
+  static {
+    shareClass(Producer, "Producer");
+  }
+
   constructor(options: ProducerOptions) {
     super(clientEnv(), options);
   }
@@ -224,6 +230,10 @@ export class Producer extends ProducerClient {
  * for await (const { key, value } of consumer) console.log(`${key}: ${value}`);
  */
 export class Consumer<T extends AnyTopic = RawTopic> extends ConsumerClient<T> {
+  static {
+    shareClass(Consumer, "Consumer");
+  }
+
   readonly #ignoreSignals: () => void = () => {};
 
   constructor(options: ConsumerOptions<T>) {
@@ -256,6 +266,10 @@ export class Consumer<T extends AnyTopic = RawTopic> extends ConsumerClient<T> {
  * await admin.createTopics([{ name: "flights", partitions: 6, replicationFactor: 3 }]);
  */
 export class Admin extends AdminClient {
+  static {
+    shareClass(Admin, "Admin");
+  }
+
   constructor(options: AdminOptions) {
     super(clientEnv(), options);
   }

@@ -28,7 +28,7 @@ RUN find dist node_modules -type f \( -name '*.map' -o -name '*.d.ts' -o -name '
       -o -name '*.md' \) -delete \
  && find node_modules -path '*/prebuilds/*' -type d ! -name "linux-$(node -p process.arch)*" -prune \
       -exec rm -r {} + \
- && rm -rf dist/lib/testing.js dist/lib/testcontainers.js
+ && rm -rf dist/testing dist/testcontainers dist/cjs/test*
 
 # ---- The image ----
 FROM ${BASE_IMAGE} AS ottla

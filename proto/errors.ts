@@ -2,6 +2,7 @@
 // human-readable explanation.
 //
 // Source: https://kafka.apache.org/protocol#protocol_error_codes
+import { shareClass } from "../base/shared-identity.ts";
 
 /** Kafka's error codes, by their names. */
 export const ErrorCode = {
@@ -362,6 +363,10 @@ export function errorName(code: number): ErrorName {
 
 /** An error returned by a broker, with its Kafka protocol name and code. */
 export class BrokerError extends Error {
+  static {
+    shareClass(BrokerError, "BrokerError");
+  }
+
   readonly code: number;
   /** As in Kafka's documentation, for example `TOPIC_ALREADY_EXISTS`. */
   readonly errorName: ErrorName;

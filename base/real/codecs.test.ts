@@ -7,11 +7,20 @@ import { describe, expect, it } from "vitest";
 import { limits } from "../limits.ts";
 import type { CompressionName } from "../ports/codecs.ts";
 import { SeededRandom } from "../virtual/seeded-random.ts";
-import { crc32cByTable, loadCrc32c, realCodecs } from "./codecs.ts";
+import { createCodecs, realCodecs } from "./codecs.ts";
 import { xerialHeader } from "./compressed-frames.ts";
 
 const names: readonly CompressionName[] = ["none", "gzip", "snappy", "lz4", "zstd"];
 const { compress, decompress, crc32c } = realCodecs;
+const portable = createCodecs((name) => {
+  throw new Error(`${name} has no native binding`);
+});
+const noise = new SeededRandom(1).bytes(70_010);
+const crc32cByTable = portable.crc32c;
+const variants = [
+  ...names.map((name) => ({ name, title: name, ...realCodecs })),
+  ...(["snappy", "lz4"] as const).map((name) => ({ name, title: `${name} in JavaScript`, ...portable })),
+];
 
 describe("CRC-32C", () => {
   it("has the check value of RFC 3720", () => {
@@ -31,16 +40,12 @@ describe("CRC-32C", () => {
     fc.assert(property);
   });
 
-  it("falls back to the table when the library does not load", () => {
-    const none = loadCrc32c(() => {
-      throw new Error("no native binding");
-    });
-    expect(none).toBe(crc32cByTable);
-    expect(loadCrc32c()).not.toBe(crc32cByTable);
+  it("uses the native library if it loads", () => {
+    expect(createCodecs(() => ({ crc32c: () => 7 })).crc32c(new Uint8Array(1))).toBe(7);
   });
 });
 
-describe.each(names)("%s", (name) => {
+describe.each(variants)("$title", ({ name, compress, decompress }) => {
   it("decompresses to the input", () => {
     const text = fc.tuple(fc.uint8Array({ maxLength: 300 }), fc.nat(400)).map(([unit, times]) => {
       return Buffer.concat(Array.from({ length: times }, () => unit));
@@ -85,7 +90,30 @@ describe.each(names)("%s", (name) => {
   });
 });
 
-describe("data from other implementations", () => {
+it.each(["snappy", "lz4"] as const)(
+  "%s in JavaScript and the native library read each other's data",
+  (name) => {
+    const piece = fc.tuple(fc.nat(3), fc.oneof(fc.nat(300), fc.nat(70_000)), fc.integer({ min: 1, max: 40 }));
+    const property = fc.property(fc.array(piece, { maxLength: 5 }), (pieces) => {
+      const bytes = Buffer.concat(
+        pieces.map(([seed, size, times]) =>
+          Buffer.alloc(size * (size > 300 ? 1 : times), noise.subarray(seed, seed + size + 1)),
+        ),
+      );
+      const packed = portable.compress(name, bytes);
+      const native = compress(name, bytes);
+      expect(Buffer.compare(decompress(name, packed, bytes.length), bytes)).toBe(0);
+      expect(Buffer.compare(portable.decompress(name, native, bytes.length), bytes)).toBe(0);
+    });
+    fc.assert(property, { numRuns: 150 });
+    expect(portable.compress(name, Buffer.alloc(100_000, "a record ")).length).toBeLessThan(6_000);
+  },
+);
+
+describe.each([
+  ["native libraries", realCodecs],
+  ["JavaScript", portable],
+])("data from other implementations, with %s", (_, { compress, decompress }) => {
   const text = Buffer.from("what librdkafka and Java write ".repeat(4000));
 
   it("snappy: writes xerial framing in blocks of 32 KiB, reads it and raw blocks", () => {

@@ -1,7 +1,6 @@
 // adapter: checksums and compression with native libraries: gzip and zstd from Node, snappy, lz4 and CRC-32C
-// from npm. Where the format allows it, the decompressed size is checked before decompressing; otherwise
-// decompression stops at the limit.
-import { createRequire } from "node:module";
+// from npm, or in JavaScript if those cannot be loaded. Where the format allows it, the decompressed size is
+// checked before decompressing; otherwise decompression stops at the limit.
 import type * as Zlib from "node:zlib";
 import type * as Lz4 from "lz4-napi";
 import type * as Snappy from "snappy";
@@ -14,50 +13,26 @@ import {
   xerialHeader,
   zstdFrames,
 } from "./compressed-frames.ts";
+import { loadLibrary } from "./load-library.ts";
+import {
+  lz4CompressFrame,
+  lz4DecompressFrame,
+  snappyCompressBlock,
+  snappyDecompressBlock,
+} from "./portable-compression.ts";
 
-type Checksum = (bytes: Uint8Array) => number;
-
-// Libraries, Node's own included, are loaded at their first use: most clients use one codec or none.
-const load = createRequire(import.meta.url);
 let zlibLoaded: typeof Zlib | null = null;
-let snappyLoaded: typeof Snappy | null = null;
-let lz4Loaded: typeof Lz4 | null = null;
-let checksum: Checksum | null = null;
 
 function zlib(): typeof Zlib {
   zlibLoaded ??= process.getBuiltinModule("node:zlib");
   return zlibLoaded;
 }
 
-function snappy(): typeof Snappy {
-  snappyLoaded ??= load("snappy") as typeof Snappy;
-  return snappyLoaded;
-}
-
-function lz4(): typeof Lz4 {
-  lz4Loaded ??= load("lz4-napi") as typeof Lz4;
-  return lz4Loaded;
-}
-
-function crc32c(bytes: Uint8Array): number {
-  checksum ??= loadCrc32c();
-  return checksum(bytes);
-}
-
-/** The native function, or the table if the library has no build for this machine. */
-export function loadCrc32c(loadModule: (name: string) => unknown = load): Checksum {
-  try {
-    const native = loadModule("@node-rs/crc32") as { crc32c: Checksum };
-    return (bytes) => native.crc32c(bytes);
-  } catch {
-    return crc32cByTable;
-  }
-}
-
-function snappyCompress(bytes: Uint8Array): Uint8Array {
+function snappyCompress(native: typeof Snappy | null, bytes: Uint8Array): Uint8Array {
   const parts: Uint8Array[] = [xerialHeader];
   for (let at = 0; at < bytes.length; at += xerialBlockBytes) {
-    const block = snappy().compressSync(bytes.subarray(at, at + xerialBlockBytes));
+    const input = bytes.subarray(at, at + xerialBlockBytes);
+    const block = native?.compressSync(input) ?? snappyCompressBlock(input);
     const length = Buffer.allocUnsafe(4);
     length.writeInt32BE(block.length);
     parts.push(length, block);
@@ -65,16 +40,16 @@ function snappyCompress(bytes: Uint8Array): Uint8Array {
   return Buffer.concat(parts);
 }
 
-function snappyDecompress(bytes: Uint8Array, maxBytes: number): Uint8Array {
+function snappyDecompress(native: typeof Snappy | null, bytes: Uint8Array, maxBytes: number): Uint8Array {
   const blocks = snappyBlocks(bytes, maxBytes).map(
-    (block) => snappy().uncompressSync(block, { asBuffer: true }) as Buffer,
+    (block) => (native?.uncompressSync(block, { asBuffer: true }) ?? snappyDecompressBlock(block)) as Buffer,
   );
   return blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
 }
 
-function lz4Decompress(bytes: Uint8Array, maxBytes: number): Uint8Array {
+function lz4Decompress(native: typeof Lz4 | null, bytes: Uint8Array, maxBytes: number): Uint8Array {
   const expected = lz4FrameContentBytes(bytes, maxBytes);
-  const content = lz4().decompressFrameSync(asBuffer(bytes));
+  const content = native?.decompressFrameSync(asBuffer(bytes)) ?? lz4DecompressFrame(bytes, expected);
   if (content.length !== expected) {
     throw new Error(`damaged lz4 frame: it has ${content.length} bytes instead of ${expected}`);
   }
@@ -93,43 +68,66 @@ function zstdDecompress(bytes: Uint8Array, maxBytes: number): Uint8Array {
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 }
 
-function compress(name: CompressionName, bytes: Uint8Array): Uint8Array {
-  switch (name) {
-    case "none":
-      return Buffer.from(bytes);
-    case "gzip":
-      return zlib().gzipSync(bytes);
-    case "snappy":
-      return snappyCompress(bytes);
-    case "lz4":
-      return lz4().compressFrameSync(asBuffer(bytes));
-    case "zstd":
-      return zlib().zstdCompressSync(bytes, {
-        params: { [zlib().constants.ZSTD_c_compressionLevel]: 3 },
-        pledgedSrcSize: bytes.length,
-      });
+/** Libraries are loaded at their first use, because most clients use one codec or none. */
+export function createCodecs(load: (name: string) => unknown): Codecs {
+  /** The function returns null if the library cannot be loaded. */
+  function native<Library>(name: string): () => Library | null {
+    let library: Library | null | undefined;
+    return () => {
+      if (library !== undefined) return library;
+      try {
+        library = load(name) as Library;
+      } catch {
+        library = null;
+      }
+      return library;
+    };
   }
-}
 
-function decompress(name: CompressionName, bytes: Uint8Array, maxBytes: number): Uint8Array {
-  switch (name) {
-    case "none":
-      if (bytes.length > maxBytes) throw new Error(`${bytes.length} bytes; ${maxBytes} are allowed`);
-      return Buffer.from(bytes);
-    case "gzip":
-      // Node rejects a limit of 0.
-      return zlib().gunzipSync(bytes, { maxOutputLength: Math.max(1, maxBytes) });
-    case "snappy":
-      return snappyDecompress(bytes, maxBytes);
-    case "lz4":
-      return lz4Decompress(bytes, maxBytes);
-    case "zstd":
-      return zstdDecompress(bytes, maxBytes);
+  const snappy = native<typeof Snappy>("snappy");
+  const lz4 = native<typeof Lz4>("lz4-napi");
+  const checksums = native<Pick<Codecs, "crc32c">>("@node-rs/crc32");
+
+  function compress(name: CompressionName, bytes: Uint8Array): Uint8Array {
+    switch (name) {
+      case "none":
+        return Buffer.from(bytes);
+      case "gzip":
+        return zlib().gzipSync(bytes);
+      case "snappy":
+        return snappyCompress(snappy(), bytes);
+      case "lz4":
+        return lz4()?.compressFrameSync(asBuffer(bytes)) ?? lz4CompressFrame(bytes);
+      case "zstd":
+        return zlib().zstdCompressSync(bytes, {
+          params: { [zlib().constants.ZSTD_c_compressionLevel]: 3 },
+          pledgedSrcSize: bytes.length,
+        });
+    }
   }
+
+  function decompress(name: CompressionName, bytes: Uint8Array, maxBytes: number): Uint8Array {
+    switch (name) {
+      case "none":
+        if (bytes.length > maxBytes) throw new Error(`${bytes.length} bytes; ${maxBytes} are allowed`);
+        return Buffer.from(bytes);
+      case "gzip":
+        // Node rejects a limit of 0.
+        return zlib().gunzipSync(bytes, { maxOutputLength: Math.max(1, maxBytes) });
+      case "snappy":
+        return snappyDecompress(snappy(), bytes, maxBytes);
+      case "lz4":
+        return lz4Decompress(lz4(), bytes, maxBytes);
+      case "zstd":
+        return zstdDecompress(bytes, maxBytes);
+    }
+  }
+
+  return { crc32c: (bytes) => checksums()?.crc32c(bytes) ?? crc32cByTable(bytes), compress, decompress };
 }
 
 /** Stateless, so everyone can share it. */
-export const realCodecs: Codecs = { crc32c, compress, decompress };
+export const realCodecs: Codecs = createCodecs(loadLibrary);
 
 const polynomial = 0x82f63b78;
 
@@ -145,7 +143,7 @@ for (let byte = 0; byte < 256; byte += 1) {
  *
  * Source: RFC 3720 appendix B.4; reflected polynomial 0x82F63B78.
  */
-export function crc32cByTable(bytes: Uint8Array): number {
+function crc32cByTable(bytes: Uint8Array): number {
   let crc = 0xffffffff;
   for (let at = 0; at < bytes.length; at += 1) crc = (crc >>> 8) ^ table[(crc ^ bytes[at]!) & 0xff]!;
   return (crc ^ 0xffffffff) >>> 0;

@@ -51,11 +51,15 @@ function blockBytes(bytes: Uint8Array, from: number, end: number): number {
   return total;
 }
 
-/**
- * The decompressed size of the frame in `bytes`. Throws an Error when the frame is damaged, is followed by
- * other bytes, or holds more than `maxBytes`.
- */
-export function lz4FrameContentBytes(bytes: Uint8Array, maxBytes: number): number {
+interface Lz4Block {
+  readonly from: number;
+  readonly end: number;
+  /** True if the block is not compressed. */
+  readonly isStored: boolean;
+}
+
+/** The blocks of the frame in `bytes`. Throws an Error when it is damaged, or is followed by other bytes. */
+export function* lz4Blocks(bytes: Uint8Array): Generator<Lz4Block> {
   if (bytes.length < 11 || u32(bytes, 0) !== lz4Magic) damaged("it does not start with the magic number");
   const flags = bytes[4]!;
   if (flags >> 6 !== 1) damaged(`version ${flags >> 6} is unknown`);
@@ -64,7 +68,6 @@ export function lz4FrameContentBytes(bytes: Uint8Array, maxBytes: number): numbe
   const hasContentChecksum = (flags & 0x04) !== 0;
   if (flags & 0x01) damaged("it needs a dictionary");
   let at = 6 + (hasContentBytes ? 8 : 0) + 1;
-  let total = 0;
   for (;;) {
     if (at + 4 > bytes.length) damaged("it ends before its end mark");
     const word = u32(bytes, at);
@@ -72,12 +75,20 @@ export function lz4FrameContentBytes(bytes: Uint8Array, maxBytes: number): numbe
     if (word === 0) break;
     const length = word & 0x7fffffff;
     if (length > bytes.length - at) damaged("a block runs over the end");
-    total += word >>> 31 ? length : blockBytes(bytes, at, at + length);
-    if (total > maxBytes) throw new Error(`the lz4 frame holds more than the ${maxBytes} bytes allowed`);
+    yield { from: at, end: at + length, isStored: word >>> 31 === 1 };
     at += length + (hasBlockChecksums ? 4 : 0);
   }
   at += hasContentChecksum ? 4 : 0;
   if (at !== bytes.length) damaged(`it is ${at} bytes long, ${bytes.length} are given`);
+}
+
+/** The decompressed size of a frame. Throws like `lz4Blocks`, and if it holds more than `maxBytes`. */
+export function lz4FrameContentBytes(bytes: Uint8Array, maxBytes: number): number {
+  let total = 0;
+  for (const { from, end, isStored } of lz4Blocks(bytes)) {
+    total += isStored ? end - from : blockBytes(bytes, from, end);
+    if (total > maxBytes) throw new Error(`the lz4 frame holds more than the ${maxBytes} bytes allowed`);
+  }
   return total;
 }
 
@@ -102,7 +113,7 @@ function isXerial(bytes: Uint8Array, from = 0): boolean {
 }
 
 /** The uncompressed size in the header of a raw block. */
-function claimedBytes(block: Uint8Array): number {
+export function claimedBytes(block: Uint8Array): number {
   let value = 0;
   for (let at = 0; at < 5 && at < block.length; at += 1) {
     value += (block[at]! & 0x7f) * 2 ** (7 * at);

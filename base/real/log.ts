@@ -1,8 +1,9 @@
 // adapter: the log of the process, written by pino: JSON lines on stderr, or coloured text on a terminal. All
 // child loggers share one level, which can change at any time.
-import { createRequire } from "node:module";
+
 import type { DestinationStream, Logger } from "pino";
 import type { Log, LogFields, LogLevel } from "../ports/log.ts";
+import { loadLibrary } from "./load-library.ts";
 
 /** "auto": pretty on a terminal, JSON elsewhere. */
 export type LogFormat = "json" | "pretty" | "auto";
@@ -71,8 +72,7 @@ function withoutC1(line: string): string {
 
 /** pino itself logs all levels: its child loggers would keep the level with which they were created. */
 function openPino(options: LogOptions): Logger {
-  const require = createRequire(import.meta.url);
-  const { pino } = require("pino") as typeof import("pino");
+  const { pino } = loadLibrary("pino") as typeof import("pino");
   const settings = {
     level: "trace",
     base: options.fields,
@@ -82,7 +82,7 @@ function openPino(options: LogOptions): Logger {
   };
   const isPretty = options.format === "pretty" || (options.format === "auto" && process.stderr.isTTY);
   if (isPretty) {
-    const pretty = require("pino-pretty") as typeof import("pino-pretty");
+    const pretty = loadLibrary("pino-pretty") as typeof import("pino-pretty");
     const destination = options.destination ?? 2;
     const stream = pretty({ destination, sync: true, errorLikeObjectKeys: ["err", "error"] });
     return pino({ ...settings, hooks: { streamWrite: withoutC1 } }, stream);

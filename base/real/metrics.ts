@@ -1,9 +1,10 @@
 // adapter: metrics in the Prometheus text format, through prom-client, which is loaded when they are first
 // exposed. Counting is one addition, since it happens with every request; the text is only built for a
 // scrape.
-import { createRequire } from "node:module";
+
 import type * as Prom from "prom-client";
 import type { Counter, Gauge, Histogram, Labels, Metrics, Observation } from "../ports/metrics.ts";
+import { loadLibrary } from "./load-library.ts";
 
 /** Interval for measuring the event-loop lag. Each measurement wakes the process. */
 const lagEveryMs = 100;
@@ -72,7 +73,7 @@ class PromMetrics implements Metrics {
   }
 
   private load(): Prom.Registry {
-    const prom = createRequire(import.meta.url)("prom-client") as typeof Prom;
+    const prom = loadLibrary("prom-client") as typeof Prom;
     const registry = new prom.Registry();
     for (const metric of this.known.values()) registry.registerMetric(exposed(metric));
     if (this.withProcess)

@@ -5,9 +5,10 @@ import { createInterface } from "node:readline";
 
 // Load the built package if asked to, and otherwise the sources.
 const isSource = import.meta.url.endsWith(".ts");
-const lib = process.env.OTTLA_BUILT === "1" || !isSource ? (isSource ? "../../dist/lib" : "../../lib") : null;
-const client = lib === null ? "../../client/index.ts" : `${lib}/client.js`;
-const streams = lib === null ? "../../streams/index.ts" : `${lib}/streams.js`;
+const isBuilt = process.env.OTTLA_BUILT === "1" || !isSource;
+const root = isBuilt && isSource ? "../../dist" : "../..";
+const client = `${root}/client/index.${isBuilt ? "js" : "ts"}`;
+const streams = `${root}/streams/index.${isBuilt ? "js" : "ts"}`;
 const { int64, string, topic } = (await import(client)) as typeof import("../../client/index.ts");
 const { Streams } = (await import(streams)) as typeof import("../../streams/index.ts");
 

@@ -95,8 +95,11 @@ const sourceEntries: PackageEntries = {
 
 /** The files that package.json exports. */
 function builtEntries(): PackageEntries {
-  const folder = new URL(isClone ? "../../dist/lib/" : "../../lib/", import.meta.url);
-  const entries = { ottla: new URL("client.js", folder), "ottla/testing": new URL("testing.js", folder) };
+  const folder = new URL(isClone ? "../../dist/" : "../../", import.meta.url);
+  const entries = {
+    ottla: new URL("client/index.js", folder),
+    "ottla/testing": new URL("testing/index.js", folder),
+  };
   if (existsSync(entries.ottla)) return entries;
   throw new UsageError("--built: there is no build; run npm run build first");
 }

@@ -38,7 +38,7 @@ export function systemsOf(options: SystemOptions & WarmupOptions): Systems {
 }
 
 const readyMs = 60_000;
-const built = fileURLToPath(new URL("../../dist/run/main.js", import.meta.url));
+const built = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
 function ottlaFrom(options: SystemOptions): StartBenchCluster {
   if (options.built && import.meta.url.endsWith(".ts") && !existsSync(built)) {

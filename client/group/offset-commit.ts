@@ -58,7 +58,8 @@ export interface FormerMember {
   ownOffsetOf(partition: TopicPartition): number;
 }
 
-const metadataConsumer = Symbol("the consumer");
+// Registered, because the producer can come from another copy of the client.
+const metadataConsumer = Symbol.for("ottla.metadataConsumer");
 
 /** The application sees no difference. */
 export function withConsumer(group: GroupMetadata, consumer: MetadataConsumer): GroupMetadata {

@@ -1,6 +1,8 @@
 // adapter: which handler call the running code belongs to, across `await`. This is how `commit`, `close` and
 // `sendOffsets` know the record in hand. It involves no time or I/O, so the simulation uses it too.
+
 import { AsyncLocalStorage } from "node:async_hooks";
+import { sharedValue } from "../../base/shared-identity.ts";
 import type { GroupOffsets, TransactionOffsets } from "../group/offset-commit.ts";
 
 /** A transaction's offsets, from `sendOffsets` until the transaction ends. */
@@ -31,11 +33,8 @@ export interface CurrentCall {
 /** Marks offsets that come from a consumer with a run, so that they are claimed outside handlers too. */
 export const runOfOffsets = Symbol.for("ottla.runOfOffsets");
 
-// A producer and a consumer can come from different bundles of the package.
-const shared = globalThis as { [key: symbol]: AsyncLocalStorage<CurrentCall | undefined> | undefined };
-const key = Symbol.for("ottla.currentCall");
-shared[key] ??= new AsyncLocalStorage();
-const storage = shared[key];
+// A producer and a consumer can come from different copies of the client.
+const storage = sharedValue("currentCall", () => new AsyncLocalStorage<CurrentCall | undefined>());
 
 /** Timers and callbacks that a handler has started keep its call after it has ended. */
 export function currentCall(): CurrentCall | undefined {

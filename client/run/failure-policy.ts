@@ -1,6 +1,8 @@
 // core: failure policies, which decide what happens to a record whose handler failed. A policy is a chain of
 // stages, such as `retry({ attempts: 5 }).orElse(retryTopics({ delaysMs: [10_000] })).orElse(deadLetter())`.
+
 import { limits } from "../../base/limits.ts";
+import { shareClass } from "../../base/shared-identity.ts";
 import { ClientError } from "../errors.ts";
 import { type OptionRule, type OptionRules, readOptions, whole } from "../options/read-options.ts";
 
@@ -67,6 +69,10 @@ const order = { retry: 0, retryTopics: 1, deadLetter: 2, stop: 2, skip: 2 } as c
  * `then`.
  */
 export class FailureChain {
+  static {
+    shareClass(FailureChain, "FailureChain");
+  }
+
   readonly stages: readonly FailureStage[];
 
   constructor(stages: readonly FailureStage[]) {

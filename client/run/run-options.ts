@@ -1,5 +1,7 @@
 // core: the options of `run`, and the contexts of handlers.
+
 import { limits } from "../../base/limits.ts";
+import { shareClass } from "../../base/shared-identity.ts";
 import { ClientError } from "../errors.ts";
 import { type OptionRules, oneOf, quote, readOptions, whole } from "../options/read-options.ts";
 import type { RecordOrigin } from "./failure-headers.ts";
@@ -140,6 +142,10 @@ export interface RunSettings<R> {
  * record goes through `onError`. The handler is called again with the records after it.
  */
 export class FailedRecordError extends Error {
+  static {
+    shareClass(FailedRecordError, "FailedRecordError");
+  }
+
   readonly offset: number;
 
   constructor(offset: number, cause: unknown) {

@@ -1,7 +1,9 @@
 // core: codecs, which convert keys and values to bytes and back. They throw FormatProblem for values that
 // they cannot convert.
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { asBuffer } from "../../base/as-buffer.ts";
+import { shareClass, sharedValue } from "../../base/shared-identity.ts";
 import type { ValidationIssue } from "../errors.ts";
 import type { BoundCodec, CodecBinding } from "../schemas/bound-codec.ts";
 import { findJsonLoss } from "./json-loss.ts";
@@ -42,7 +44,7 @@ export type CodecRecipe =
     };
 
 // Not a property, because a custom codec such as `{ ...json(), decode }` must not inherit it.
-const recipes = new WeakMap<object, CodecRecipe>();
+const recipes = sharedValue("codecRecipes", () => new WeakMap<object, CodecRecipe>());
 
 export function withRecipe<T extends object>(codec: T, recipe: CodecRecipe): T {
   recipes.set(codec, recipe);
@@ -58,7 +60,7 @@ export function recipeOf(codec: object): CodecRecipe | null {
 export type RangeDecoder = (bytes: Buffer, start: number, end: number) => unknown;
 
 // By function, so that a codec whose `decode` was replaced does not keep the shortcut.
-const rangeDecoders = new WeakMap<object, RangeDecoder>();
+const rangeDecoders = sharedValue("rangeDecoders", () => new WeakMap<object, RangeDecoder>());
 
 /** Null if the codec has none. */
 export function rangeDecoderOf(codec: Pick<Codec<unknown>, "decode">): RangeDecoder | null {
@@ -68,7 +70,7 @@ export function rangeDecoderOf(codec: Pick<Codec<unknown>, "decode">): RangeDeco
 /** Returns the text whose UTF-8 bytes `encode` would return, and throws the same errors. */
 export type TextWriter = (value: unknown) => string;
 
-const textWriters = new WeakMap<object, TextWriter>();
+const textWriters = sharedValue("textWriters", () => new WeakMap<object, TextWriter>());
 
 /** Null if the codec has none. */
 export function textWriterOf(codec: Pick<Codec<unknown, never>, "encode">): TextWriter | null {
@@ -80,6 +82,10 @@ function primitive<Out, In = Out>(codec: Codec<Out, In>): Codec<Out, In> {
 }
 
 export class FormatProblem extends Error {
+  static {
+    shareClass(FormatProblem, "FormatProblem");
+  }
+
   readonly issues: readonly ValidationIssue[];
 
   constructor(issues: readonly ValidationIssue[], cause?: unknown) {

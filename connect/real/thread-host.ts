@@ -47,9 +47,8 @@ export interface ThreadData {
   readonly isPaused: boolean;
 }
 
-// The built package has the thread's modules in one file, so that a task starts fast.
 const isSource = import.meta.url.endsWith(".ts");
-const threadMain = new URL(isSource ? "./thread-main.ts" : "../../lib/connect-thread.js", import.meta.url);
+const threadMain = new URL(isSource ? "./thread-main.ts" : "./thread-main.js", import.meta.url);
 
 export interface ThreadHostOptions {
   readonly env: ClientEnv;

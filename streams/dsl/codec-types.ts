@@ -1,6 +1,6 @@
 // core: chooses the codecs of stores and internal topics. They hold decoded keys and values, so they cannot
 // simply reuse the codec of a source topic: its schema would transform a value a second time.
-import { int64, nullable, recipeOf, withRecipe } from "../../client/core.ts";
+import { int64, recipeOf, withRecipe } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec } from "../topology/operator.ts";
 import { decodedJson, jsonCodec, type NumberCodec } from "./internal-json.ts";
@@ -72,10 +72,10 @@ function commonCodec(one: AnyCodec, other: AnyCodec): AnyCodec | null {
   const left = recipeOf(one);
   const right = recipeOf(other);
   // Null keys and values never reach an internal codec, so `nullable` makes no difference.
-  if (right?.kind === "wrapper" && right.wrap === nullable) return commonCodec(one, right.inner);
+  if (right?.kind === "wrapper" && right.id === "nullable") return commonCodec(one, right.inner);
   if (left?.kind === "wrapper") {
     const isSameWrapper = right?.kind === "wrapper" && right.id === left.id;
-    if (!isSameWrapper && left.wrap !== nullable) return null;
+    if (!isSameWrapper && left.id !== "nullable") return null;
     const inner = commonCodec(left.inner, isSameWrapper ? right.inner : other);
     return inner === null ? null : left.wrap(inner);
   }

@@ -1,12 +1,5 @@
 // core: the options of range and window queries, and which keys they select.
-import {
-  ClientError,
-  nullable,
-  type OptionRule,
-  type OptionRules,
-  readOptions,
-  recipeOf,
-} from "../../client/core.ts";
+import { ClientError, type OptionRule, type OptionRules, readOptions, recipeOf } from "../../client/core.ts";
 import { StreamsError } from "../errors.ts";
 import type { Windowed } from "../operators/windows.ts";
 import type { AnyCodec } from "../topology/operator.ts";
@@ -110,7 +103,7 @@ export function readQueryOptions<T extends object>(call: string, rules: OptionRu
 /** The name of a built-in codec, without `nullable`. Null for a custom codec, regardless of its name. */
 export function formatOf(codec: AnyCodec): string | null {
   const recipe = recipeOf(codec);
-  if (recipe?.kind === "wrapper") return recipe.wrap === nullable ? formatOf(recipe.inner) : null;
+  if (recipe?.kind === "wrapper") return recipe.id === "nullable" ? formatOf(recipe.inner) : null;
   return recipe === null ? null : codec.name;
 }
 

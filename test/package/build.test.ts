@@ -2,7 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type PackageFolder, pack, root } from "./installed-project.ts";
+import { readTree } from "../support/tidy/source-tree.ts";
+import { must, type PackageFolder, pack, root } from "./installed-project.ts";
 
 let packed: PackageFolder;
 
@@ -25,4 +26,18 @@ it.each([
     },
   );
   expect(status, `${stdout}${stderr}`).toBe(0);
+});
+
+it("has the changelog, and every source file that is started by its path instead of imported", () => {
+  const tree = readTree();
+  const imported = new Set(tree.flatMap(({ imports }) => imports));
+  const programs = tree
+    .map(({ path }) => path)
+    .filter(
+      (path) => !imported.has(path) && !/^(test|scripts|console\/pages)\/|\.(test|config)\.ts$/.test(path),
+    )
+    .map((path) => `dist/${path.replace(/\.ts$/, ".js")}`);
+  expect(programs).toContain("dist/connect/real/thread-main.js");
+  const files = must("tar", ["-tzf", packed.tarball], root).split("\n");
+  expect([...programs, "CHANGELOG.md"].filter((file) => !files.includes(`package/${file}`))).toEqual([]);
 });

@@ -21,7 +21,7 @@ export interface PackageFolder {
   remove(): void;
 }
 
-function must(command: string, args: readonly string[], cwd: string): string {
+export function must(command: string, args: readonly string[], cwd: string): string {
   const done = spawnSync(command, args, { cwd, encoding: "utf8", shell: process.platform === "win32" });
   if (done.status === 0) return done.stdout;
   const output = `${done.stdout}${done.stderr}${done.error ?? ""}`;
@@ -45,16 +45,13 @@ export function pack(): PackageFolder {
   }
 }
 
-/** Installs a tool that this tree does not have from the registry, and returns the path of its `script`. */
-export function installTool(folder: PackageFolder, specifier: string, script: string): string {
-  const path = mkdtempSync(join(folder.path, "tool-"));
+/** Installs a tarball, or a package of the registry, in a new project. Returns the project's path. */
+export function install(folder: PackageFolder, specifier: string, { runsScripts = false } = {}): string {
+  const path = mkdtempSync(join(folder.path, "project-"));
   writeFileSync(join(path, "package.json"), "{}");
-  must(
-    "npm",
-    ["install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", specifier],
-    path,
-  );
-  return join(path, "node_modules", script);
+  const flags = ["--prefer-offline", `--ignore-scripts=${!runsScripts}`, "--no-audit", "--no-fund"];
+  must("npm", ["install", ...flags, specifier], path);
+  return path;
 }
 
 export class InstalledProject {

@@ -4,14 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { expectConsoleIn } from "./console-pages.ts";
-import {
-  InstalledProject,
-  installTool,
-  type PackageFolder,
-  pack,
-  type Ran,
-  root,
-} from "./installed-project.ts";
+import { InstalledProject, install, type PackageFolder, pack, type Ran, root } from "./installed-project.ts";
 
 let folder: PackageFolder;
 
@@ -234,7 +227,7 @@ describe("the package, installed", { timeout: 120_000 }, () => {
   it("in a project with Jest, where only Connect needs a flag", { timeout: 300_000 }, () => {
     const connect = 'test("loads", () => expect(require("ottla/connect").tryOut).toBeDefined());';
     const files = { "package.json": "{}", "orders.test.js": jestSuite, "connect.test.js": connect };
-    const jest = installTool(folder, "jest@30", "jest/bin/jest.js");
+    const jest = join(install(folder, "jest@30"), "node_modules/jest/bin/jest.js");
     const tested = project("jest", files);
     expect(output(tested.node(jest, "orders"))).toMatch(/Tests: +5 passed/);
     expect(output(tested.node("--experimental-vm-modules", jest))).toMatch(/Tests: +6 passed/);
@@ -262,15 +255,15 @@ describe("the package, installed", { timeout: 120_000 }, () => {
       const urls = JSON.parse(output(empty.node(file))) as string[];
       const modules = urls
         .filter((url) => /ottla\/dist\//.test(url))
-        .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ (dist\/\S+\.js)$/gm)])
+        .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ (\S+\.ts)$/gm)])
         .map((match) => match[1]!);
       expect(modules.length).toBeGreaterThan(30);
       return [...urls, ...modules];
     };
-    const heavy = /grpc|protobufjs|prom-client|classic-level|\/level\/|\/pino/;
+    const heavy = /grpc|protobufjs|prom-client|classic-level|\/level\/|\bpino/;
     const client = loaded("client.js");
     const testing = loaded("testing.js");
-    const own = /(^|ottla\/)dist\/(services|cluster)\//;
+    const own = /^(services|cluster)\//;
     expect(client.filter((one) => heavy.test(one) || own.test(one))).toEqual([]);
     // Each of these would add milliseconds to the import, and a client may never need it.
     const late = ["node:child_process", "node:crypto", "node:fs", "node:zlib"];

@@ -325,10 +325,10 @@ export const parts: readonly Part[] = [
   },
   {
     name: "package",
-    about: "the installed package",
-    files: ["test/package/{pack,git-install}.test.ts"],
+    about: "the installed packages, the client also on Node 22 and bundled",
+    files: ["test/package/{pack,client,git-install}.test.ts"],
     needs: ["package"],
-    covers: ["package.json", "scripts/build.ts", "bin/", "examples/"],
+    covers: ["package.json", "scripts/build", "packages/", "bin/", "examples/"],
   },
   {
     name: "stored-data",

@@ -1,8 +1,8 @@
 // adapter: reads keys and certificates from PEM, PKCS12 and JKS. The format is recognized by content, because
 // keytool writes PKCS12 even into files named .jks.
 import type { KeyObject, X509Certificate } from "node:crypto";
-import { createRequire } from "node:module";
 import { TlsError } from "../../tls-error.ts";
+import { loadLibrary } from "../load-library.ts";
 import { parseCertificate } from "./certificates.ts";
 
 export interface StoreFile {
@@ -41,7 +41,6 @@ interface Pkcs12Parser {
   toPem(bags: object[]): Record<string, { readonly ca?: string; readonly key?: string }>;
 }
 
-const load = createRequire(import.meta.url);
 const jksMagic = "feedfeed";
 const jceksMagic = "cececece";
 /** The attribute with which Java marks a trusted certificate in PKCS12. */
@@ -123,7 +122,7 @@ function readDer(file: StoreFile): Store | null {
 
 /** As in Java, a store can be read without its password, which only guards its integrity. */
 function readJks(file: StoreFile, password: string | undefined): Store {
-  const jks = load("jks-js") as {
+  const jks = loadLibrary("jks-js") as {
     parseJks(bytes: Buffer, password: string | undefined): JksEntry[];
     decrypt(key: Buffer, password: string): string;
   };
@@ -158,10 +157,13 @@ function readJks(file: StoreFile, password: string | undefined): Store {
 
 /** Node reads PKCS12 too, but refuses a trust store, and would trust the authorities inside a key store. */
 function readPkcs12(file: StoreFile, password: string | undefined): Store {
-  const Parser = load("jks-js/lib/keystore/PKCS12Parser.js") as new (b: Buffer, p?: string) => Pkcs12Parser;
+  const Parser = loadLibrary("jks-js/lib/keystore/PKCS12Parser.js") as new (
+    b: Buffer,
+    p?: string,
+  ) => Pkcs12Parser;
   const parser = new Parser(file.bytes, password);
   // The parser's node-forge drops the attributes for which it has no name.
-  const forge = createRequire(load.resolve("jks-js"))("node-forge") as { oids: Record<string, string> };
+  const forge = loadLibrary("node-forge") as { oids: Record<string, string> };
   forge.oids[trustedKeyUsage] = "trustedKeyUsage";
   let parsed: Pkcs12Bag[];
   let entries: { readonly ca?: string; readonly key?: string }[];

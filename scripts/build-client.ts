@@ -1,0 +1,35 @@
+// entry: builds the package `ottla-client` in packages/ottla-client/, from the sources of `import "ottla"`.
+// `npm run pack:client` runs it.
+import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { bundle, root } from "./build/bundle.ts";
+import { writeDeclarations } from "./build/declarations.ts";
+import { bundleLibraries, clientLibraries, writeLicenses } from "./build/vendor.ts";
+
+/** node:zlib has zstd since 22.15 and 23.8. */
+const versionCheck = `{
+  const [major, minor] = process.versions.node.split(".").map(Number);
+  if (major < 22 || (major === 22 && minor < 15) || (major === 23 && minor < 8))
+    throw new Error("ottla-client needs Node 22.15, 24 or newer, and this is Node " + process.versions.node);
+}`;
+
+const folder = join(root, "packages/ottla-client");
+const dist = join(folder, "dist");
+const entries = { index: "client/index.ts" };
+
+rmSync(dist, { recursive: true, force: true });
+const [esm, cjs, vendor] = await Promise.all([
+  bundle({ dist, format: "esm", entries, chunks: "chunks", versionCheck }),
+  bundle({ dist, format: "cjs", entries, chunks: "chunks", versionCheck }),
+  bundleLibraries(dist, clientLibraries),
+  writeDeclarations([entries.index], join(dist, "types")),
+]);
+writeLicenses(dist, [...esm, ...cjs, ...vendor]);
+// Both module systems can import CommonJS declarations, so one copy serves both.
+writeFileSync(join(dist, "types/package.json"), '{ "type": "commonjs" }\n');
+const types = `/// <reference lib="esnext.disposable" />
+/// <reference types="node" />
+export * from "./types/client/index.js";
+`;
+for (const file of ["index.d.ts", "index.d.cts"]) writeFileSync(join(dist, file), types);
+cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));

@@ -1,0 +1,105 @@
+// adapter: bundles the sources into one graph of ES modules or of CommonJS modules. Finding and linking
+// hundreds of files would take most of the time that a broker needs to start, or a program to import a client.
+import { isBuiltin } from "node:module";
+import { join, posix, relative, sep } from "node:path";
+import { type ChunkingContext, type OutputOptions, type Plugin, rolldown } from "rolldown";
+import { builtinsAtRunTime, bundledImports, loaderFile } from "./vendor.ts";
+
+export const root: string = join(import.meta.dirname, "../..");
+
+export interface Graph {
+  /** The package's dist folder. */
+  readonly dist: string;
+  readonly format: "esm" | "cjs";
+  /** Source files, by the path of their output in `dist`, without an extension. */
+  readonly entries: Readonly<Record<string, string>>;
+  /** The folder in `dist` for the code that entries share or import on demand. */
+  readonly chunks: string;
+  /** Source files that should load few chunks, and no module that they do not need. */
+  readonly quickToLoad?: readonly string[];
+  /** Runs before any other code. */
+  readonly versionCheck: string;
+  /** Dependencies that cannot be loaded in this format, and are therefore bundled. */
+  readonly converted?: readonly string[];
+}
+
+const loaderId = "ottla:loader";
+const distMark = "OTTLA_DIST";
+
+const slashed = (path: string): string => path.replaceAll(sep, "/");
+const isOwn = (id: string): boolean => !relative(root, id).split(sep).includes("node_modules");
+
+/**
+ * `import.meta.url` of a module is its path in the sources, below dist/ and ending in .js, whichever chunk it
+ * is in. Threads, child processes and data files are therefore found by the same relative paths in both.
+ */
+const mirroredPaths: Plugin = {
+  name: "mirrored paths",
+  resolveId: (id) => (id.endsWith("/load-library.ts") ? { id: loaderId, external: true } : null),
+  transform: {
+    filter: { id: /\.ts$/, code: "import.meta.url" },
+    handler(code, id) {
+      const path = slashed(relative(root, id)).replace(/\.ts$/, ".js");
+      return code.replaceAll("import.meta.url", `new URL("${distMark}/${path}", import.meta.url).href`);
+    },
+  },
+  renderChunk(code, { fileName }) {
+    const dist = posix.relative(posix.dirname(fileName), ".") || ".";
+    return code.replaceAll(loaderId, `${dist}/${loaderFile}`).replaceAll(distMark, dist);
+  },
+};
+
+/**
+ * Names a module's chunk after those of `files` that import it. By default every command and dynamic import
+ * has a say, which scatters the client over dozens of chunks.
+ */
+function chunkByImporters(files: readonly string[]): (id: string, context: ChunkingContext) => string | null {
+  let closures: Set<string>[] | undefined;
+  return (id, context) => {
+    closures ??= files.map((file) => {
+      const reached = new Set([join(root, file)]);
+      for (const one of reached)
+        for (const next of context.getModuleInfo(one)?.importedIds ?? []) reached.add(next);
+      return reached;
+    });
+    const importers = files.filter((_, index) => closures![index]!.has(id));
+    return (
+      importers.map((file) => file.replace(/(\/index)?\.ts$/, "").replaceAll("/", "-")).join("_") || null
+    );
+  };
+}
+
+/** Returns the paths of all modules in the output. */
+export async function bundle(graph: Graph): Promise<string[]> {
+  const { dist, format, entries, chunks, quickToLoad, converted = [] } = graph;
+  const included = [...bundledImports, ...converted];
+  await using build = await rolldown({
+    cwd: root,
+    input: entries,
+    platform: "node",
+    preserveEntrySignatures: quickToLoad === undefined ? "strict" : "allow-extension",
+    external: (id, importer) =>
+      isBuiltin(id) ||
+      (importer !== undefined && isOwn(importer) && /^[^./]/.test(id) && !included.includes(id)),
+    plugins: [builtinsAtRunTime, mirroredPaths],
+  });
+  const extension = format === "esm" ? "js" : "cjs";
+  const options: OutputOptions = {
+    dir: dist,
+    format,
+    banner: graph.versionCheck,
+    entryFileNames: `[name].${extension}`,
+    chunkFileNames: ({ name }) => `${chunks}/${name.split("_")[0]}-[hash].${extension}`,
+    // Editors read the JSDoc from the declarations.
+    comments: { jsdoc: false },
+    codeSplitting: quickToLoad === undefined || {
+      includeDependenciesRecursively: false,
+      groups: [{ debugName: "importers", name: chunkByImporters(quickToLoad) }],
+    },
+    // Without a flag, Jest cannot run `import()`.
+    dynamicImportInCjs: false,
+    strict: format === "cjs",
+  };
+  const { output } = await build.write(options);
+  return output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
+}

@@ -1,0 +1,84 @@
+// adapter: the libraries that the packages contain instead of depending on them. They are plain JavaScript, and
+// as dependencies they would install some 70 packages, mostly files that are never loaded.
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { isBuiltin } from "node:module";
+import { dirname, join } from "node:path";
+import { type Plugin, rolldown } from "rolldown";
+
+/** Libraries that the sources import. Each ends up in the chunk of its importer. */
+export const bundledImports: readonly string[] = [
+  "@peculiar/x509",
+  "cli-table3",
+  "fastest-levenshtein",
+  "reflect-metadata",
+];
+
+/** Libraries that a client loads with `loadLibrary`. */
+export const clientLibraries: readonly string[] = [
+  "jks-js",
+  "jks-js/lib/keystore/PKCS12Parser.js",
+  "node-forge",
+  "pino",
+  "pino-pretty",
+];
+
+/** Replaces base/real/load-library.ts. */
+export const loaderFile = "vendor/load-library.cjs";
+
+/** `require("fs")` throws once a bundler has turned the library into an ES module. */
+export const builtinsAtRunTime: Plugin = {
+  name: "builtins at run time",
+  transform: {
+    filter: { id: /node_modules/, code: "require(" },
+    handler: (code) =>
+      code.replace(/(?<![.\w])require\(["']([\w:/]+)["']\)/g, (call, name) =>
+        isBuiltin(name) ? `globalThis.process.getBuiltinModule("${name}")` : call,
+      ),
+  },
+};
+
+/**
+ * Writes `libraries` and their loader as CommonJS, which both module systems can load synchronously. A bundler
+ * follows the loader's literal `require` calls, and leaves the last one alone, which loads native modules.
+ * Returns the paths of all modules in the output.
+ */
+export async function bundleLibraries(dist: string, libraries: readonly string[]): Promise<string[]> {
+  const nameOf = (library: string): string => library.replaceAll("/", "-");
+  await using build = await rolldown({
+    cwd: import.meta.dirname,
+    input: Object.fromEntries(libraries.map((library) => [nameOf(library), library])),
+    platform: "node",
+    plugins: [builtinsAtRunTime],
+  });
+  const { output } = await build.write({
+    dir: join(dist, dirname(loaderFile)),
+    format: "cjs",
+    entryFileNames: "[name].cjs",
+    chunkFileNames: "[name]-[hash].cjs",
+    comments: { jsdoc: false },
+  });
+  const lines = libraries.map((one) => `  if (name === "${one}") return require("./${nameOf(one)}.cjs");\n`);
+  const loader = `exports.loadLibrary = (name) => {\n${lines.join("")}  return require(name);\n};\n`;
+  writeFileSync(join(dist, loaderFile), loader);
+  return output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
+}
+
+/** Writes dist/licenses.txt: the name, version and license of each package that has one of `modules`. */
+export function writeLicenses(dist: string, modules: readonly string[]): void {
+  const folders = modules.flatMap((id) => /^.*node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/.exec(id)?.[0] ?? []);
+  const texts = [...new Set(folders)].sort().map((folder) => {
+    const read = (file: string): string => readFileSync(join(folder, file), "utf8");
+    const { name, version, license } = JSON.parse(read("package.json"));
+    const files = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file));
+    // Some packages have their license only at the end of the README.
+    const text = files.length > 0 ? files.map(read).join("\n") : licenseInReadme(folder);
+    if (text === undefined) throw new Error(`build: ${name} is bundled, but its license was not found`);
+    return `## ${name} ${version} (${license})\n\n${text.trim()}\n`;
+  });
+  writeFileSync(join(dist, "licenses.txt"), texts.join("\n"));
+}
+
+function licenseInReadme(folder: string): string | undefined {
+  const readme = readdirSync(folder).find((file) => /^readme/i.test(file));
+  return readme && /^#+ Licen[cs]\w+\s(.*)/ims.exec(readFileSync(join(folder, readme), "utf8"))?.[1];
+}

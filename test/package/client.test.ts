@@ -1,0 +1,131 @@
+// test: the package `ottla-client`, installed by npm: on Node 22, bundled, and beside `ottla`.
+import { execFile, spawnSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { cpSync, globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { version } from "../../base/version.ts";
+import { Cluster } from "../../testing/index.ts";
+import { exchange, mixed } from "./client-programs.ts";
+import { InstalledProject, install, must, type PackageFolder, pack, root } from "./installed-project.ts";
+
+const slow = { timeout: 120_000 };
+
+let folder: PackageFolder;
+let tarball: string;
+let project: string;
+let node22: string;
+
+beforeAll(() => {
+  folder = pack();
+  must("npm", ["run", "pack:client", "--", "--pack-destination", folder.path], root);
+  tarball = join(folder.path, `ottla-client-${version}.tgz`);
+  project = install(folder, tarball);
+  writeFileSync(join(project, "main.mjs"), `import * as client from "ottla-client";${exchange}`);
+  writeFileSync(join(project, "main.cjs"), `const client = require("ottla-client");${exchange}`);
+  // The oldest supported version. Its install script fetches the binary for this platform.
+  node22 = join(install(folder, "node@22.15.0", { runsScripts: true }), "node_modules/node/bin/node");
+}, 400_000);
+
+afterAll(() => folder?.remove());
+
+describe("the package", slow, () => {
+  it("installs less than 10 MB, and nothing that has an install script", () => {
+    const files = globSync("node_modules/**", { cwd: project });
+    expect(files.reduce((sum, file) => sum + statSync(join(project, file)).size, 0)).toBeLessThan(10e6);
+    expect(readFileSync(join(project, "package-lock.json"), "utf8")).not.toContain("hasInstallScript");
+    for (const file of ["README.md", "LICENSE", "dist/licenses.txt"])
+      expect(files).toContain(join("node_modules/ottla-client", file));
+  });
+
+  it.each([["publint", "--strict"], ["attw"]])("passes %s", (tool, ...args) => {
+    must(join(root, "node_modules/.bin", tool), [tarball, ...args], project);
+  });
+
+  it("reports a version of Node that is too old", () => {
+    const script = `Object.defineProperty(process.versions, "node", { value: "22.14.0" }); require("ottla-client")`;
+    const { stderr } = spawnSync(node22, ["--eval", script], { cwd: project, encoding: "utf8" });
+    expect(stderr).toContain("ottla-client needs Node 22.15, 24 or newer, and this is Node 22.14.0");
+  });
+});
+
+/** A JKS trust store with one certificate. Its digest is only checked if there is a password. */
+function trustStore(pem: string): Buffer {
+  const { raw } = new X509Certificate(pem);
+  const entry = `00000002 0002 6361 ${"00".repeat(8)} 0005 582e353039 ${raw.length.toString(16).padStart(8, "0")}`;
+  const head = Buffer.from(`feedfeed 00000002 00000001 ${entry}`.replaceAll(" ", ""), "hex");
+  return Buffer.concat([head, raw, Buffer.alloc(20)]);
+}
+
+describe("on Node 22, with TLS, SCRAM, all codecs, a transaction and a group", slow, () => {
+  let cluster: Cluster;
+  let esbuild: string;
+  let runs = 0;
+
+  beforeAll(async () => {
+    esbuild = join(install(folder, "esbuild@0"), "node_modules/.bin/esbuild");
+    cluster = await Cluster.start({ brokers: 1, secure: true });
+    writeFileSync(join(folder.path, "trust.jks"), trustStore(String(cluster.connection.ssl!.ca)));
+  }, slow.timeout);
+
+  afterAll(() => cluster?.stop());
+
+  /** Returns the log. */
+  async function expectExchange(program: string[], variables: Record<string, string> = {}): Promise<string> {
+    const args = [JSON.stringify(cluster.connection), join(folder.path, "trust.jks"), `texts-${runs++}`];
+    const options = { env: variables, timeout: 100_000 };
+    const { stdout, stderr } = await promisify(execFile)(node22, [...program, ...args], options);
+    expect(stdout).toBe("22 none,gzip,snappy,lz4,zstd,transaction\n");
+    return stderr;
+  }
+
+  it.each([["main.mjs"], ["main.cjs", "--no-experimental-require-module"]])(
+    "runs %s",
+    async (file, ...flags) => {
+      expect(await expectExchange([...flags, join(project, file)])).toMatch(
+        /^\{"level":"warn".*for the log/m,
+      );
+    },
+  );
+
+  it.each([
+    ["main.mjs", "esm"],
+    ["main.mjs", "cjs", "--minify"],
+    ["main.cjs", "cjs"],
+    ["main.cjs", "esm", "--minify"],
+  ])("runs %s, bundled by esbuild as %s", async (file, format, ...flags) => {
+    // No folder above it has node_modules.
+    const bundle = join(folder.path, `bundle-${runs}.${format === "esm" ? "mjs" : "cjs"}`);
+    const args = [file, "--bundle", "--platform=node", `--format=${format}`, `--outfile=${bundle}`, ...flags];
+    const { status, stderr } = spawnSync(esbuild, args, { cwd: project, encoding: "utf8" });
+    expect({ status, stderr }).toEqual({ status: 0, stderr: expect.not.stringContaining("WARNING") });
+    expect(await expectExchange([bundle], { AS_TERMINAL: "1" })).toMatch(/WARN.*for the log/s);
+  });
+});
+
+describe("beside ottla", slow, () => {
+  let both: InstalledProject;
+
+  beforeAll(() => {
+    const compilerOptions = { module: "nodenext", target: "esnext", strict: true, noEmit: true };
+    const files = {
+      "package.json": '{ "type": "module" }',
+      "tsconfig.json": JSON.stringify({ compilerOptions }),
+      "one.ts": mixed("ottla", "ottla-client"),
+      "other.ts": mixed("ottla-client", "ottla"),
+      "common.cts": 'import client = require("ottla-client"); export type Producer = client.Producer;',
+    };
+    both = new InstalledProject(folder, { name: "both", files, tools: ["typescript", "@types/node"] });
+    const name = "node_modules/ottla-client";
+    cpSync(join(project, name), join(both.path, name), { recursive: true });
+  });
+
+  it("has the same types, and its declarations compile", () => {
+    expect(both.node("node_modules/typescript/bin/tsc")).toEqual({ status: 0, output: "" });
+  });
+
+  it.each(["one.ts", "other.ts"])("shares classes, errors, codecs and offsets: %s", (file) => {
+    expect(both.node(file)).toEqual({ status: 0, output: expect.stringMatching(/^done$/m) });
+  });
+});
