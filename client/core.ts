@@ -72,8 +72,8 @@ export type {
   RegistryConfig,
   StoredSchema,
   SubjectVersion,
-} from "./schemas/registry-answers.ts";
-export { hasRules } from "./schemas/registry-answers.ts";
+} from "./schemas/registry-responses.ts";
+export { hasRules } from "./schemas/registry-responses.ts";
 export type { SchemaSource, WriterRequest } from "./schemas/schema-source.ts";
 export { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "./topic-partition.ts";
 export {

@@ -2,7 +2,7 @@
 // returns a promise, and `writer` throws where another source would reject.
 import { realHashes } from "../base/real/hashes.ts";
 import { ClientError, RegistryError } from "../client/errors.ts";
-import { hasRules } from "../client/schemas/registry-answers.ts";
+import { hasRules } from "../client/schemas/registry-responses.ts";
 import type { SchemaSource, WriterRequest } from "../client/schemas/schema-source.ts";
 import { mentions } from "../client/schemas/writer-schemas.ts";
 import type { RegisteredSchema, SchemaKey, SchemaReference } from "../proto/schemas/types.ts";

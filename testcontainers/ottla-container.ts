@@ -102,8 +102,8 @@ export class OttlaContainer extends GenericContainer {
 
   /** Host name in the network, which other clusters may share. */
   #hostNameOf(id: number, clusterId: string): string {
-    const asked = this.createOpts.name;
-    if (asked !== undefined) return this.#brokers === 1 ? asked : `${asked}-${id}`;
+    const requested = this.createOpts.name;
+    if (requested !== undefined) return this.#brokers === 1 ? requested : `${requested}-${id}`;
     return `ottla-${Buffer.from(clusterId, "base64url").toString("hex").slice(0, 12)}-${id}`;
   }
 

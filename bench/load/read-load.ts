@@ -166,7 +166,7 @@ async function readLeader(options: {
       if (session.refused(response.errorCode)) continue;
       throw new Error(`a fetch was refused: ${errorName(response.errorCode)}`);
     }
-    if (session.answered(response) === null) continue;
+    if (session.handleResponse(response) === null) continue;
     for (const { partitionIndex, errorCode, records } of response.responses.flatMap(
       (one) => one.partitions,
     )) {

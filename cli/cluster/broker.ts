@@ -6,7 +6,11 @@ import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
 import type { Admin } from "../../client/index.ts";
 import type { BalancePlan } from "../../operations/balance/plan.ts";
 import { drainRefusal, nodeOf, planDrain, rackWarning } from "../../operations/balance/planning.ts";
-import { type ClusterPicture, pictureOf, registryWarning } from "../../operations/balance/reassignment.ts";
+import {
+  type ClusterSnapshot,
+  clusterSnapshot,
+  registryWarning,
+} from "../../operations/balance/reassignment.ts";
 import { portsOf } from "../launch/ports.ts";
 import { connectionOf } from "../options/connection.ts";
 import {
@@ -52,7 +56,7 @@ function moreIds(text: string, before: readonly number[] = []): number[] {
 
 async function drain(ids: readonly number[], options: DrainOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
-    const picture = await pictureOf(admin);
+    const picture = await clusterSnapshot(admin);
     const refusal = drainRefusal(picture, ids);
     if (refusal !== null) throw new ClusterFailure(refusal);
     const plan = planDrain(picture, ids);
@@ -70,7 +74,7 @@ async function drain(ids: readonly number[], options: DrainOptions): Promise<voi
 }
 
 /** A node stops as a whole, so it must not be stopped for good while another of its brokers has replicas. */
-function nextStep(picture: ClusterPicture, ids: readonly number[], id: number): string {
+function nextStep(picture: ClusterSnapshot, ids: readonly number[], id: number): string {
   const { node, brokers: ofNode } = nodeOf(picture, id);
   const remove = `then run: ${ottlaCommand(`broker remove ${id}`)}`;
   if (ofNode.every((one) => ids.includes(one))) return `stop it, ${remove}`;
@@ -92,8 +96,8 @@ async function drained(admin: Admin, ids: readonly number[], { stuck }: BalanceP
     );
   }
   const isDrained = (id: number): boolean => ids.includes(id);
-  const held = async (): Promise<ClusterPicture["partitions"][number] | undefined> =>
-    (await pictureOf(admin)).partitions.find(({ replicas }) => replicas.some(isDrained));
+  const held = async (): Promise<ClusterSnapshot["partitions"][number] | undefined> =>
+    (await clusterSnapshot(admin)).partitions.find(({ replicas }) => replicas.some(isDrained));
   let left = await held();
   // The answer can come from metadata that is slightly old.
   for (let checks = 0; left !== undefined && checks < checksMax; checks++) {

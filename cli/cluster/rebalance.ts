@@ -7,11 +7,11 @@ import type { Admin } from "../../client/index.ts";
 import { type BalancePlan, planBalance } from "../../operations/balance/plan.ts";
 import { planRebalance } from "../../operations/balance/planning.ts";
 import {
-  type ClusterPicture,
+  type ClusterSnapshot,
   cancelMoves,
   carryOut,
+  clusterSnapshot,
   type Progress,
-  pictureOf,
   type Throttled,
   throttle,
   unthrottle,
@@ -59,7 +59,7 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
   checkFiles({ save: options.save });
   await withAdmin(options, async (admin) => {
     if (options.cancel) return cancel(admin, options);
-    const picture = await pictureOf(admin);
+    const picture = await clusterSnapshot(admin);
     const plan = options.plan === undefined ? evened(picture) : await planFrom(options.plan, picture);
     if (options.save !== undefined) writeFileSync(options.save, planFileText(plan.moves));
     if (!options.execute) {
@@ -77,7 +77,7 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
   });
 }
 
-function evened(picture: ClusterPicture): BalancePlan {
+function evened(picture: ClusterSnapshot): BalancePlan {
   const { away } = picture;
   if (away.length > 0) {
     throw new ClusterFailure(
@@ -88,7 +88,7 @@ function evened(picture: ClusterPicture): BalancePlan {
   return planRebalance(picture);
 }
 
-async function planFrom(file: string, { brokers, partitions }: ClusterPicture): Promise<BalancePlan> {
+async function planFrom(file: string, { brokers, partitions }: ClusterSnapshot): Promise<BalancePlan> {
   const { replicas: wanted, namesFolders } = parsePlanFile(await readTextFile(file, "--plan"), file);
   if (namesFolders) {
     const remedy = "brokers choose the directory of a new replica, and existing replicas stay where they are";
@@ -170,7 +170,7 @@ export function showPlan({ moves, before, after, stuck }: BalancePlan): void {
 export async function runPlan(
   admin: Admin,
   plan: BalancePlan,
-  picture: ClusterPicture,
+  picture: ClusterSnapshot,
   options: RunPlanOptions,
 ): Promise<void> {
   const { moves } = plan;

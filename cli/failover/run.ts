@@ -17,7 +17,7 @@ import { NumberedWrites, OneWriter } from "../../operations/canary/one-writer.ts
 import { PartitionWatch } from "../../operations/canary/partition-watch.ts";
 import type { NodeEvent } from "../../operations/timeline/events.ts";
 import { type FailedBroker, isComplete, marksOf, phasesOf } from "../../operations/timeline/phases.ts";
-import { type AskNode, TimelineReader } from "../../operations/timeline/timeline-watch.ts";
+import { type NodeFetch, TimelineReader } from "../../operations/timeline/timeline-watch.ts";
 import { notReady } from "../launch/broker-process.ts";
 import type { CommandConnection } from "../options/connection.ts";
 import { accessProblem } from "../options/http-access.ts";
@@ -198,7 +198,7 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
   }
 }
 
-function askingWith({ httpAccess = openAccess }: FailoverOptions): AskNode {
+function askingWith({ httpAccess = openAccess }: FailoverOptions): NodeFetch {
   return (http, path, signal) =>
     getFromNode(httpAccess, http, path, signal).catch((error: unknown) => {
       const problem = accessProblem(error);

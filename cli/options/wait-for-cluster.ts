@@ -14,18 +14,18 @@ import {
   parseBootstrap,
 } from "../../client/options/connection-options.ts";
 import {
-  askCluster,
+  type ConnectFailure,
+  connectFailureOf,
+  noControllerText,
+  silentText,
+  withAddress,
+} from "../../operations/status/cluster-problems.ts";
+import {
+  checkReachability,
   controllerKnownAt,
   probeSettings,
   registeredBrokers,
-} from "../../operations/status/ask-cluster.ts";
-import {
-  type NoAnswer,
-  noControllerText,
-  silentText,
-  whyNoAnswer,
-  withAddress,
-} from "../../operations/status/cluster-problems.ts";
+} from "../../operations/status/reachability.ts";
 import { devDefaults, portsOf } from "../launch/ports.ts";
 import { ClusterFailure } from "../usage-error.ts";
 
@@ -65,7 +65,7 @@ export async function checkLogin(env: ClientEnv, config: ConnectionConfig): Prom
   if (refusal !== undefined) throw refusalFailure(refusal, config);
 }
 
-interface Failure extends NoAnswer {
+interface Failure extends ConnectFailure {
   readonly address: Address;
   readonly error: unknown;
 }
@@ -88,7 +88,7 @@ async function failuresAt(
     const { errors } = error as AggregateError;
     return errors.map((each, at) => {
       const address = addresses[at]!;
-      return { address, error: each, ...whyNoAnswer(address, each, timeoutMs) };
+      return { address, error: each, ...connectFailureOf(address, each, timeoutMs) };
     });
   }
 }
@@ -121,7 +121,7 @@ export async function waitForController(env: ClientEnv, config: ConnectionConfig
   const deadlineMs = env.clock.monotonicMs() + waitMs;
   for (;;) {
     if ((await controllerKnownAt(env, config, quickMs)) !== "none") return;
-    const { controller, brokers } = await askCluster(env, config);
+    const { controller, brokers } = await checkReachability(env, config);
     if (controller !== "none") return;
     if (env.clock.monotonicMs() + pauseMs >= deadlineMs)
       throw new ClusterFailure([noControllerText, ...silentText(brokers)].join("; "));
@@ -168,7 +168,7 @@ async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Pro
   if (!faulty.some(({ fault }) => isMisconfigured(fault))) return [];
   return faulty.map(({ fault, ...broker }) => {
     const reason =
-      fault.kind === "unreachable" ? whyNoAnswer(broker, fault.error, answerMs).reason : undefined;
+      fault.kind === "unreachable" ? connectFailureOf(broker, fault.error, answerMs).reason : undefined;
     return addressFaultText(broker, fault, reason);
   });
 }

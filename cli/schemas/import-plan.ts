@@ -2,7 +2,7 @@
 // The plan depends only on those two, so an import that was cut off is finished by planning again.
 import { limits } from "../../base/limits.ts";
 import { typedCommand } from "../../base/shell-command.ts";
-import type { WholeConfig } from "../../client/schemas/registry-answers.ts";
+import type { WholeConfig } from "../../client/schemas/registry-responses.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { canonicalFields, jsonOfFields } from "../../registry/core/kept-json.ts";
 import { Refusal } from "../../registry/core/responses.ts";

@@ -1,9 +1,9 @@
 // shell: checks and registers a schema that refers to other files. Each of those gets the name of its
 // reference as its subject, as with Confluent's serializers and Ottla's codecs.
 import { RegistryError } from "../../client/errors.ts";
-import type { NewSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { orNull } from "../../client/schemas/registry-client.ts";
+import type { NewSchema } from "../../client/schemas/registry-responses.ts";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import { contextOf, qualified } from "../../registry/core/subject-names.ts";
 import { reasonIn } from "../../registry/tools/schema-check.ts";

@@ -1,7 +1,7 @@
 // adapter: reads a schema from a file that a command names.
 import { extname } from "node:path";
 import { readTextFile } from "../../base/formats/read-input.ts";
-import type { NewSchema } from "../../client/schemas/registry-answers.ts";
+import type { NewSchema } from "../../client/schemas/registry-responses.ts";
 import type { SchemaReference, SchemaType } from "../../proto/schemas/types.ts";
 import { UsageError } from "../usage-error.ts";
 

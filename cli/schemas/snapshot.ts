@@ -6,7 +6,7 @@ import {
   readWholeConfig,
   type SubjectVersion,
   type WholeConfig,
-} from "../../client/schemas/registry-answers.ts";
+} from "../../client/schemas/registry-responses.ts";
 import { isIdOrVersion } from "../../registry/core/state.ts";
 import { UsageError } from "../usage-error.ts";
 

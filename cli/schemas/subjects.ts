@@ -1,7 +1,7 @@
 // adapter: `ottla schemas list | show | config | delete`.
 import { indentJson } from "../../base/indent-json.ts";
-import type { RegistryConfig, StoredSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import type { RegistryConfig, StoredSchema } from "../../client/schemas/registry-responses.ts";
 import { type ConnectionFlags, type ExecuteOptions, isExecuted, notExecuted } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";

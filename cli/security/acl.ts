@@ -7,7 +7,7 @@ import {
   aclsOfRoles,
   aclsOfRule,
   checkCanMatch,
-  parseQuestion,
+  parseAccessQuery,
   removalWarnings,
 } from "../../operations/access/acl-checks.ts";
 import { type AclFile, aclsWithout } from "../../operations/access/acl-file.ts";
@@ -18,7 +18,7 @@ import {
   parsePrincipal,
   parseResource,
 } from "../../operations/access/acl-text.ts";
-import { answerLines, explainAccess } from "../../operations/access/why.ts";
+import { decisionLines, explainAccess } from "../../operations/access/why.ts";
 import type { Acl, AclFilter } from "../../proto/security/acl.ts";
 import { canonicalAddress } from "../../proto/security/host-address.ts";
 import { connectionArguments } from "../options/connection.ts";
@@ -203,7 +203,7 @@ async function remove(
 }
 
 async function why(name: string, operation: string, resource: string, options: RuleOptions): Promise<void> {
-  const question = parseQuestion(name, operation, resource, options.host);
+  const question = parseAccessQuery(name, operation, resource, options.host);
   const answer = await withReader(options, async (admin) =>
     explainAccess(question, await readAcls(admin), await readAuthorizerSettings(admin)),
   );
@@ -213,7 +213,7 @@ async function why(name: string, operation: string, resource: string, options: R
   if (!answer.isAllowed) process.exitCode = 1;
   if (options.json) return printJson({ ...answer, remedy });
   const lines = [
-    ...answerLines(question, answer),
+    ...decisionLines(question, answer),
     ...answer.notes.map((text) => `note: ${text}`),
     ...(remedy.length === 0 ? [] : ["to allow it:", ...remedy.map((command) => `  ${command}`)]),
   ];

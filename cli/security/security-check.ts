@@ -16,7 +16,7 @@ import {
   type SeenCertificate,
   securityFindings,
 } from "../../operations/access/findings.ts";
-import { askCluster } from "../../operations/status/ask-cluster.ts";
+import { checkReachability } from "../../operations/status/reachability.ts";
 import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, withReader } from "../options/options.ts";
 import { print, printJson } from "../output/print.ts";
@@ -98,7 +98,7 @@ async function gather(admin: Admin, flags: ConnectionFlags): Promise<SecurityRep
   };
   const cluster = await admin.describeCluster();
   // That list lacks fenced brokers, which may come back with any settings.
-  for (const { id } of (await askCluster(realClientEnv(), connectionOf(flags))).brokers) {
+  for (const { id } of (await checkReachability(realClientEnv(), connectionOf(flags))).brokers) {
     if (cluster.brokers.some((broker) => broker.id === id)) continue;
     failedChecks.push(`broker ${id} could not be checked: it is down or fenced; check again when it is up`);
   }

@@ -1,7 +1,7 @@
 // adapter: `ottla whoami`, which shows the principal that a login or certificate maps to.
 import type { Command } from "commander";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { askOwnLogin } from "../../operations/access/own-login.ts";
+import { describeOwnLogin } from "../../operations/access/own-login.ts";
 import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, reachCluster, withCluster } from "../options/options.ts";
 import { printJson } from "../output/print.ts";
@@ -15,7 +15,7 @@ export function addWhoamiCommand(program: Command): void {
 
 async function whoami(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);
-  const { assumed, ...login } = await askOwnLogin(realClientEnv(), connectionOf(options));
+  const { assumed, ...login } = await describeOwnLogin(realClientEnv(), connectionOf(options));
   const { principal, isConfirmed, broker, protocol, mechanism } = login;
   if (options.json) {
     printJson(login);

@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import type { ConfigSubject } from "../../client/index.ts";
-import { askCluster } from "../../operations/status/ask-cluster.ts";
 import { silentText } from "../../operations/status/cluster-problems.ts";
+import { checkReachability } from "../../operations/status/reachability.ts";
 import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "../options/options.ts";
 import { print, printJson, table } from "../output/print.ts";
@@ -73,7 +73,7 @@ async function describe(options: DescribeOptions): Promise<void> {
 /** Only the broker itself knows its settings, so it has to answer. */
 async function checkAnswers(options: ConnectionFlags, id: number): Promise<void> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { brokers, controller } = await askCluster(realClientEnv(), connectionOf(options));
+  const { brokers, controller } = await checkReachability(realClientEnv(), connectionOf(options));
   const found = brokers.find((broker) => broker.id === id);
   if (found === undefined) {
     const known = brokers.map((broker) => broker.id).join(", ");

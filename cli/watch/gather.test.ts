@@ -24,9 +24,15 @@ describe("what a watcher gathers", () => {
     await using cluster = await Cluster.start({ brokers: 1 });
     using probe = probeConnections();
     const connection = { bootstrap: cluster.bootstrap, ...probe.option };
-    const gatherer = new Gatherer({ connection, http: [], topic: null, writes: true, patienceMs: 5_000 });
+    const gatherer = new Gatherer({
+      connection,
+      http: [],
+      topic: null,
+      writes: true,
+      requestTimeoutMs: 5_000,
+    });
     try {
-      await gatherer.look();
+      await gatherer.poll();
       await stateWhere(gatherer, (state) => written(state) > 0);
     } finally {
       await gatherer.close();
@@ -46,10 +52,10 @@ describe("what a watcher gathers", () => {
       http: [],
       topic: null,
       writes: true,
-      patienceMs: 500,
+      requestTimeoutMs: 500,
     });
     try {
-      await gatherer.look();
+      await gatherer.poll();
       expect(gatherer.state().controller).toBe(cluster.controllerId());
       await stateWhere(gatherer, (state) => written(state) > 5);
 

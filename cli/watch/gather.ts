@@ -43,7 +43,7 @@ export interface GatherOptions {
   readonly topic: string | null;
   readonly writes: boolean;
   /** The timeout of requests over HTTP, and of those that create the canary's topic. */
-  readonly patienceMs: number;
+  readonly requestTimeoutMs: number;
 }
 
 const timelineMs = 100;
@@ -58,7 +58,7 @@ export class Gatherer {
   /** The last metrics of each HTTP listener; `load` is undefined until it was asked. */
   readonly #listeners = new Map<
     string,
-    { look: MetricsReading | null; load: HttpReading["load"] | undefined }
+    { reading: MetricsReading | null; load: HttpReading["load"] | undefined }
   >();
   /** Why HTTP listeners that are reachable do not serve their metrics. */
   readonly #refusals = new Map<string, string>();
@@ -82,28 +82,31 @@ export class Gatherer {
     this.#timelines = new TimelineWatch({
       nodes: [],
       everyMs: timelineMs,
-      askNode: (http, path, signal) => getFromNode(options.httpAccess ?? openAccess, http, path, signal),
-      onEvent: (event) => this.#heard(event),
+      fetchFromNode: (http, path, signal) =>
+        getFromNode(options.httpAccess ?? openAccess, http, path, signal),
+      onEvent: (event) => this.#onEvent(event),
     });
     for (const http of options.http ?? []) this.#watch(http);
-    this.#timer = setInterval(() => void this.look(), pollMs);
+    this.#timer = setInterval(() => void this.poll(), pollMs);
   }
 
   /** Polls all sources once. */
-  async look(): Promise<void> {
-    await Promise.all([this.readHttp(), this.#askCluster()]);
+  async poll(): Promise<void> {
+    await Promise.all([this.readHttp(), this.#pollCluster()]);
   }
 
   /** Polls only HTTP: metrics and timelines. */
   async readHttp(): Promise<void> {
-    const metrics = [...this.#listeners.keys()].map((http) => this.#alone(http, () => this.#askHttp(http)));
+    const metrics = [...this.#listeners.keys()].map((http) =>
+      this.#singleFlight(http, () => this.#pollMetrics(http)),
+    );
     await Promise.all([...metrics, this.#timelines.poll()]);
   }
 
   state(): WatchState {
     const atMs = Date.now();
     const { id: controller, term } = this.#controller;
-    const looks = [...this.#listeners].flatMap(([http, { load }]) =>
+    const readings = [...this.#listeners].flatMap(([http, { load }]) =>
       // A broker that was not asked yet has no state.
       load === undefined ? [] : [{ id: this.#timelines.nodeIdOf(http), load }],
     );
@@ -121,14 +124,14 @@ export class Gatherer {
         otherIds: new Set([...this.#voterIds, ...this.#partitions.flatMap(({ replicas }) => replicas)]),
         activeVoterIds: probed?.quorum ? activeVoterIds(probed.quorum) : [],
         controller,
-        looks,
+        readings,
       }),
       partitions: this.#partitions,
       events: this.events.list,
       eventsDropped: this.#timelines.dropped,
       canary: this.#canary?.writer.state(atMs) ?? null,
       problems: textsOf(false),
-      notes: [...[...this.#refusals.values()].slice(0, 1), ...this.#notes(looks), ...textsOf(true)],
+      notes: [...[...this.#refusals.values()].slice(0, 1), ...this.#notes(readings), ...textsOf(true)],
     };
   }
 
@@ -143,7 +146,7 @@ export class Gatherer {
 
   /** `bootstrap` has all brokers, because the bootstrap server can die. */
   #startCanary(bootstrap: string): void {
-    const { patienceMs: requestTimeoutMs, writes } = this.#options;
+    const { requestTimeoutMs, writes } = this.#options;
     if (!writes || this.#canary !== null || this.#ends.signal.aborted) return;
     const connection = { ...this.#options.connection, bootstrap };
     // A request without an answer must not block the next ones or keep the process alive.
@@ -152,21 +155,22 @@ export class Gatherer {
     this.#canary = { admin, writer: new Canary(admin, connection) };
   }
 
-  #heard(event: NodeEvent): void {
+  #onEvent(event: NodeEvent): void {
     this.events.add(event);
     const before = this.#controller;
     this.#controller = controllerNow(before, event);
-    if (before.id >= 0 && this.#controller.id < 0) void this.#alone("quorum", () => this.#askQuorum());
+    if (before.id >= 0 && this.#controller.id < 0)
+      void this.#singleFlight("quorum", () => this.#pollQuorum());
   }
 
   #watch(http: string): void {
     if (this.#listeners.has(http)) return;
-    this.#listeners.set(http, { look: null, load: undefined });
+    this.#listeners.set(http, { reading: null, load: undefined });
     this.#timelines.add(http);
   }
 
   /** Runs `work` unless the same work is still running; then returns that promise. */
-  #alone(name: string, work: () => Promise<void>): Promise<void> {
+  #singleFlight(name: string, work: () => Promise<void>): Promise<void> {
     const before = this.#busy.get(name);
     if (before !== undefined) return before;
     const done = work().finally(() => void this.#busy.delete(name));
@@ -174,34 +178,34 @@ export class Gatherer {
     return done;
   }
 
-  async #askHttp(http: string): Promise<void> {
-    const before = this.#listeners.get(http)!.look;
+  async #pollMetrics(http: string): Promise<void> {
+    const before = this.#listeners.get(http)!.reading;
     try {
-      const { patienceMs, httpAccess = openAccess } = this.#options;
-      const signal = AbortSignal.any([AbortSignal.timeout(patienceMs), this.#ends.signal]);
-      const answer = await getFromNode(httpAccess, http, "/metrics", signal);
-      const look = readMetrics(await answer.text(), performance.now());
-      this.#listeners.set(http, { look, load: loadOf(before, look) });
+      const { requestTimeoutMs, httpAccess = openAccess } = this.#options;
+      const signal = AbortSignal.any([AbortSignal.timeout(requestTimeoutMs), this.#ends.signal]);
+      const response = await getFromNode(httpAccess, http, "/metrics", signal);
+      const reading = readMetrics(await response.text(), performance.now());
+      this.#listeners.set(http, { reading, load: loadOf(before, reading) });
       this.#refusals.delete(http);
     } catch (error) {
       const refusal = accessProblem(error);
       if (refusal === null) this.#refusals.delete(http);
       else this.#refusals.set(http, refusal);
-      this.#listeners.set(http, { look: null, load: null });
+      this.#listeners.set(http, { reading: null, load: null });
     }
   }
 
-  async #askCluster(): Promise<void> {
-    await this.#alone("brokers", () => this.#askBrokers());
+  async #pollCluster(): Promise<void> {
+    await this.#singleFlight("brokers", () => this.#pollBrokers());
     if (this.#probed?.cluster.unreachable !== null) return;
     await Promise.all([
-      this.#alone("topics", () => this.#askTopics()),
-      this.#alone("quorum", () => this.#askQuorum()),
+      this.#singleFlight("topics", () => this.#pollTopics()),
+      this.#singleFlight("quorum", () => this.#pollQuorum()),
     ]);
     await this.#health.refresh(this.#probed);
   }
 
-  async #askBrokers(): Promise<void> {
+  async #pollBrokers(): Promise<void> {
     try {
       const cluster = await this.#probe.brokers();
       this.#probed = { topics: [], quorum: undefined, ...this.#probed, cluster };
@@ -217,7 +221,7 @@ export class Gatherer {
     }
   }
 
-  async #askTopics(): Promise<void> {
+  async #pollTopics(): Promise<void> {
     const { topic } = this.#options;
     try {
       const topics = await this.#probe.topics();
@@ -235,7 +239,7 @@ export class Gatherer {
     }
   }
 
-  async #askQuorum(): Promise<void> {
+  async #pollQuorum(): Promise<void> {
     const { term } = this.#controller;
     // It rejects if the login may not describe the quorum.
     const quorum = await this.#probe.quorum().catch(() => undefined);
@@ -249,16 +253,16 @@ export class Gatherer {
     else if (this.#controller.term === term) this.#controller = noController(this.#controller);
   }
 
-  #notes(looks: readonly HttpReading[]): string[] {
+  #notes(readings: readonly HttpReading[]): string[] {
     const notes: string[] = [];
     if (this.#problem !== null)
       notes.push(`the cluster at ${this.#options.connection.bootstrap}: ${this.#problem}`);
     const addresses = [...this.#listeners.keys()].join(", ");
-    if (looks.length > 0 && looks.every(({ id, load }) => id === null && load === null)) {
+    if (readings.length > 0 && readings.every(({ id, load }) => id === null && load === null)) {
       const guess = this.#options.http === null ? " (two above the port for Kafka clients)" : "";
       const effect = "events and load are unavailable; specify the listeners with --http HOST:PORT,...";
       notes.push(`no HTTP listener answers at ${addresses}${guess}: ${effect}`);
     }
-    return [...notes, ...longTransactionNotes(looks.map(({ load }) => load))];
+    return [...notes, ...longTransactionNotes(readings.map(({ load }) => load))];
   }
 }

@@ -21,22 +21,22 @@ it("a problem that only grows older is not new", () => {
 describe("the rows of brokers", () => {
   const load = loadOf(null, readMetrics("", 0));
   const states = (known: Partial<Parameters<typeof brokerRows>[0]>) =>
-    brokerRows({ brokers: [], otherIds: [], activeVoterIds: [], controller: 2, looks: [], ...known }).map(
+    brokerRows({ brokers: [], otherIds: [], activeVoterIds: [], controller: 2, readings: [], ...known }).map(
       ({ id, state, isController }) => `${id} ${state}${isController ? " controller" : ""}`,
     );
 
   it("have the state that clients find, whatever the HTTP listeners do", () => {
     const brokers = (["fenced", "up", "silent", "down"] as const).map((state, at) => ({ id: at + 1, state }));
-    const looks = [
+    const readings = [
       { id: 2, load: null },
       { id: 3, load },
       { id: null, load: null },
     ];
-    expect(states({ brokers, looks })).toEqual(["1 fenced", "2 up controller", "3 silent", "4 silent"]);
+    expect(states({ brokers, readings })).toEqual(["1 fenced", "2 up controller", "3 silent", "4 silent"]);
   });
 
   it("include nodes that are not listed, which are up if they fetch metadata or serve metrics", () => {
-    const known = { otherIds: [1, 2, 3], activeVoterIds: [2], looks: [{ id: 3, load }] };
+    const known = { otherIds: [1, 2, 3], activeVoterIds: [2], readings: [{ id: 3, load }] };
     expect(states(known)).toEqual(["1 silent", "2 up controller", "3 up"]);
   });
 

@@ -43,10 +43,10 @@ export function brokerRows(known: {
   readonly otherIds: Iterable<number>;
   readonly activeVoterIds: readonly number[];
   readonly controller: number;
-  readonly looks: readonly HttpReading[];
+  readonly readings: readonly HttpReading[];
 }): BrokerRow[] {
-  const { brokers, otherIds, activeVoterIds, controller, looks } = known;
-  const loads = new Map(looks.flatMap(({ id, load }) => (id === null ? [] : [[id, load] as const])));
+  const { brokers, otherIds, activeVoterIds, controller, readings } = known;
+  const loads = new Map(readings.flatMap(({ id, load }) => (id === null ? [] : [[id, load] as const])));
   const states = new Map(brokers.map(({ id, state }) => [id, state]));
   const ids = [...new Set([...states.keys(), ...otherIds, ...loads.keys()])].sort((a, b) => a - b);
   return ids.map((id) => {
@@ -172,7 +172,7 @@ export class CanaryStrip {
   acknowledged(nowMs: number): void {
     if (this.#sentMs === null) return;
     const ms = Math.max(0, nowMs - this.#sentMs);
-    this.#felt(this.#sentMs, nowMs);
+    this.#recordWait(this.#sentMs, nowMs);
     this.#sentMs = null;
     this.#slotAt(nowMs).acknowledged++;
     this.#acknowledged++;
@@ -181,7 +181,7 @@ export class CanaryStrip {
   }
 
   state(nowMs: number): Omit<CanaryState, "topic" | "trouble"> {
-    if (this.#sentMs !== null) this.#felt(this.#sentMs, nowMs);
+    if (this.#sentMs !== null) this.#recordWait(this.#sentMs, nowMs);
     this.#slotAt(nowMs);
     return {
       acknowledged: this.#acknowledged,
@@ -194,7 +194,7 @@ export class CanaryStrip {
   }
 
   /** Raises the wait of each slot during which the record was waiting. */
-  #felt(fromMs: number, toMs: number): void {
+  #recordWait(fromMs: number, toMs: number): void {
     const last = Math.floor(toMs / slotMs);
     this.#slotAt(toMs);
     for (const slot of this.#slots) {

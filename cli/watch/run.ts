@@ -14,14 +14,14 @@ import { screenOf } from "./screen.ts";
 import { painted } from "./spans.ts";
 import type { ShownEvent, WatchState } from "./state.ts";
 
-interface WatchOptions extends Omit<GatherOptions, "patienceMs"> {
+interface WatchOptions extends Omit<GatherOptions, "requestTimeoutMs"> {
   readonly once: boolean;
   readonly json: boolean;
   readonly plain: boolean;
 }
 
-const livePatienceMs = 1_000;
-const oncePatienceMs = 3_000;
+const liveTimeoutMs = 1_000;
+const onceTimeoutMs = 3_000;
 const frameMs = 200;
 const snapshotMs = 1_000;
 const plainWidth = 120;
@@ -31,31 +31,33 @@ const longWaitMs = 250;
 const interruptedCode = 130;
 
 export async function watch(options: WatchOptions): Promise<void> {
-  const patienceMs = options.once ? oncePatienceMs : livePatienceMs;
-  const gatherer = new Gatherer({ ...options, patienceMs });
-  const asked = Promise.race(["SIGINT", "SIGTERM", "SIGHUP"].map((signal) => once(process, signal)));
+  const requestTimeoutMs = options.once ? onceTimeoutMs : liveTimeoutMs;
+  const gatherer = new Gatherer({ ...options, requestTimeoutMs });
+  const signalled = Promise.race(["SIGINT", "SIGTERM", "SIGHUP"].map((signal) => once(process, signal)));
   const isLive = !options.once && !options.json && !options.plain && process.stdout.isTTY;
   try {
-    if (isLive) await drawScreens(gatherer, asked);
-    else if (!(await isDone(options.once ? lookForOnce(gatherer, options) : gatherer.look(), asked))) {
+    if (isLive) await drawScreens(gatherer, signalled);
+    else if (
+      !(await isDone(options.once ? pollForSnapshot(gatherer, options) : gatherer.poll(), signalled))
+    ) {
       if (options.once) process.exitCode = interruptedCode;
     } else if (options.once) show(gatherer.state(), options);
-    else if (options.json) await everySecond(asked, () => writeJson(gatherer.state()));
-    else await printLines(gatherer, asked);
+    else if (options.json) await everySecond(signalled, () => writeJson(gatherer.state()));
+    else await printLines(gatherer, signalled);
   } finally {
     await gatherer.close();
   }
 }
 
 /** False if a signal came first. A broker that does not answer must not delay the end. */
-function isDone(work: Promise<void>, asked: Promise<unknown>): Promise<boolean> {
-  return Promise.race([work.then(() => true), asked.then(() => false)]);
+function isDone(work: Promise<void>, signalled: Promise<unknown>): Promise<boolean> {
+  return Promise.race([work.then(() => true), signalled.then(() => false)]);
 }
 
 /** Collects the data for a single snapshot. Rejects with ClusterFailure if no broker answers. */
-async function lookForOnce(gatherer: Gatherer, { connection }: WatchOptions): Promise<void> {
+async function pollForSnapshot(gatherer: Gatherer, { connection }: WatchOptions): Promise<void> {
   const { bootstrap } = connection;
-  await gatherer.look();
+  await gatherer.poll();
   const { clusterId, problems, notes } = gatherer.state();
   const why = [...problems, ...notes].join("; ");
   if (clusterId === null)
@@ -87,7 +89,7 @@ function zone(atMs: number): number {
   return -new Date(atMs).getTimezoneOffset();
 }
 
-async function drawScreens(gatherer: Gatherer, asked: Promise<unknown>): Promise<void> {
+async function drawScreens(gatherer: Gatherer, signalled: Promise<unknown>): Promise<void> {
   const terminal = new Terminal(process.stdout, process.stdin.isTTY ? process.stdin : null);
   const draw = (): void => {
     const state = gatherer.state();
@@ -98,8 +100,8 @@ async function drawScreens(gatherer: Gatherer, asked: Promise<unknown>): Promise
   const timer = setInterval(draw, frameMs);
   try {
     draw();
-    void gatherer.look();
-    await Promise.race([asked, quit]);
+    void gatherer.poll();
+    await Promise.race([signalled, quit]);
   } finally {
     clearInterval(timer);
     terminal.restore();
@@ -107,21 +109,21 @@ async function drawScreens(gatherer: Gatherer, asked: Promise<unknown>): Promise
 }
 
 /** Ends when `work` returns false, because the output was closed. */
-async function everySecond(asked: Promise<unknown>, work: () => Promise<boolean>): Promise<void> {
+async function everySecond(signalled: Promise<unknown>, work: () => Promise<boolean>): Promise<void> {
   let isOver = false;
-  void asked.then(() => {
+  void signalled.then(() => {
     isOver = true;
   });
-  while (!isOver && (await work())) await Promise.race([pause(snapshotMs), asked]);
+  while (!isOver && (await work())) await Promise.race([pause(snapshotMs), signalled]);
 }
 
-async function printLines(gatherer: Gatherer, asked: Promise<unknown>): Promise<void> {
+async function printLines(gatherer: Gatherer, signalled: Promise<unknown>): Promise<void> {
   let longest = 0;
   let isCanaryShown = false;
   // Printed once: without them the output would just stay empty.
   let { notes } = gatherer.state();
   let problems: readonly string[] = [];
-  await everySecond(asked, async () => {
+  await everySecond(signalled, async () => {
     const state = gatherer.state();
     for (const text of newProblems(problems, state.problems)) progress(`ottla: ${text}`);
     problems = state.problems;

@@ -229,7 +229,7 @@ const good = new Set(["unfenced", "caught-up", "first-acknowledged-write", "elec
 /** A problem that comes this long after the previous one starts a new incident. */
 const quietMs = 5_000;
 /** Events more than this long after an incident's start are shown without a relative time. */
-const storyMs = 30_000;
+const incidentMs = 30_000;
 
 /** At most `height` lines, the newest last. */
 function timelinePanel(
@@ -265,7 +265,7 @@ function sinceStart(events: readonly ShownEvent[]): (number | null)[] {
       lastBadMs = wallMs;
     }
     const since = wallMs - begunMs;
-    return since <= storyMs ? since : null;
+    return since <= incidentMs ? since : null;
   });
 }
 

@@ -6,7 +6,7 @@ import { BrokerError } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { type CoordinatorKind, Coordinators } from "../cluster/coordinators.ts";
-import { listOffsets, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
+import { listOffsets, type OffsetQuery, type OffsetResult } from "../cluster/list-offsets.ts";
 import type { RequestBody, RequestOptions } from "../connection/connection.ts";
 import { asError, ClientError, isRetriable } from "../errors.ts";
 import { type ConnectionOptions, connectionRules } from "../options/connection-options.ts";
@@ -169,20 +169,20 @@ export class AdminCalls {
   }
 
   /**
-   * Calls `ask` for all brokers concurrently, including any that joined since the last call. Rejects if any
-   * call rejects.
+   * Calls `request` for all brokers concurrently, including any that joined since the last call. Rejects if
+   * any call rejects.
    */
-  async askEveryBroker<T>(what: string, ask: (brokerId: number) => Promise<T>): Promise<T[]> {
+  async onEveryBroker<T>(what: string, request: (brokerId: number) => Promise<T>): Promise<T[]> {
     const { cluster } = this;
     await cluster.refreshed();
     if (cluster.lastProblem !== null) throw cluster.lastProblem;
     const ids = cluster.cache.brokers.map(({ id }) => id);
     if (ids.length === 0) throw new ClientError("CLUSTER_UNREACHABLE", `${what}: no broker is known`);
-    return await Promise.all(ids.map(ask));
+    return await Promise.all(ids.map(request));
   }
 
   /** Rejects like the function `listOffsets` in cluster/list-offsets.ts. */
-  listOffsets(queries: readonly OffsetQuery[], isCommittedOnly = false): Promise<OffsetAnswer[]> {
+  listOffsets(queries: readonly OffsetQuery[], isCommittedOnly = false): Promise<OffsetResult[]> {
     const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.settings;
     const options = { isCommittedOnly, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
     return listOffsets(this.#env, this.cluster, queries, options);

@@ -228,13 +228,13 @@ export class AdminClient implements AsyncDisposable {
     }
     const wanted = partition === undefined ? partitions : [partition];
     const queries = wanted.map((each) => ({ topic, partition: each, timestamp }));
-    const answers = await this.#calls.listOffsets(queries, query.isolation === "readCommitted");
-    return answers.map((answer) => ({
+    const results = await this.#calls.listOffsets(queries, query.isolation === "readCommitted");
+    return results.map((result) => ({
       topic,
-      partition: answer.partition,
-      offset: answer.offset,
-      timestamp: answer.foundTimestamp,
-      leaderEpoch: answer.leaderEpoch,
+      partition: result.partition,
+      offset: result.offset,
+      timestamp: result.foundTimestamp,
+      leaderEpoch: result.leaderEpoch,
     }));
   }
 

@@ -56,7 +56,7 @@ export interface CoordinatorQuery {
  * ready. Returns each id's result or final error. Rejects with ClientError TIMED_OUT, or INVALID_OPTION for
  * an invalid id.
  */
-export async function askCoordinators<T>(
+export async function onCoordinators<T>(
   calls: AdminCalls,
   { kind, what, ids }: CoordinatorQuery,
   request: (request: CoordinatorRequest) => Promise<CoordinatorResults<T>>,
@@ -102,13 +102,13 @@ export async function askCoordinators<T>(
   return results;
 }
 
-/** Like `askCoordinators`, for one id. Rejects with the final error. */
-export async function askCoordinator<T>(
+/** Like `onCoordinators`, for one id. Rejects with the final error. */
+export async function onCoordinator<T>(
   calls: AdminCalls,
   { kind, what, id }: { readonly kind: CoordinatorKind; readonly what: string; readonly id: string },
   request: (request: CoordinatorRequest) => Promise<T | Error>,
 ): Promise<T> {
-  const results = await askCoordinators(
+  const results = await onCoordinators(
     calls,
     { kind, what, ids: [id] },
     async (one) => new Map([[id, await request(one)]]),

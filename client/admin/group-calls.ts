@@ -17,11 +17,11 @@ import { brokerError, ClientError } from "../errors.ts";
 import { flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import {
-  askCoordinator,
-  askCoordinators,
   type CoordinatorRequest,
   checkFilter,
   checkId,
+  onCoordinator,
+  onCoordinators,
   throwFailures,
 } from "./coordinator-requests.ts";
 
@@ -133,7 +133,7 @@ export async function listGroups(calls: AdminCalls, filter: GroupFilter): Promis
   checkFilter(what, "types", filter.types, groupTypes);
   const { states: statesFilter = [], types: typesFilter = [] } = filter;
   const attempt = (): Promise<GroupListing[][]> =>
-    calls.askEveryBroker(what, (id) => listGroupsOf(calls, id, filter));
+    calls.onEveryBroker(what, (id) => listGroupsOf(calls, id, filter));
   const listings = (await calls.retry(what, attempt)).flat();
   // While a coordinator moves, two brokers may list its groups.
   const byId = new Map<string, GroupListing>();
@@ -187,7 +187,7 @@ export async function tryDescribeGroups(
   groupIds: readonly string[],
 ): Promise<Map<string, GroupDescription | Error>> {
   const query = { kind: "group", what: "describe groups", ids: groupIds } as const;
-  return await askCoordinators(calls, query, async (group) => {
+  return await onCoordinators(calls, query, async (group) => {
     const results = await describeConsumerGroups(group);
     const others = group.ids.filter((id) => !results.has(id));
     if (others.length === 0) return results;
@@ -204,7 +204,7 @@ export async function assignorData(
   of: "subscription" | "assignment" = "subscription",
 ): Promise<Map<string, Uint8Array>> {
   const query = { kind: "group", what: `look up the members of ${groupId}`, ids: [groupId] } as const;
-  const found = await askCoordinators(calls, query, async ({ ids, send }) => {
+  const found = await onCoordinators(calls, query, async ({ ids, send }) => {
     const response = await send(apis.DescribeGroups, { groups: ids });
     return new Map(
       response.groups.map((group) => {
@@ -329,7 +329,7 @@ function sortMembers(members: GroupMember[]): GroupMember[] {
 
 export async function deleteGroups(calls: AdminCalls, groupIds: readonly string[]): Promise<void> {
   const query = { kind: "group", what: "delete groups", ids: groupIds } as const;
-  const results = await askCoordinators(calls, query, async (group) => {
+  const results = await onCoordinators(calls, query, async (group) => {
     const response = await group.send(apis.DeleteGroups, { groupsNames: group.ids });
     return new Map(
       response.results.map((row): [string, Error | null] => {
@@ -361,7 +361,7 @@ export async function removeGroupMembers(
   const reason = removal.reason ?? removalReason;
   const body = { groupId, members: members.map((member) => ({ ...member, reason })) };
   const query = { kind: "group", what, id: groupId } as const;
-  return await askCoordinator<number>(calls, query, async ({ send, retries }) => {
+  return await onCoordinator<number>(calls, query, async ({ send, retries }) => {
     const response = await send(apis.LeaveGroup, body, { versions: { min: 3 } });
     if (response.errorCode !== ErrorCode.NONE) return brokerError(what, response.errorCode, response);
     let missing = 0;

@@ -10,7 +10,7 @@ import { withoutMark } from "../group/start-mark.ts";
 import { quote } from "../options/read-options.ts";
 import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
-import { askCoordinator, askCoordinators, type CoordinatorRequest, checkId } from "./coordinator-requests.ts";
+import { type CoordinatorRequest, checkId, onCoordinator, onCoordinators } from "./coordinator-requests.ts";
 import { type GroupDescription, type GroupMember, tryDescribeGroups } from "./group-calls.ts";
 
 export interface GroupOffset extends TopicPartition {
@@ -87,7 +87,7 @@ export async function tryListOffsets(
 ): Promise<Map<string, GroupOffset[] | Error>> {
   const { requireStable = false } = options;
   const query = { kind: "group", what: "list group offsets", ids: groupIds } as const;
-  return await askCoordinators(calls, query, async (group) => {
+  return await onCoordinators(calls, query, async (group) => {
     try {
       const groups = group.ids.map((groupId) => ({ groupId, topics: null }));
       const versions = { min: manyGroupsSince };
@@ -158,7 +158,7 @@ export async function alterGroupOffsets(
   }));
   // Generation -1 and no member id: a commit from outside the group.
   const body = { groupId, generationIdOrMemberEpoch: -1, memberId: "", topics };
-  await askCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
+  await onCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
     const response = await send(apis.OffsetCommit, body, { versions: { min: 2 } });
     return refusalIn(what, response.topics, offsets.length);
   });
@@ -177,7 +177,7 @@ export async function deleteGroupOffsets(
     name,
     partitions: rows.map(({ partition }) => ({ partitionIndex: partition })),
   }));
-  await askCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
+  await onCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
     const response = await send(apis.OffsetDelete, { groupId, topics });
     if (response.errorCode !== ErrorCode.NONE) return brokerError(what, response.errorCode, response);
     return refusalIn(what, response.topics, partitions.length);

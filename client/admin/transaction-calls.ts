@@ -10,9 +10,9 @@ import { brokerError } from "../errors.ts";
 import { flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import {
-  askCoordinators,
   type CoordinatorRequest,
   checkFilter,
+  onCoordinators,
   throwFailures,
 } from "./coordinator-requests.ts";
 
@@ -86,7 +86,7 @@ export async function listTransactions(
   const body = { stateFilters, producerIdFilters: producerIds, durationFilter: openForMs };
   const versions = { min: hasDuration ? 1 : 0 };
   const attempt = async (): Promise<TransactionListing[][]> =>
-    await calls.askEveryBroker(what, async (coordinatorId) => {
+    await calls.onEveryBroker(what, async (coordinatorId) => {
       const { cluster } = calls;
       const response = await cluster.toBroker(coordinatorId, "control", apis.ListTransactions, body, {
         versions,
@@ -116,7 +116,7 @@ export async function describeTransactions(
   options: { readonly skipMissing?: boolean } = {},
 ): Promise<TransactionDescription[]> {
   const query = { kind: "transaction", what: "describe transactions", ids } as const;
-  const results = await askCoordinators(calls, query, describeSome);
+  const results = await onCoordinators(calls, query, describeSome);
   return ids.flatMap((id) => {
     const result = results.get(id)!;
     if (result === null && options.skipMissing === true) return [];
@@ -166,7 +166,7 @@ export async function fenceProducers(calls: AdminCalls, ids: readonly string[]):
   const described = await describeTransactions(calls, ids);
   const timeouts = new Map(described.map(({ transactionalId, timeoutMs }) => [transactionalId, timeoutMs]));
   const query = { kind: "transaction", what: "fence producers", ids } as const;
-  const results = await askCoordinators(calls, query, async ({ ids: coordinated, send }) => {
+  const results = await onCoordinators(calls, query, async ({ ids: coordinated, send }) => {
     const fenced = new Map<string, Error | null>();
     for (const transactionalId of coordinated) {
       // The coordinator keeps the timeout until a producer sets another one.

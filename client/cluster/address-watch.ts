@@ -16,9 +16,9 @@ import { checkAddress, clusterIdAt } from "./advertised-address.ts";
 import type { BrokerInfo, MetadataCache } from "./metadata-cache.ts";
 
 /** Addresses are checked once trouble has lasted this long. Most failovers are over by then. */
-const patienceMs = 2_000;
+const checkDelayMs = 2_000;
 /** Timeout of each step of a check. */
-const answerMs = 2_000;
+const stepTimeoutMs = 2_000;
 /** Lookups that are closer together than this count as retries of the same problem. */
 const retryPauseMaxMs = 1_500;
 /** Fewer lookups than this are routine, as after a change of coordinator. */
@@ -66,7 +66,7 @@ export class AddressWatch implements AddressObserver {
     // Of several brokers with one address, at most one can answer there.
     if (isNew && this.#brokersAt(where).length > 1) void this.#check(() => true);
     if (this.#isClosed || this.#reached.has(where)) return;
-    this.#timer ??= this.#env.clock.after(patienceMs, () => {
+    this.#timer ??= this.#env.clock.after(checkDelayMs, () => {
       this.#timer = null;
       if (this.#hasUnreached()) void this.#check((one) => !this.#reached.has(one));
     });
@@ -80,7 +80,7 @@ export class AddressWatch implements AddressObserver {
     const nowMs = this.#env.clock.monotonicMs();
     const isRetry = nowMs - this.#lookUps.lastMs <= retryPauseMaxMs;
     const { firstMs, count } = isRetry ? this.#lookUps : { firstMs: nowMs, count: 0 };
-    const isDue = nowMs - firstMs >= patienceMs && count >= retriesMin;
+    const isDue = nowMs - firstMs >= checkDelayMs && count >= retriesMin;
     this.#lookUps = { firstMs: isDue ? nowMs : firstMs, lastMs: nowMs, count: isDue ? 0 : count + 1 };
     if (isDue) void this.#check((where) => this.#reached.has(where));
   }
@@ -122,13 +122,13 @@ export class AddressWatch implements AddressObserver {
     const where = addressText(connection.address);
     // A coordinator can be found before any metadata.
     const metadata = cache.brokers.length === 0 ? this.#source.refreshed() : null;
-    const asking = clusterIdAt(connection, this.#options.connectTimeoutMs).catch((error: unknown) => {
+    const lookup = clusterIdAt(connection, this.#options.connectTimeoutMs).catch((error: unknown) => {
       // None of the caller's requests has been sent.
       throw new ClientError("CONNECT_FAILED", `connect to ${where}: ${asError(error).message}`, {
         cause: error,
       });
     });
-    const [clusterId] = await Promise.all([asking, metadata]);
+    const [clusterId] = await Promise.all([lookup, metadata]);
     if (cache.brokers.length === 0 && this.#source.lastProblem !== null) throw this.#source.lastProblem;
     if (clusterId !== null && cache.clusterId !== null && clusterId !== cache.clusterId)
       throw new OtherClusterError(where, this.#brokersAt(where)[0], clusterId);
@@ -158,7 +158,7 @@ export class AddressWatch implements AddressObserver {
         this.#needed.has(where) && isWanted(where) && !this.#checked.has(key) && !this.#checking.has(key)
       );
     });
-    const settings = { ...this.#options, connectTimeoutMs: answerMs, requestTimeoutMs: answerMs };
+    const settings = { ...this.#options, connectTimeoutMs: stepTimeoutMs, requestTimeoutMs: stepTimeoutMs };
     const check = { env: this.#env, settings, bootstrap: this.#bootstrap, clusterId: source.cache.clusterId };
     for (const broker of this.#isClosed ? [] : due) {
       this.#checking.add(keyOf(broker));

@@ -5,13 +5,13 @@ import type { Address } from "../../base/ports/network.ts";
 import { addressText } from "../options/connection-options.ts";
 
 /** How long a failing client stays with each broker. */
-const turnMs = 500;
+const stayMs = 500;
 /** How long a broker is skipped after it fails to respond. */
 const silentMs = 10_000;
 
-interface Asked {
+interface LastRequest {
   readonly atMs: number;
-  hasAnswered: boolean;
+  hasResponded: boolean;
 }
 
 export interface KnownAddresses {
@@ -24,11 +24,11 @@ export interface KnownAddresses {
 
 export class BrokerChoice {
   /** The last request to each address. */
-  readonly #asked = new Map<string, Asked>();
+  readonly #lastRequests = new Map<string, LastRequest>();
   /** The address that answered last. */
   #current: string | null = null;
   #isDoubted = false;
-  #turnEndMs = Number.NEGATIVE_INFINITY;
+  #stayUntilMs = Number.NEGATIVE_INFINITY;
 
   /** Notes that the client's metadata may be stale. */
   doubt(): void {
@@ -39,12 +39,12 @@ export class BrokerChoice {
    * Returns a callback for when the broker responds. Its `isFirst` is true if no other broker responded
    * earlier.
    */
-  ask(address: Address, nowMs: number): (isFirst: boolean) => void {
+  startRequest(address: Address, nowMs: number): (isFirst: boolean) => void {
     const key = addressText(address);
-    const asked = { atMs: nowMs, hasAnswered: false };
-    this.#asked.set(key, asked);
+    const request = { atMs: nowMs, hasResponded: false };
+    this.#lastRequests.set(key, request);
     return (isFirst) => {
-      asked.hasAnswered = true;
+      request.hasResponded = true;
       if (isFirst) this.#current = key;
     };
   }
@@ -52,13 +52,13 @@ export class BrokerChoice {
   /** The addresses in the order in which to ask them. Equally good ones keep their order. */
   order({ listed, ready, bootstrap }: KnownAddresses, nowMs: number): Address[] {
     const all = new Map([...ready, ...listed, ...bootstrap].map((one) => [addressText(one), one]));
-    for (const key of this.#asked.keys()) if (!all.has(key)) this.#asked.delete(key);
+    for (const key of this.#lastRequests.keys()) if (!all.has(key)) this.#lastRequests.delete(key);
     const readyKeys = ready.map(addressText);
     const staying = readyKeys.filter((key) => key === this.#current);
-    const movesOn = this.#isDoubted && nowMs >= this.#turnEndMs;
-    if (movesOn) this.#turnEndMs = nowMs + turnMs;
+    const movesOn = this.#isDoubted && nowMs >= this.#stayUntilMs;
+    if (movesOn) this.#stayUntilMs = nowMs + stayMs;
     this.#isDoubted = false;
-    const first = movesOn ? this.#nextInTurn(listed, nowMs) : staying;
+    const first = movesOn ? this.#alternatives(listed, nowMs) : staying;
     return [...new Set([...first, ...all.keys()])].map((key) => {
       const { host, port } = all.get(key)!;
       return { host, port };
@@ -66,13 +66,13 @@ export class BrokerChoice {
   }
 
   /** The other listed brokers, least recently asked first. */
-  #nextInTurn(listed: readonly Address[], nowMs: number): string[] {
-    const askedMs = (key: string): number => this.#asked.get(key)?.atMs ?? Number.MIN_SAFE_INTEGER;
+  #alternatives(listed: readonly Address[], nowMs: number): string[] {
+    const sentMs = (key: string): number => this.#lastRequests.get(key)?.atMs ?? Number.MIN_SAFE_INTEGER;
     const isSilent = (key: string): boolean =>
-      this.#asked.get(key)?.hasAnswered === false && nowMs - askedMs(key) < silentMs;
+      this.#lastRequests.get(key)?.hasResponded === false && nowMs - sentMs(key) < silentMs;
     return listed
       .map(addressText)
       .filter((key) => key !== this.#current && !isSilent(key))
-      .sort((one, other) => askedMs(one) - askedMs(other));
+      .sort((one, other) => sentMs(one) - sentMs(other));
   }
 }

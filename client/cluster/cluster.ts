@@ -148,7 +148,7 @@ export class Cluster {
   }
 
   /** Refreshes the metadata unless it is recent, and waits a moment for that. Never rejects. */
-  async freshen(): Promise<void> {
+  async refreshIfStale(): Promise<void> {
     const { clock } = this.#env;
     if (clock.monotonicMs() - this.#lastRefreshMs < quietMs) return;
     await withTimeout(clock, quietMs, this.refreshed()).catch(() => {});
@@ -202,12 +202,12 @@ export class Cluster {
     options: RequestOptions = {},
   ): Promise<Res> {
     if (lookUpKeys.includes(api.key)) this.addresses.lookedUp();
-    let answers = 0;
+    let responses = 0;
     const attempts = this.#candidates().map((address) => async (): Promise<Res> => {
-      const answered = this.#choice.ask(address, this.#env.clock.monotonicMs());
+      const onResponse = this.#choice.startRequest(address, this.#env.clock.monotonicMs());
       const connection = await this.connections.tryAddress(address, "control");
       const response = await connection.request(api, body, options);
-      answered(++answers === 1);
+      onResponse(++responses === 1);
       return response;
     });
     try {

@@ -74,7 +74,7 @@ export class Coordinators {
   /** By key, the oldest entry first. */
   readonly #known = new Map<string, Coordinator>();
   /** Old brokers take only one key in a request. */
-  #canAskForMany = true;
+  #supportsBatching = true;
 
   constructor(cluster: Cluster, kind: CoordinatorKind = "group") {
     this.#cluster = cluster;
@@ -134,12 +134,12 @@ export class Coordinators {
   }
 
   async #lookUp(keys: readonly string[]): Promise<Map<string, Coordinator | Error>> {
-    if (this.#canAskForMany && keys.length > 1) {
+    if (this.#supportsBatching && keys.length > 1) {
       try {
         return await this.#lookUpMany(keys);
       } catch (error) {
         if (!(error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER")) throw error;
-        this.#canAskForMany = false;
+        this.#supportsBatching = false;
       }
     }
     const found = new Map<string, Coordinator | Error>();

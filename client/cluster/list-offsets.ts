@@ -18,7 +18,7 @@ export interface OffsetQuery {
   readonly timestamp: number;
 }
 
-export interface OffsetAnswer extends OffsetQuery {
+export interface OffsetResult extends OffsetQuery {
   /** Offset of the first record at or after `timestamp`; -1 if there is none. */
   readonly offset: number;
   /** Timestamp of that record; -1 for the ends of the log. */
@@ -45,20 +45,20 @@ export async function listOffsets(
   cluster: Cluster,
   queries: readonly OffsetQuery[],
   options: OffsetLookup,
-): Promise<OffsetAnswer[]> {
-  const answers = new Map<OffsetQuery, OffsetAnswer>();
+): Promise<OffsetResult[]> {
+  const results = new Map<OffsetQuery, OffsetResult>();
   const deadlineMs = env.clock.monotonicMs() + options.timeoutMs;
   const backoff = new Backoff(
     { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs },
     env.random,
   );
   for (;;) {
-    const missing = queries.filter((query) => !answers.has(query));
-    if (missing.length === 0) return queries.map((query) => answers.get(query)!);
-    const results = await Promise.all(
-      groupByLeader(cluster, missing).map((group) => requestOffsets(cluster, group, options, answers)),
+    const missing = queries.filter((query) => !results.has(query));
+    if (missing.length === 0) return queries.map((query) => results.get(query)!);
+    const outcomes = await Promise.all(
+      groupByLeader(cluster, missing).map((group) => requestOffsets(cluster, group, options, results)),
     );
-    const problems = results.filter((result) => result !== null);
+    const problems = outcomes.filter((outcome) => outcome !== null);
     const problem = problems.find((each) => !isRetriable(each)) ?? problems[0] ?? null;
     if (problem === null) continue;
     if (!isRetriable(problem)) throw problem;
@@ -97,12 +97,12 @@ function groupByLeader(cluster: Cluster, queries: readonly OffsetQuery[]): Leade
   return [...groups.values()];
 }
 
-/** Adds the answers to `answers`. Returns null, or an error if some are missing. */
+/** Adds the answers to `results`. Returns null, or an error if some are missing. */
 async function requestOffsets(
   cluster: Cluster,
   { leader, queries }: LeaderQueries,
   options: OffsetLookup,
-  answers: Map<OffsetQuery, OffsetAnswer>,
+  results: Map<OffsetQuery, OffsetResult>,
 ): Promise<Error | null> {
   const first = queries[0]!;
   if (leader < 0) return new ClientError("NO_LEADER", `${first.topic}-${first.partition} has no leader`);
@@ -138,7 +138,7 @@ async function requestOffsets(
         continue;
       }
       const { offset, timestamp: foundTimestamp, leaderEpoch } = row;
-      answers.set(query, { ...query, offset, foundTimestamp, leaderEpoch });
+      results.set(query, { ...query, offset, foundTimestamp, leaderEpoch });
     }
     return problem;
   } catch (error) {

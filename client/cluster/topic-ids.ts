@@ -11,7 +11,7 @@ import type { ConnectionPool } from "../connection/connection-pool.ts";
 import { areDifferentTopics, type MetadataCache } from "./metadata-cache.ts";
 
 /** A broker that needs longer is not counted. */
-const answerMs = 500;
+const responseTimeoutMs = 500;
 /** After the brokers have disagreed for this long, the majority decides. */
 const disagreementMs = 5_000;
 const rememberedMax = 10_000;
@@ -50,14 +50,14 @@ export class TopicIds {
 
   /** Whether the response has another id than the cache for some topic. */
   isDisputed({ topics }: MetadataResponse): boolean {
-    return topics.some((row) => this.#rivalOf(row) !== null);
+    return topics.some((row) => this.#conflictingIdOf(row) !== null);
   }
 
   /** The response without topics whose change of id the other brokers do not confirm. Never rejects. */
   async confirmed(response: MetadataResponse): Promise<MetadataResponse> {
     const verdicts = await Promise.all(
       response.topics.map(async (row) => {
-        const known = this.#rivalOf(row);
+        const known = this.#conflictingIdOf(row);
         if (known === null) return true;
         if (!(await this.isGone(row.name!, known, response.brokers))) return false;
         this.#replaced.delete(row.topicId);
@@ -68,17 +68,17 @@ export class TopicIds {
   }
 
   /** The cached id of the topic, if it differs from the one in the row. */
-  #rivalOf({ name, topicId, errorCode }: MetadataResponse["topics"][number]): Uuid | null {
+  #conflictingIdOf({ name, topicId, errorCode }: MetadataResponse["topics"][number]): Uuid | null {
     const known = this.#cache.topic(name ?? "")?.topicId;
     return errorCode === ErrorCode.NONE && areDifferentTopics(known, topicId) ? known! : null;
   }
 
   async #poll(name: string, topicId: Uuid, brokers: Brokers): Promise<boolean> {
-    const answers = await Promise.all(
-      brokers.map((broker) => withTimeout(this.#clock, answerMs, this.#ask(broker, name))),
+    const ids = await Promise.all(
+      brokers.map((broker) => withTimeout(this.#clock, responseTimeoutMs, this.#idAt(broker, name))),
     );
-    const others = answers.filter((id) => id !== undefined && id !== topicId);
-    const isHeld = answers.includes(topicId);
+    const others = ids.filter((id) => id !== undefined && id !== topicId);
+    const isHeld = ids.includes(topicId);
     const isMajority = 2 * others.length > brokers.length;
     // The only brokers within reach may be those that lag.
     const isCredible = !isHeld && others.some((id) => !this.isReplaced(id ?? undefined));
@@ -96,7 +96,7 @@ export class TopicIds {
   }
 
   /** Null if the broker has no such topic; undefined if it does not say. */
-  async #ask({ host, port }: Brokers[number], name: string): Promise<Uuid | null | undefined> {
+  async #idAt({ host, port }: Brokers[number], name: string): Promise<Uuid | null | undefined> {
     try {
       const connection = await this.#connections.tryAddress({ host, port }, "control");
       const { topics } = await connection.request(apis.Metadata, metadataOf([name]));

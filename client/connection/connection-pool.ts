@@ -29,7 +29,7 @@ interface Slot {
 /** A client that has been connected for this long has shown that its settings work. */
 const runningAfterMs = 10_000;
 /** How long such a client retries a TLS or token failure at one address before its callers get the error. */
-export const refusalPatienceMs = 30_000;
+export const refusalGraceMs = 30_000;
 /** Below the four minutes after which Azure's load balancers drop a connection. */
 const tlsIdleMs = 180_000;
 
@@ -215,11 +215,11 @@ export class ConnectionPool {
     const nowMs = this.#env.clock.monotonicMs();
     if (!this.#reached.has(where) && nowMs - this.#firstConnectedMs < runningAfterMs) return error;
     const before = this.#suspected.get(where);
-    const isNew = before === undefined || nowMs - before.lastMs > refusalPatienceMs;
+    const isNew = before === undefined || nowMs - before.lastMs > refusalGraceMs;
     const sinceMs = isNew ? nowMs : before.sinceMs;
     this.#suspected.set(where, { sinceMs, lastMs: nowMs });
     if (isNew) this.#env.log.warn({ address: where }, `${error.message}; retrying`);
-    if (nowMs - sinceMs >= refusalPatienceMs) return error;
+    if (nowMs - sinceMs >= refusalGraceMs) return error;
     return new ClientError("CONNECT_FAILED", error.message, { cause: error });
   }
 

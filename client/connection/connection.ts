@@ -54,7 +54,7 @@ interface EncodedRequest {
 
 interface Caller {
   readonly timeoutMs: number;
-  readonly askedAtMs: number;
+  readonly requestedAtMs: number;
   readonly resolve: (body: unknown) => void;
   readonly reject: (error: Error) => void;
 }
@@ -175,8 +175,8 @@ export class Connection {
    * Such a broker just closes the connection at the first request. Rejects only with AUTHENTICATION_FAILED.
    */
   async closeCheckingLogin(): Promise<void> {
-    const asking = this.#settings.sasl ? null : requiredMechanisms(this.#loginChannel().send);
-    const mechanisms = (await asking?.catch(() => null)) ?? [];
+    const lookup = this.#settings.sasl ? null : requiredMechanisms(this.#loginChannel().send);
+    const mechanisms = (await lookup?.catch(() => null)) ?? [];
     this.close();
     if (mechanisms.length === 0) return;
     throw new ClientError(
@@ -227,7 +227,7 @@ export class Connection {
   /** How long the oldest request has waited for its response; 0 if there is none. */
   oldestWaitMs(): number {
     const oldest = (this.#pending[0] ?? this.#held[0])?.caller;
-    return oldest ? this.#env.clock.monotonicMs() - oldest.askedAtMs : 0;
+    return oldest ? this.#env.clock.monotonicMs() - oldest.requestedAtMs : 0;
   }
 
   /** How long the connection has been unused. */
@@ -252,14 +252,14 @@ export class Connection {
   ): Promise<Res> {
     return new Promise<Res>((resolve, reject) => {
       const timeoutMs = options.timeoutMs ?? this.#settings.requestTimeoutMs;
-      const askedAtMs = this.#env.clock.monotonicMs();
-      const caller = { timeoutMs, askedAtMs, resolve: resolve as (value: unknown) => void, reject };
-      this.#submit(this.#encode(api, body, options), caller, askedAtMs);
+      const requestedAtMs = this.#env.clock.monotonicMs();
+      const caller = { timeoutMs, requestedAtMs, resolve: resolve as (value: unknown) => void, reject };
+      this.#submit(this.#encode(api, body, options), caller, requestedAtMs);
     });
   }
 
   /** Sends a request that has no response: Produce with acks 0. Throws ClientError. */
-  sendWithoutAnswer<Req, Res>(
+  sendWithoutResponse<Req, Res>(
     api: ApiDefinition<Req, Res>,
     body: RequestBody<Req>,
     options: RequestOptions = {},
@@ -407,8 +407,8 @@ export class Connection {
     const timeoutMs = this.#settings.connectTimeoutMs;
     const send: LoginChannel["send"] = (api, body) =>
       new Promise((resolve, reject) => {
-        const askedAtMs = this.#env.clock.monotonicMs();
-        const caller = { timeoutMs, askedAtMs, resolve: resolve as (value: unknown) => void, reject };
+        const requestedAtMs = this.#env.clock.monotonicMs();
+        const caller = { timeoutMs, requestedAtMs, resolve: resolve as (value: unknown) => void, reject };
         this.#write(this.#encode(api, body, {}), caller);
       });
     return { where: addressText(this.address), timeoutMs, send };
@@ -486,11 +486,11 @@ export class Connection {
   }
 
   #onTimeout(pending: PendingRequest): void {
-    const { timeoutMs, askedAtMs } = pending.caller;
+    const { timeoutMs, requestedAtMs } = pending.caller;
     // A broker reads nothing from a connection while it throttles it, so that time does not count.
-    const mutedUntilMs = Math.min(this.throttledUntilMs, askedAtMs + throttleWaitMaxMs);
+    const mutedUntilMs = Math.min(this.throttledUntilMs, requestedAtMs + throttleWaitMaxMs);
     const leftMs = mutedUntilMs + timeoutMs - this.#env.clock.monotonicMs();
-    if (mutedUntilMs > askedAtMs && leftMs > 0) {
+    if (mutedUntilMs > requestedAtMs && leftMs > 0) {
       pending.timer = this.#env.clock.after(leftMs, () => this.#onTimeout(pending));
       return;
     }

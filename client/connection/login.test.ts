@@ -12,7 +12,7 @@ import { type ConnectionConfig, readConnection } from "../options/connection-opt
 import type { SaslOptions } from "../options/security-options.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { Connection } from "./connection.ts";
-import { refusalPatienceMs } from "./connection-pool.ts";
+import { refusalGraceMs } from "./connection-pool.ts";
 
 const plain = { mechanism: "plain", username: "alice", password: "s3cret" } as const;
 const scram = { ...plain, mechanism: "scram-sha-256" } as const;
@@ -200,17 +200,17 @@ describe("a TLS failure", () => {
   it("is survived by a running client, and reported as what it is if it lasts", async () => {
     const { world, send, breakFor, nowMs } = faulty("server-certificate");
     await world.run(send());
-    breakFor(refusalPatienceMs - 2_000);
+    breakFor(refusalGraceMs - 2_000);
     expect(await world.run(send())).toMatchObject({ offset: 1 });
     const startMs = nowMs();
-    breakFor(refusalPatienceMs * 2);
+    breakFor(refusalGraceMs * 2);
     await expect(world.run(send())).rejects.toMatchObject({ code: "TLS_FAILED" });
-    expect(nowMs() - startMs).toBeGreaterThanOrEqual(refusalPatienceMs);
+    expect(nowMs() - startMs).toBeGreaterThanOrEqual(refusalGraceMs);
   });
 
   it("is an outage if the server just closes every connection, as a proxy does", async () => {
     const { world, send, breakFor } = faulty("closed");
-    breakFor(refusalPatienceMs + 10_000);
+    breakFor(refusalGraceMs + 10_000);
     expect(await world.run(send())).toMatchObject({ offset: 0 });
   });
 });

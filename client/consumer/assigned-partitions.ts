@@ -49,7 +49,7 @@ export class AssignedPartitions {
   #all: readonly AssignedPartition[] = [];
   #byKey = new Map<string, PartitionReader>();
   /** The partition that returns a batch next. */
-  #turn = 0;
+  #nextIndex = 0;
   #polls = 0;
   #waiting = 0;
   #isReading = false;
@@ -169,7 +169,7 @@ export class AssignedPartitions {
       next: () => this.#next(signal, ends, settle),
       isStopped: (): boolean => this.#isClosed || signal?.aborted === true,
       endOfTurn: (resume) => this.#env.endOfTurn(resume),
-      asked: (processed: PartitionReader | null): void => {
+      polled: (processed: PartitionReader | null): void => {
         this.polled();
         this.lostInLoop = null;
         // A revocation, or `close`, may wait for that record.
@@ -259,7 +259,7 @@ export class AssignedPartitions {
   #take(ends: ReadEnds | null): FetchedBatch | null {
     const count = this.#all.length;
     for (let n = 0; n < count; n++) {
-      const index = (this.#turn + n) % count;
+      const index = (this.#nextIndex + n) % count;
       const item = this.#all[index]!;
       const { reader } = item;
       if (reader.state === "held" || ends?.of(reader) === null) continue;
@@ -269,7 +269,7 @@ export class AssignedPartitions {
       const batch = this.#takeFrom(item, ends?.of(reader) ?? null);
       if (hadBytes) this.#env.wakeFetcher();
       if (batch === null) continue;
-      this.#turn = (index + 1) % count;
+      this.#nextIndex = (index + 1) % count;
       return batch;
     }
     return null;

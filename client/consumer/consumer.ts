@@ -523,19 +523,19 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
 
   readonly #abort = (): void => this.#close(false, stopGraceMs);
 
-  #close(isForGood: boolean, graceMs: number): void {
+  #close(leavesPermanently: boolean, graceMs: number): void {
     this.#graceTimers?.push(this.#clock.after(graceMs, this.#graceOver.resolve));
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#signal?.removeEventListener("abort", this.#abort);
-    this.#closing = this.#closeParts(isForGood);
+    this.#closing = this.#shutDown(leavesPermanently);
   }
 
-  async #closeParts(isForGood: boolean): Promise<void> {
+  async #shutDown(leavesPermanently: boolean): Promise<void> {
     await this.#runs.stop();
     this.#assigned.close();
     this.#schemas.close();
-    await this.#group?.close(isForGood, this.#graceOver.promise);
+    await this.#group?.close(leavesPermanently, this.#graceOver.promise);
     for (const timer of this.#graceTimers ?? []) timer.cancel();
     this.#graceTimers = null;
     await Promise.all([this.#ranges.close(), this.#fetcher.close()]);

@@ -44,7 +44,7 @@ function summaryOf(request: ReturnType<FetchSessionHandler["request"]>): string 
 function opened(): FetchSessionHandler {
   const session = new FetchSessionHandler();
   expect(summaryOf(session.request(wanted("t0@0", "u0@0", "t1@0"), 17))).toBe("0/0 t0@0 t1@0 u0@0");
-  expect(session.answered(answerWith(7, "t0", "t1", "u0"))).not.toBe(null);
+  expect(session.handleResponse(answerWith(7, "t0", "t1", "u0"))).not.toBe(null);
   return session;
 }
 
@@ -53,7 +53,7 @@ describe("a fetch session of the client", () => {
     const session = opened();
     const next = (...partitions: string[]): string => {
       const request = summaryOf(session.request(wanted(...partitions), 17));
-      expect(session.answered(answerWith(7))).not.toBe(null);
+      expect(session.handleResponse(answerWith(7))).not.toBe(null);
       return request;
     };
     expect(next("t0@0", "t1@0", "u0@0")).toBe("7/1");
@@ -83,26 +83,26 @@ describe("a fetch session of the client", () => {
     expect(summaryOf(request)).toBe("7/1 t0@0 -t0 -t1");
     expect(request.topics[0]!.topicId).toBe(topicId);
     expect(request.forgottenTopicsData[0]!.topicId).toBe(idOf("t"));
-    expect(session.answered(answerWith(7, "t0")), "the old topic").toBe(null);
+    expect(session.handleResponse(answerWith(7, "t0")), "the old topic").toBe(null);
   });
 
   it("takes a missing partition as unchanged, but not in the response to a full request", () => {
     const session = opened();
     session.request(wanted("t0@0", "t1@0"), 17);
-    const answers = session.answered(answerWith(7, "t1"))!;
+    const answers = session.handleResponse(answerWith(7, "t1"))!;
     expect(answers.of("t", 0)).toBe("unchanged");
     expect(answers.of("t", 1)).toMatchObject({ partitionIndex: 1 });
 
     const fresh = new FetchSessionHandler();
     fresh.request(wanted("t0@0", "t1@0"), 17);
-    expect(fresh.answered(answerWith(8, "t1"))!.of("t", 0)).toBe("missing");
+    expect(fresh.handleResponse(answerWith(8, "t1"))!.of("t", 0)).toBe("missing");
     expect(summaryOf(fresh.request(wanted("t0@0"), 17)), "the session may not read it").toBe("8/0 t0@0");
   });
 
   it("reads a response with several entries for one topic", () => {
     const session = new FetchSessionHandler();
     session.request(wanted("t0@0", "t1@0", "u0@0"), 17);
-    const answers = session.answered(answerWith(7, "t0", "u0", "t1"))!;
+    const answers = session.handleResponse(answerWith(7, "t0", "u0", "t1"))!;
     expect([answers.of("t", 0), answers.of("t", 1)].map((one) => typeof one)).toEqual(["object", "object"]);
     expect(session.position).toEqual({ id: 7, epoch: 1 });
   });
@@ -110,14 +110,14 @@ describe("a fetch session of the client", () => {
   it("requests everything each time if the broker grants no session", () => {
     const session = new FetchSessionHandler();
     session.request(wanted("t0@0"), 17);
-    session.answered(answerWith(0, "t0"));
+    session.handleResponse(answerWith(0, "t0"));
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("0/0 t0@0");
   });
 
   it("starts a new session when the broker has ended it", () => {
     const session = opened();
     session.request(wanted("t0@0"), 17);
-    expect(session.answered(answerWith(0))!.of("t", 0)).toBe("unchanged");
+    expect(session.handleResponse(answerWith(0))!.of("t", 0)).toBe("unchanged");
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("0/0 t0@0");
   });
 
@@ -139,11 +139,11 @@ describe("a fetch session of the client", () => {
     session.request(wanted("t0@0"), 17);
     session.failed();
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("7/0 t0@0");
-    expect(session.answered(answerWith(8, "t0", "u0")), "u was not requested").toBe(null);
+    expect(session.handleResponse(answerWith(8, "t0", "u0")), "u was not requested").toBe(null);
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("7/0 t0@0");
-    expect(session.answered(answerWith(9, "t0"))).not.toBe(null);
+    expect(session.handleResponse(answerWith(9, "t0"))).not.toBe(null);
     session.request(wanted("t0@0"), 17);
-    session.answered(answerWith(10));
+    session.handleResponse(answerWith(10));
     expect(summaryOf(session.request(wanted("t0@0"), 17)), "that is another session").toBe("10/0 t0@0");
   });
 
@@ -151,9 +151,12 @@ describe("a fetch session of the client", () => {
     const session = opened();
     expect(summaryOf(session.request(wanted("t0@0"), 12))).toBe("7/0 t0@0");
     const { responses } = answerWith(8, "t0");
-    session.answered({ sessionId: 8, responses: [{ ...responses[0]!, topic: "t", topicId: zeroUuid }] });
+    session.handleResponse({
+      sessionId: 8,
+      responses: [{ ...responses[0]!, topic: "t", topicId: zeroUuid }],
+    });
     expect(summaryOf(session.request(wanted("t0@1"), 12))).toBe("8/1 t0@1");
-    session.answered({ sessionId: 8, responses: [] });
+    session.handleResponse({ sessionId: 8, responses: [] });
     expect(summaryOf(session.request(wanted("t0@1"), 13))).toBe("8/0 t0@1");
   });
 
@@ -162,7 +165,7 @@ describe("a fetch session of the client", () => {
     for (let n = 0; n < 3; n++) {
       expect(session.request(wanted("t0@0"), 6)).toMatchObject({ sessionEpoch: 0, topics: [{ topic: "t" }] });
       const [response] = answerWith(0, "t0").responses;
-      session.answered({ sessionId: 0, responses: [{ ...response!, topic: "t" }] });
+      session.handleResponse({ sessionId: 0, responses: [{ ...response!, topic: "t" }] });
     }
   });
 

@@ -44,19 +44,19 @@ interface Topic {
 }
 
 type Topics = ReadonlyMap<string, Topic>;
-type AskedTopic = NonNullable<Input<FetchRequest>["topics"]>[number];
+type RequestTopic = NonNullable<Input<FetchRequest>["topics"]>[number];
 type ForgottenTopic = NonNullable<Input<FetchRequest>["forgottenTopicsData"]>[number];
 
 /** The fields of a Fetch request that depend on the session. */
 interface SessionRequest {
   readonly sessionId: number;
   readonly sessionEpoch: number;
-  readonly topics: readonly AskedTopic[];
+  readonly topics: readonly RequestTopic[];
   readonly forgottenTopicsData: readonly ForgottenTopic[];
 }
 
 /** The per-partition results of one request. */
-export interface FetchAnswers {
+export interface FetchResults {
   /**
    * "unchanged": there are no new records. "missing": the response to a full request omitted the partition.
    */
@@ -70,7 +70,7 @@ export class FetchSessionHandler {
   /** API version of the last request. */
   #version = -1;
   /** What the broker's session reads once the last request has arrived. */
-  #asked: Topics = new Map();
+  #requested: Topics = new Map();
   #nameById: ReadonlyMap<string, string> = new Map();
 
   /** Id and epoch of the next request. */
@@ -80,15 +80,15 @@ export class FetchSessionHandler {
 
   /**
    * Builds a request for all wanted partitions, each named once, in this order. It counts as sent, so call
-   * `answered`, `refused` or `failed` before building the next one.
+   * `handleResponse`, `refused` or `failed` before building the next one.
    */
   request(wanted: readonly WantedPartition[], version: number): SessionRequest {
     const usesTopicIds = version >= topicIdsFrom;
     // A session uses either names or ids, and the broker lacks the fields that an older version did not have.
     if (version < sessionsFrom || version !== this.#version) this.#epoch = firstEpoch;
-    const before = this.#epoch === firstEpoch ? new Map<string, Topic>() : this.#asked;
+    const before = this.#epoch === firstEpoch ? new Map<string, Topic>() : this.#requested;
     const topics = byTopic(wanted);
-    this.#asked = topics;
+    this.#requested = topics;
     this.#version = version;
     this.#nameById = new Map([...topics].map(([name, { topicId }]) => [topicId, name]));
     return {
@@ -103,14 +103,14 @@ export class FetchSessionHandler {
    * Returns null if the response does not match the request. It must then be ignored, and the next request is
    * a full one.
    */
-  answered(response: Pick<FetchResponse, "sessionId" | "responses">): FetchAnswers | null {
+  handleResponse(response: Pick<FetchResponse, "sessionId" | "responses">): FetchResults | null {
     const wasFull = this.#epoch === firstEpoch;
-    const answers = this.#read(response.responses);
-    if (answers === null) {
+    const results = this.#read(response.responses);
+    if (results === null) {
       this.failed();
       return null;
     }
-    const isWhole = !wasFull || this.#isWhole(answers);
+    const isWhole = !wasFull || this.#isWhole(results);
     if (response.sessionId === noSession) this.#restart(noSession);
     else if (!isWhole || (!wasFull && response.sessionId !== this.#id)) this.#restart(response.sessionId);
     else {
@@ -118,7 +118,7 @@ export class FetchSessionHandler {
       this.#epoch = epochAfter(this.#epoch);
     }
     const otherwise = wasFull ? "missing" : "unchanged";
-    return { of: (topic, partition) => answers.get(topic)?.get(partition) ?? otherwise };
+    return { of: (topic, partition) => results.get(topic)?.get(partition) ?? otherwise };
   }
 
   /**
@@ -147,32 +147,34 @@ export class FetchSessionHandler {
   #restart(id: number): void {
     this.#id = id;
     this.#epoch = firstEpoch;
-    this.#asked = new Map();
+    this.#requested = new Map();
     this.#nameById = new Map();
   }
 
   /** Null when the response has partitions that were not requested. A topic may come in several pieces. */
   #read(responses: FetchResponse["responses"]): Map<string, Map<number, FetchResponsePartitionData>> | null {
-    const answers = new Map<string, Map<number, FetchResponsePartitionData>>();
+    const results = new Map<string, Map<number, FetchResponsePartitionData>>();
     for (const { topic, topicId, partitions } of responses) {
       const name = this.#version >= topicIdsFrom ? this.#nameById.get(topicId) : topic;
-      const asked = name === undefined ? undefined : this.#asked.get(name);
+      const asked = name === undefined ? undefined : this.#requested.get(name);
       if (name === undefined || asked === undefined) return null;
-      let ofTopic = answers.get(name);
+      let ofTopic = results.get(name);
       if (ofTopic === undefined) {
         ofTopic = new Map();
-        answers.set(name, ofTopic);
+        results.set(name, ofTopic);
       }
       for (const partition of partitions) {
         if (!asked.partitions.has(partition.partitionIndex)) return null;
         ofTopic.set(partition.partitionIndex, partition);
       }
     }
-    return answers;
+    return results;
   }
 
-  #isWhole(answers: ReadonlyMap<string, ReadonlyMap<number, unknown>>): boolean {
-    return [...this.#asked].every(([name, { partitions }]) => answers.get(name)?.size === partitions.size);
+  #isWhole(results: ReadonlyMap<string, ReadonlyMap<number, unknown>>): boolean {
+    return [...this.#requested].every(
+      ([name, { partitions }]) => results.get(name)?.size === partitions.size,
+    );
   }
 }
 
@@ -207,8 +209,8 @@ function isSame(one: Topic | undefined, other: Topic | undefined, usesTopicIds: 
 }
 
 /** The partitions that the broker has to add or change. */
-function changes(before: Topics, now: Topics, usesTopicIds: boolean): AskedTopic[] {
-  const changed: AskedTopic[] = [];
+function changes(before: Topics, now: Topics, usesTopicIds: boolean): RequestTopic[] {
+  const changed: RequestTopic[] = [];
   for (const [topic, { topicId, partitions }] of now) {
     const known = before.get(topic);
     const base = isSame(known, now.get(topic), usesTopicIds) ? known?.partitions : undefined;

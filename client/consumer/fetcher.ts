@@ -251,30 +251,30 @@ export class RecordFetcher {
       this.#refused(id, plan, response.errorCode);
       return;
     }
-    const answers = plan.session.answered(response);
-    if (answers === null)
+    const results = plan.session.handleResponse(response);
+    if (results === null)
       this.#env.log.debug({ broker: id }, "a fetch response has partitions that were not requested");
-    const isEmptyAnswer = isEmpty(response);
+    const isEmptyResponse = isEmpty(response);
     for (const { reader, version } of plan.fetches) {
       if (!reader.endFetch(version)) continue;
-      const answer = answers?.of(reader.topic, reader.partition) ?? "missing";
-      if (answer === "missing") {
+      const result = results?.of(reader.topic, reader.partition) ?? "missing";
+      if (result === "missing") {
         // A throttled response is empty, and the connection already delays the next fetch.
         if (response.throttleTimeMs <= 0) this.#backOff(reader);
-      } else if (answer === "unchanged") {
+      } else if (result === "unchanged") {
         // The reader may not know where the partition ends on this broker: the session sent that to an
         // earlier reader, or another replica has reported its own end since. Only a full request repeats it.
         const knowsEnd = this.#endSources.get(reader) === id;
         if (knowsEnd) reader.endSeenMs = sentMs;
         else plan.session.failed();
-        reader.fetched(null, isEmptyAnswer && knowsEnd);
-      } else if (answer.errorCode !== ErrorCode.NONE)
-        this.#partitionRefused(id, reader, answer, response, who);
+        reader.fetched(null, isEmptyResponse && knowsEnd);
+      } else if (result.errorCode !== ErrorCode.NONE)
+        this.#partitionRefused(id, reader, result, response, who);
       else {
-        this.#followPreferredReplica(reader, answer.preferredReadReplica);
+        this.#followPreferredReplica(reader, result.preferredReadReplica);
         this.#endSources.set(reader, id);
         reader.endSeenMs = sentMs;
-        reader.fetched(answer, isEmptyAnswer);
+        reader.fetched(result, isEmptyResponse);
       }
     }
     this.#onArrival();
@@ -290,12 +290,12 @@ export class RecordFetcher {
   #partitionRefused(
     id: number,
     reader: PartitionReader,
-    answer: FetchResponsePartitionData,
+    result: FetchResponsePartitionData,
     response: FetchResponse,
     who: string,
   ): void {
     const { topic, partition } = reader;
-    const code = answer.errorCode;
+    const code = result.errorCode;
     const error = brokerError(
       `read ${topic}-${partition} at offset ${reader.fetchOffset}`,
       code,
@@ -320,7 +320,7 @@ export class RecordFetcher {
       reader.fail(error);
       return;
     }
-    const { leaderId, leaderEpoch } = answer.currentLeader;
+    const { leaderId, leaderEpoch } = result.currentLeader;
     const hint = { topic, partition, leaderId, leaderEpoch, endpoints: response.nodeEndpoints };
     if (this.#cluster.applyHint(hint)) return;
     this.#env.log.debug({ topic, partition, reason: error.message }, "fetch refused, trying again");
@@ -365,9 +365,9 @@ export class RecordFetcher {
   }
 
   /** Checks or looks up the position; the partition is not fetched meanwhile. */
-  #locate(reader: PartitionReader, ask: () => Promise<void>): void {
+  #locate(reader: PartitionReader, lookUp: () => Promise<void>): void {
     const version = reader.startLocating();
-    ask()
+    lookUp()
       .catch((error: Error) => {
         if (this.#isClosed || reader.version !== version) return;
         const isClosing = error instanceof ClientError && error.code === "CLOSED";

@@ -33,7 +33,7 @@ export interface BatchSource {
    * The application asks for more. `processed` is the partition of the record that it has just processed, if
    * any.
    */
-  asked(processed: PartitionReader | null): void;
+  polled(processed: PartitionReader | null): void;
 }
 
 abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
@@ -65,7 +65,7 @@ abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
     const processed = this.#lastReader;
     this.#lastReader = null;
     processed?.returnFromLoop();
-    this.source.asked(processed);
+    this.source.polled(processed);
   }
 
   protected handOut({ reader, leaderEpoch }: FetchedBatch, nextOffset: number): void {

@@ -2,7 +2,7 @@
 // topics that were assigned as a whole.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
+import { listOffsetsAt, type OffsetQuery, type OffsetResult } from "../cluster/list-offsets.ts";
 import { asError, ClientError } from "../errors.ts";
 import { closedError } from "../timers.ts";
 import type { AnyTopic } from "../topics/topic.ts";
@@ -118,34 +118,34 @@ export class ManualAssignment<T extends AnyTopic> {
     const { check, env, settings, cluster } = this.#deps;
     const starts: OffsetQuery[] = [];
     const ends: OffsetQuery[] = [];
-    const ask = (queries: OffsetQuery[], { topic, partition }: PartitionRange, timestamp: number) => {
+    const addQuery = (queries: OffsetQuery[], { topic, partition }: PartitionRange, timestamp: number) => {
       const query = { topic: topic.name, partition, timestamp };
       queries.push(query);
       return query;
     };
-    const asked = ranges.map((range) => {
+    const lookups = ranges.map((range) => {
       const from = startTargetOf(range.from);
       const to = endTargetOf(range.to);
       return {
         range,
-        from: "offset" in from ? from : ask(starts, range, from.timestamp),
-        to: to === null || "offset" in to ? to : ask(ends, range, to.timestamp),
+        from: "offset" in from ? from : addQuery(starts, range, from.timestamp),
+        to: to === null || "offset" in to ? to : addQuery(ends, range, to.timestamp),
         // A time after the last record means the log end.
-        latest: to !== null && "timestamp" in to ? ask(ends, range, listOffsetsAt.latest) : null,
+        latest: to !== null && "timestamp" in to ? addQuery(ends, range, listOffsetsAt.latest) : null,
       };
     });
-    const bounds = asked.flatMap(({ to }) =>
+    const bounds = lookups.flatMap(({ to }) =>
       to === null || "offset" in to ? [] : [{ topic: to.topic, partition: to.partition, to }],
     );
     await check.waitForCommitted(bounds, this.#deps.isClosed);
     const queries = [...starts, ...ends];
     const found = (await Promise.all([check.lookUpStarts(starts), check.lookUp(ends)])).flat();
-    const answers = new Map(found.map((answer, index) => [queries[index]!, answer]));
-    return asked.map(({ range: { topic, partition }, from, to, latest }) => {
-      const logEnd = latest === null ? null : answers.get(latest)!;
-      const orLogEnd = (answer: OffsetAnswer): OffsetAnswer => (answer.offset < 0 ? logEnd! : answer);
-      const start = "offset" in from ? { offset: from.offset, leaderEpoch: -1 } : answers.get(from)!;
-      const end = to === null || "offset" in to ? to : orLogEnd(answers.get(to)!);
+    const results = new Map(found.map((result, index) => [queries[index]!, result]));
+    return lookups.map(({ range: { topic, partition }, from, to, latest }) => {
+      const logEnd = latest === null ? null : results.get(latest)!;
+      const orLogEnd = (result: OffsetResult): OffsetResult => (result.offset < 0 ? logEnd! : result);
+      const start = "offset" in from ? { offset: from.offset, leaderEpoch: -1 } : results.get(from)!;
+      const end = to === null || "offset" in to ? to : orLogEnd(results.get(to)!);
       const reader = new PartitionReader(
         {
           topic: topic.name,

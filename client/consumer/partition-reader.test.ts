@@ -282,9 +282,9 @@ describe("a position and a new leader", () => {
       true,
       false,
     ]);
-    reader.seekAsAsked(5);
+    reader.seekForApplication(5);
     expect(reader.isOfTopic("b")).toBe(false);
-    reader.seekAsAsked(0);
+    reader.seekForApplication(0);
     expect(reader.isOfTopic("b")).toBe(true);
   });
 

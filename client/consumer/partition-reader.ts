@@ -41,7 +41,7 @@ export interface ReaderStart {
  * This many consecutive empty responses mean that there are no records before the end. One is not enough: a
  * broker with tiered storage may return nothing because it was too slow.
  */
-const emptyAnswersAtGap = 3;
+const emptyResponsesAtGap = 3;
 /** Leaves room in a position id for the number of seeks. */
 const seeksPerAssignmentMax = 2 ** 20;
 
@@ -78,7 +78,7 @@ export class PartitionReader {
   endSeenMs = Number.NEGATIVE_INFINITY;
   /** An iteration reads up to here, exclusive. */
   #goal = Number.POSITIVE_INFINITY;
-  #emptyAnswers = 0;
+  #emptyResponses = 0;
   /** When leaders first reported a log end before the position. A successful fetch resets it. */
   #beyondEndSinceMs: number | null = null;
   /**
@@ -271,7 +271,7 @@ export class PartitionReader {
    * application knows of a replacement, or the offset is 0 or beyond that topic's end. Returns false, and
    * keeps the position, if the offset is of a topic that the reader has already left.
    */
-  seekAsAsked(offset: number): boolean {
+  seekForApplication(offset: number): boolean {
     const isStale = this.#topic.isStale(offset, this.#position);
     const isBeyond = this.#highWatermark >= 0 && offset > Math.max(this.#highWatermark, this.#position);
     const isOpen = offset === 0 || isBeyond || hasClientCode(this.#failure, "TOPIC_REPLACED");
@@ -295,7 +295,7 @@ export class PartitionReader {
     this.#failure = null;
     this.#failures = 0;
     this.#retryAtMs = 0;
-    this.#emptyAnswers = 0;
+    this.#emptyResponses = 0;
     this.#beyondEndSinceMs = null;
     this.rewind();
   }
@@ -337,16 +337,16 @@ export class PartitionReader {
    * Accepts a successful response; null means unchanged since the last one. `isEmpty` is true if the whole
    * response had room for records but contained none, and null if it says nothing about gaps.
    */
-  fetched(answer: FetchResponsePartitionData | null, isEmpty: boolean | null): void {
+  fetched(response: FetchResponsePartitionData | null, isEmpty: boolean | null): void {
     this.#failures = 0;
     this.#beyondEndSinceMs = null;
-    if (answer !== null) {
-      this.#highWatermark = answer.highWatermark;
-      this.#logStart = answer.logStartOffset;
-      this.#readableEnd = this.#isCommittedOnly ? answer.lastStableOffset : answer.highWatermark;
+    if (response !== null) {
+      this.#highWatermark = response.highWatermark;
+      this.#logStart = response.logStartOffset;
+      this.#readableEnd = this.#isCommittedOnly ? response.lastStableOffset : response.highWatermark;
       try {
-        if (answer.records !== null && answer.records.length > 0)
-          this.#buffer.add(answer.records, answer.abortedTransactions ?? []);
+        if (response.records !== null && response.records.length > 0)
+          this.#buffer.add(response.records, response.abortedTransactions ?? []);
       } catch (error) {
         this.fail(asError(error));
         return;
@@ -571,12 +571,12 @@ export class PartitionReader {
     const end = Math.min(this.end ?? Number.POSITIVE_INFINITY, this.#goal);
     const isBeforeEnd = this.fetchOffset < end && this.bufferedBytes === 0;
     if (!isEmpty || !isBeforeEnd || this.#readableEnd < end) {
-      this.#emptyAnswers = 0;
+      this.#emptyResponses = 0;
       return;
     }
-    this.#emptyAnswers++;
-    if (this.#emptyAnswers < emptyAnswersAtGap || this.#position < this.fetchOffset) return;
-    this.#emptyAnswers = 0;
+    this.#emptyResponses++;
+    if (this.#emptyResponses < emptyResponsesAtGap || this.#position < this.fetchOffset) return;
+    this.#emptyResponses = 0;
     this.#position = end;
     this.#buffer.clear(end, this.fetchEpoch);
   }

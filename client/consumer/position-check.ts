@@ -4,7 +4,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import { listOffsets, listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
+import { listOffsets, listOffsetsAt, type OffsetQuery, type OffsetResult } from "../cluster/list-offsets.ts";
 import type { PartitionInfo } from "../cluster/metadata-cache.ts";
 import { brokerError, ClientError, LogTruncationError, OffsetOutOfRangeError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
@@ -49,7 +49,7 @@ export class PositionCheck {
     return waitForCommitted(deps, bounds, isStopped);
   }
 
-  lookUp(queries: readonly OffsetQuery[]): Promise<OffsetAnswer[]> {
+  lookUp(queries: readonly OffsetQuery[]): Promise<OffsetResult[]> {
     return this.#list(queries, this.#settings.isolation === "readCommitted");
   }
 
@@ -57,23 +57,23 @@ export class PositionCheck {
    * Where reads from these times begin. A time after the last record means the log end. That includes the
    * records of open transactions, which would otherwise be read although they are too old.
    */
-  async lookUpStarts(queries: readonly OffsetQuery[]): Promise<OffsetAnswer[]> {
+  async lookUpStarts(queries: readonly OffsetQuery[]): Promise<OffsetResult[]> {
     const byTime = queries.filter(({ timestamp }) => timestamp >= 0);
     const others = queries.filter(({ timestamp }) => timestamp < 0);
     // The ends come first, so that a record that arrives between the two requests is not passed over.
     const atEnds = byTime.map((query) => ({ ...query, timestamp: listOffsetsAt.latest }));
     const [ends, starts] = await Promise.all([this.#list(atEnds, false), this.lookUp(others)]);
     const found = await this.#list(byTime, false);
-    const answers = new Map([
+    const results = new Map([
       ...others.map((query, index) => [query, starts[index]!] as const),
       ...byTime.map(
         (query, index) => [query, found[index]!.offset < 0 ? ends[index]! : found[index]!] as const,
       ),
     ]);
-    return queries.map((query) => answers.get(query)!);
+    return queries.map((query) => results.get(query)!);
   }
 
-  #list(queries: readonly OffsetQuery[], isCommittedOnly: boolean): Promise<OffsetAnswer[]> {
+  #list(queries: readonly OffsetQuery[], isCommittedOnly: boolean): Promise<OffsetResult[]> {
     const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.#settings;
     const options = { isCommittedOnly, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
     return listOffsets(this.#env, this.#cluster, queries, options);
@@ -90,8 +90,8 @@ export class PositionCheck {
     const { leader, leaderEpoch } = info;
     if (leaderEpoch < fetchEpoch && this.#mayBeDeposed(reader))
       throw brokerError(`check the position in ${topic}-${partition}`, ErrorCode.OFFSET_NOT_AVAILABLE);
-    const asked = { partition, currentLeaderEpoch: leaderEpoch, leaderEpoch: fetchEpoch };
-    const end = await this.#endOfEpoch(leader, topic, asked);
+    const partitionQuery = { partition, currentLeaderEpoch: leaderEpoch, leaderEpoch: fetchEpoch };
+    const end = await this.#endOfEpoch(leader, topic, partitionQuery);
     if (reader.version !== version || reader.validate(leaderEpoch, end)) return;
     throw new LogTruncationError({ topic, partition, offset: reader.position }, end);
   }
@@ -100,14 +100,14 @@ export class PositionCheck {
   async #endOfEpoch(
     leader: number,
     topic: string,
-    asked: { partition: number; currentLeaderEpoch: number; leaderEpoch: number },
+    partitionQuery: { partition: number; currentLeaderEpoch: number; leaderEpoch: number },
   ): Promise<{ epoch: number; offset: number }> {
-    const what = `check the position in ${topic}-${asked.partition}`;
+    const what = `check the position in ${topic}-${partitionQuery.partition}`;
     const { OffsetForLeaderEpoch: api } = apis;
-    const body = { replicaId: -1, topics: [{ topic, partitions: [asked] }] };
+    const body = { replicaId: -1, topics: [{ topic, partitions: [partitionQuery] }] };
     try {
-      const answer = await this.#cluster.toBroker(leader, "control", api, body, { versions: { min: 2 } });
-      const row = answer.topics[0]?.partitions[0];
+      const response = await this.#cluster.toBroker(leader, "control", api, body, { versions: { min: 2 } });
+      const row = response.topics[0]?.partitions[0];
       if (row === undefined) throw new ClientError("MALFORMED_ANSWER", `${what}: the response is empty`);
       if (row.errorCode !== ErrorCode.NONE) throw brokerError(what, row.errorCode, row);
       return { epoch: row.leaderEpoch, offset: row.endOffset };
@@ -122,7 +122,7 @@ export class PositionCheck {
   async seek(reader: PartitionReader, target: { offset: number } | { timestamp: number }): Promise<void> {
     const { topic, partition } = reader;
     if ("offset" in target) {
-      if (reader.seekAsAsked(target.offset)) return;
+      if (reader.seekForApplication(target.offset)) return;
       const facts = { topic, partition, offset: target.offset };
       this.#env.log.warn(facts, "ignoring a seek to an offset of a topic that has since been recreated");
       return;
@@ -130,7 +130,7 @@ export class PositionCheck {
     const [[start]] = await Promise.all([
       this.lookUpStarts([{ topic, partition, timestamp: target.timestamp }]),
       // The answer is about the topic that has the name now, of which a paused reader may not have heard.
-      this.#cluster.freshen(),
+      this.#cluster.refreshIfStale(),
     ]);
     reader.seek(start!.offset, start!.leaderEpoch, this.#cluster.cache.topic(topic)?.topicId);
   }
@@ -195,7 +195,7 @@ export class PositionCheck {
       throw brokerError(what, ErrorCode.OFFSET_NOT_AVAILABLE);
     }
     // Old versions of Fetch name the topic, so the refusal may come from its successor.
-    await this.#cluster.freshen();
+    await this.#cluster.refreshIfStale();
     if (reader.version !== version || !reader.isOfTopic(this.#cluster.cache.topic(topic)?.topicId ?? null))
       return;
     if (this.#settings.offsetReset === "error") {

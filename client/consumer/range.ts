@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ReadRecord } from "../../proto/batch/read.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { listOffsetsAt, type OffsetAnswer } from "../cluster/list-offsets.ts";
+import { listOffsetsAt, type OffsetResult } from "../cluster/list-offsets.ts";
 import { ClientError, OffsetOutOfRangeError, type RecordFormatError } from "../errors.ts";
 import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
@@ -122,7 +122,7 @@ class LazySource implements BatchSource {
   }
 
   /** Offsets of ranges are not committed. */
-  asked(): void {}
+  polled(): void {}
 }
 
 interface RangeDeps {
@@ -161,7 +161,7 @@ class RangeSource {
   readonly #merging = new Map<PartitionReader, TakenTo>();
   /** Partitions of which the merge needs more records. */
   #lacking = new Set<PartitionReader>();
-  #turn = 0;
+  #nextIndex = 0;
   #closing: Promise<void> | null = null;
 
   constructor(
@@ -267,9 +267,9 @@ class RangeSource {
       to === null || ("time" in to && exact) ? undefined : "time" in to ? { timestamp: to.time } : to;
     const bounds = partitions.map((partition) => ({ topic, partition, to: end }));
     if (!stableOnly) await this.#check.waitForCommitted(bounds, () => this.isClosed);
-    const lookUp = (timestamp: number): Promise<OffsetAnswer[]> =>
+    const lookUp = (timestamp: number): Promise<OffsetResult[]> =>
       this.#check.lookUp(partitions.map((partition) => ({ topic, partition, timestamp })));
-    const none: OffsetAnswer[] = [];
+    const none: OffsetResult[] = [];
     const atTimes = await Promise.all([
       from !== null && "time" in from ? lookUp(from.time) : none,
       to !== null && "time" in to ? lookUp(to.time) : none,
@@ -296,11 +296,11 @@ class RangeSource {
   #take(): FetchedBatch | "wait" | null {
     const count = this.#readers.length;
     for (let n = 0; n < count; n++) {
-      const index = (this.#turn + n) % count;
+      const index = (this.#nextIndex + n) % count;
       const reader = this.#readers[index]!;
       const taken = this.#takeFrom(reader);
       if (taken === null) continue;
-      this.#turn = (index + 1) % count;
+      this.#nextIndex = (index + 1) % count;
       return this.#toBatch(reader, taken.records, taken);
     }
     return this.#readers.every((reader) => reader.isAtEnd) ? null : "wait";

@@ -128,27 +128,27 @@ export class ClassicMemberState {
     };
   }
 
-  joined(answer: JoinGroupResponse): JoinOutcome {
+  joined(response: JoinGroupResponse): JoinOutcome {
     const what = `join group ${this.#settings.groupId}`;
-    const action = this.apply(actionFor(what, answer.errorCode, answer));
+    const action = this.apply(actionFor(what, response.errorCode, response));
     if (action.kind !== "none") {
-      if (answer.errorCode !== ErrorCode.MEMBER_ID_REQUIRED) return action;
-      this.#memberId = answer.memberId;
+      if (response.errorCode !== ErrorCode.MEMBER_ID_REQUIRED) return action;
+      this.#memberId = response.memberId;
       return { kind: "rejoin", error: action.error };
     }
-    this.#memberId = answer.memberId;
-    this.#generationId = answer.generationId;
-    this.#assignorName = answer.protocolName;
-    this.#isLeader = answer.leader === answer.memberId;
+    this.#memberId = response.memberId;
+    this.#generationId = response.generationId;
+    this.#assignorName = response.protocolName;
+    this.#isLeader = response.leader === response.memberId;
     if (!this.#isLeader) return { kind: "follower" };
     const assignor = this.#assignor;
     if (assignor === undefined) {
       const names = this.#settings.assignors.map((item) => item.name).join(", ");
-      const text = `${what}: the group chose the assignor ${answer.protocolName}, this member has ${names}`;
+      const text = `${what}: the group chose the assignor ${response.protocolName}, this member has ${names}`;
       return { kind: "fail", error: new ClientError("INVALID_OPTION", text) };
     }
     const members: AssignorMember[] = [];
-    for (const { memberId, groupInstanceId, metadata } of answer.members) {
+    for (const { memberId, groupInstanceId, metadata } of response.members) {
       const subscription = decodeSubscription(metadata);
       if (subscription === null) {
         const text = `${what}: the subscription of member ${memberId} cannot be decoded`;
@@ -159,7 +159,7 @@ export class ClassicMemberState {
     }
     // When a static leader returns, the assignment is kept (KIP-814). It still needs the subscriptions, to
     // watch their topics.
-    return { kind: "leader", members, assignor, isAssigned: answer.skipAssignment };
+    return { kind: "leader", members, assignor, isAssigned: response.skipAssignment };
   }
 
   /** `assignment` is null for followers. */
@@ -181,11 +181,11 @@ export class ClassicMemberState {
     };
   }
 
-  synced(answer: SyncGroupResponse): SyncOutcome {
+  synced(response: SyncGroupResponse): SyncOutcome {
     const what = `sync with group ${this.#settings.groupId}`;
-    const action = this.apply(actionFor(what, answer.errorCode, answer));
+    const action = this.apply(actionFor(what, response.errorCode, response));
     if (action.kind !== "none") return action;
-    const assignment = decodeAssignment(answer.assignment);
+    const assignment = decodeAssignment(response.assignment);
     if (assignment === null) {
       const text = `${what}: the assignment cannot be decoded`;
       return { kind: "fail", error: new BrokerError("INCONSISTENT_GROUP_PROTOCOL", text) };

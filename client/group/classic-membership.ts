@@ -367,11 +367,11 @@ export class ClassicMembership implements Membership {
       const sentAt = this.#now();
       const action = await catchAction(async () => {
         const body = (version: number) => this.#state.heartbeatRequest(version, !isIntervalGiven);
-        const answer = await coordinator.request("group", apis.Heartbeat, body, { timeoutMs });
-        const { heartbeatIntervalMs: askedMs } = answer;
-        intervalMs = askedMs > 0 ? Math.min(askedMs, sessionTimeoutMs / 3) : heartbeatIntervalMs;
+        const response = await coordinator.request("group", apis.Heartbeat, body, { timeoutMs });
+        const { heartbeatIntervalMs: preferredMs } = response;
+        intervalMs = preferredMs > 0 ? Math.min(preferredMs, sessionTimeoutMs / 3) : heartbeatIntervalMs;
         delayMs = intervalMs;
-        return actionFor("heartbeat", answer.errorCode, answer);
+        return actionFor("heartbeat", response.errorCode, response);
       });
       if (this.#isStopped) return;
       const isCurrent = this.#isMember && this.#state.generationId === generationId;

@@ -13,7 +13,7 @@ import type { CommitEntry } from "./offset-commit.ts";
 /** For this long, the coordinator is not asked again about a topic, so that frequent commits stay cheap. */
 const confirmedForMs = 500;
 /** After this time, the coordinator is looked up again. */
-const answerMs = 5_000;
+const responseTimeoutMs = 5_000;
 const reportedMax = 1_000;
 
 /** By topic id. "disputed": the coordinator does not have the topic, but other brokers do. Retry later. */
@@ -48,14 +48,16 @@ export class CommitGuard {
     const faults = new Map<Uuid, "gone" | "disputed">();
     if (names.size === 0) return faults;
     const body = metadataOf(new Set(names.values()));
-    const answer = await coordinator.request("control", apis.Metadata, body, { timeoutMs: answerMs });
-    const present = topicIdsIn(answer.topics);
+    const response = await coordinator.request("control", apis.Metadata, body, {
+      timeoutMs: responseTimeoutMs,
+    });
+    const present = topicIdsIn(response.topics);
     const judge = async ([topicId, name]: [Uuid, string]): Promise<void> => {
       if (!present.has(name) || present.get(name) === topicId) {
         this.#confirmed.add(topicId);
         return;
       }
-      const isGone = await this.#cluster.topicIds.isGone(name, topicId, answer.brokers);
+      const isGone = await this.#cluster.topicIds.isGone(name, topicId, response.brokers);
       faults.set(topicId, isGone ? "gone" : "disputed");
       this.#cluster.requestRefresh();
     };

@@ -239,9 +239,11 @@ export class CommittedOffsets {
       topics: commitTopics(entries),
     });
     try {
-      const answer = await coordinator.request("control", apis.OffsetCommit, body, { versions: { min: 2 } });
+      const response = await coordinator.request("control", apis.OffsetCommit, body, {
+        versions: { min: 2 },
+      });
       let worst = noAction;
-      for (const { name, partitions } of answer.topics) {
+      for (const { name, partitions } of response.topics) {
         for (const row of partitions) {
           const { partitionIndex, errorCode } = row;
           const action = actionFor(`${what}: ${name}-${partitionIndex}`, errorCode, row);
@@ -286,8 +288,8 @@ export class CommittedOffsets {
     };
     try {
       const versions = topics === null ? { min: allOffsetsFrom } : {};
-      const answer = await coordinator.request("control", apis.OffsetFetch, body, { versions });
-      const group = answer.groups[0] ?? answer;
+      const response = await coordinator.request("control", apis.OffsetFetch, body, { versions });
+      const group = response.groups[0] ?? response;
       let worst = actionFor(what, group.errorCode, group);
       if (worst.kind !== "none") return worst;
       for (const { name: topic, partitions: rows } of group.topics) {

@@ -58,10 +58,10 @@ export class OffsetCommitter {
    */
   async commitHandedOut(offsetOf = committableOf, needed?: TopicPartition): Promise<void> {
     const { assigned, settings } = this.#deps;
-    const asked = new Map(assigned.all.map(({ reader }) => [reader, offsetOf(reader)]));
+    const offsetsAtCall = new Map(assigned.all.map(({ reader }) => [reader, offsetOf(reader)]));
     // More records may be handed out before a second attempt. The application did not ask to commit those.
     const due = (): CommitEntry[] =>
-      this.#due((reader) => Math.min(asked.get(reader) ?? -1, offsetOf(reader)), null);
+      this.#due((reader) => Math.min(offsetsAtCall.get(reader) ?? -1, offsetOf(reader)), null);
     const ownership = this.#ownershipOf(needed === undefined ? due() : [needed]);
     const committed = await this.#commit(due, {
       timeoutMs: settings.apiTimeoutMs,

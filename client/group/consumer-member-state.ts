@@ -153,21 +153,21 @@ export class ConsumerMemberState {
   }
 
   /** "lost": all partitions are gone, and the next heartbeat joins the group again. */
-  answered(answer: ConsumerGroupHeartbeatResponse): ErrorAction {
+  handleResponse(response: ConsumerGroupHeartbeatResponse): ErrorAction {
     const what = `heartbeat to group ${this.#settings.groupId}`;
     // While this member was away, its session ended, and the empty group expired or was deleted.
-    const isGroupGone = answer.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && this.#epoch > 0;
-    const code = isGroupGone ? ErrorCode.UNKNOWN_MEMBER_ID : answer.errorCode;
-    const action = actionFor(what, code, answer.errorMessage);
+    const isGroupGone = response.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && this.#epoch > 0;
+    const code = isGroupGone ? ErrorCode.UNKNOWN_MEMBER_ID : response.errorCode;
+    const action = actionFor(what, code, response.errorMessage);
     if (action.kind !== "none") {
       if (action.kind === "lost") this.removed();
       else this.failed();
       return action;
     }
-    this.#epoch = answer.memberEpoch;
+    this.#epoch = response.memberEpoch;
     this.#reported = this.#sent;
-    if (answer.assignment !== null) {
-      const target = answer.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
+    if (response.assignment !== null) {
+      const target = response.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
         partitions.map((partition) => ({ topicId, partition })),
       );
       // The broker waits for a report even if the member never had the partition, as of a deleted topic.

@@ -214,14 +214,14 @@ export class ConsumerMembership implements Membership {
     try {
       const body = (version: number) => this.#state.heartbeat(version);
       const api = apis.ConsumerGroupHeartbeat;
-      const answer = await coordinator.request("group", api, body, { timeoutMs, versions });
-      const action = this.#state.answered(answer);
-      if (action.kind === "fail" && !this.#wasMember && refusals.includes(answer.errorCode)) {
+      const response = await coordinator.request("group", api, body, { timeoutMs, versions });
+      const action = this.#state.handleResponse(response);
+      if (action.kind === "fail" && !this.#wasMember && refusals.includes(response.errorCode)) {
         return { kind: "fail", error: new ProtocolRefusedError(action.error) };
       }
       if (action.kind !== "none") return action;
       this.#wasMember = true;
-      if (answer.heartbeatIntervalMs > 0) this.#intervalMs = answer.heartbeatIntervalMs;
+      if (response.heartbeatIntervalMs > 0) this.#intervalMs = response.heartbeatIntervalMs;
       if (this.#state.epoch !== before) events.joined({ assignor: null, isLeader: false });
       return action;
     } catch (error) {

@@ -155,19 +155,19 @@ describe("a member of the consumer protocol", () => {
 
   it("joins again if its group was removed while it was away", () => {
     const member = make();
-    member.answered(answer(1, [0]));
-    expect(member.answered(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("lost");
+    member.handleResponse(answer(1, [0]));
+    expect(member.handleResponse(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("lost");
     // In answer to a join it means that the group has the other protocol.
-    expect(member.answered(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("fail");
+    expect(member.handleResponse(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("fail");
   });
 
   it("reports partitions that it is still adding, so that the broker gives them to nobody else", () => {
     const member = make();
     member.heartbeat(1);
-    member.answered(answer(1, [0, 1]));
+    member.handleResponse(answer(1, [0, 1]));
     member.reconcile();
     member.heartbeat(1);
-    member.answered(answer(1, [0]));
+    member.handleResponse(answer(1, [0]));
     member.failed();
     expect(member.heartbeat(1).topicPartitions).toEqual([{ topicId: "A", partitions: [0, 1] }]);
   });
@@ -181,7 +181,7 @@ describe("a member of the consumer protocol", () => {
       rackId: "r",
     };
     expect(member.heartbeat(1)).toMatchObject({ memberEpoch: 0, ...everything, topicPartitions: [] });
-    member.answered(answer(1, [0, 1]));
+    member.handleResponse(answer(1, [0, 1]));
     const nothing = { rebalanceTimeoutMs: -1, subscribedTopicNames: null, serverAssignor: null };
     expect(member.heartbeat(1)).toMatchObject({ memberEpoch: 1, ...nothing, topicPartitions: null });
     expect(member.reconcile()).toEqual({ revoked: [], added: ofA(0, 1) });
@@ -192,7 +192,7 @@ describe("a member of the consumer protocol", () => {
     expect(member.heartbeat(1).topicPartitions).toEqual([{ topicId: "A", partitions: [0, 1] }]);
     member.failed();
     expect(member.heartbeat(1)).toMatchObject({ ...everything, memberEpoch: 1 });
-    member.answered(answer(1, null));
+    member.handleResponse(answer(1, null));
     expect(member.heartbeat(1)).toMatchObject({ ...nothing, topicPartitions: null });
   });
 
@@ -200,7 +200,7 @@ describe("a member of the consumer protocol", () => {
     const member = make();
     expect([member.subscribe(["b", "a"], null), member.subscribe(["a"], "x.*")]).toEqual([false, true]);
     expect(member.heartbeat(1)).toMatchObject({ subscribedTopicNames: ["a"], subscribedTopicRegex: "x.*" });
-    member.answered(answer(1, null));
+    member.handleResponse(answer(1, null));
     member.subscribe(["a"], null);
     expect(member.heartbeat(1).subscribedTopicRegex).toBe("");
     expect("subscribedTopicRegex" in member.heartbeat(0)).toBe(false);
@@ -209,14 +209,14 @@ describe("a member of the consumer protocol", () => {
   it("completes one change of its partitions before the next", () => {
     const member = make();
     member.heartbeat(1);
-    member.answered(answer(1, [0, 1]));
+    member.handleResponse(answer(1, [0, 1]));
     member.reconcile();
     member.reconciled(ofA(0, 1));
     member.heartbeat(1);
-    member.answered(answer(1, [1]));
+    member.handleResponse(answer(1, [1]));
     expect(member.reconcile()).toEqual({ revoked: ofA(0), added: [] });
     member.heartbeat(1);
-    member.answered(answer(1, [1, 2]));
+    member.handleResponse(answer(1, [1, 2]));
     expect(member.reconcile()).toBe(null);
     member.reconciled(ofA(1));
     expect(member.reconcile()).toEqual({ revoked: [], added: ofA(2) });
@@ -225,13 +225,13 @@ describe("a member of the consumer protocol", () => {
   it("joins again with the same id when it is fenced", () => {
     const member = make();
     member.heartbeat(1);
-    member.answered(answer(5, [0]));
+    member.handleResponse(answer(5, [0]));
     member.reconcile();
     member.reconciled(ofA(0));
-    expect(member.answered(answer(0, null, ErrorCode.FENCED_MEMBER_EPOCH)).kind).toBe("lost");
+    expect(member.handleResponse(answer(0, null, ErrorCode.FENCED_MEMBER_EPOCH)).kind).toBe("lost");
     expect([member.epoch, member.owned, member.reconcile()]).toEqual([0, [], null]);
     expect(member.heartbeat(1)).toMatchObject({ memberEpoch: 0, topicPartitions: [], memberId: "me" });
-    expect(member.answered(answer(0, null, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)).kind).toBe("retry");
+    expect(member.handleResponse(answer(0, null, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)).kind).toBe("retry");
   });
 
   it("leaves with epoch -2 if it is a static member that will return", () => {

@@ -4,7 +4,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import { listOffsetsAt, type OffsetAnswer, type OffsetQuery } from "../cluster/list-offsets.ts";
+import { listOffsetsAt, type OffsetQuery, type OffsetResult } from "../cluster/list-offsets.ts";
 import { areDifferentTopics } from "../cluster/metadata-cache.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import { asError, isRefusal, isRetriable } from "../errors.ts";
@@ -37,7 +37,7 @@ interface StartOffsetsDeps extends StartRole {
   /** Retry topics of a run are always read from the log start. */
   readonly isRetryTopic: (topic: string) => boolean;
   readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
-  readonly lookUp: (queries: readonly OffsetQuery[]) => Promise<OffsetAnswer[]>;
+  readonly lookUp: (queries: readonly OffsetQuery[]) => Promise<OffsetResult[]>;
 }
 
 interface PartitionOfTopic extends TopicPartition {
@@ -56,7 +56,7 @@ export class StartOffsets {
   /** Null unless some topic starts at "latest". It outlasts the subscription, for the last commit. */
   #baseline: Baseline | null = null;
   #isSubscribed = false;
-  #looking: Promise<void> = Promise.resolve();
+  #loadingBaseline: Promise<void> = Promise.resolve();
   /** The group had committed offsets when this member subscribed. */
   #hadOffsets = false;
 
@@ -66,7 +66,7 @@ export class StartOffsets {
 
   /** Resolves once the baseline of the current subscription is known. Never rejects. */
   get ready(): Promise<void> {
-    return this.#looking;
+    return this.#loadingBaseline;
   }
 
   /** The member subscribes or changes its subscription. */
@@ -74,12 +74,14 @@ export class StartOffsets {
     const { settings, offsetResetOf } = this.#deps;
     const resets = subscription.kind === "names" ? subscription.topics.map(offsetResetOf) : [];
     if (![settings.offsetReset, ...resets].includes("latest")) return;
-    this.#looking = this.#looking.then(() => this.#findBaseline(subscription)).catch(() => {});
+    this.#loadingBaseline = this.#loadingBaseline
+      .then(() => this.#findBaseline(subscription))
+      .catch(() => {});
   }
 
   /** The member leaves. The group may be deleted and start again before it returns. */
   unsubscribed(): void {
-    this.#looking = this.#looking.then(() => {
+    this.#loadingBaseline = this.#loadingBaseline.then(() => {
       this.#isSubscribed = false;
     });
   }
@@ -102,20 +104,20 @@ export class StartOffsets {
     // If the end is offset 0, the partition is empty, and its first record will be read anyway.
     const ends = found.filter(({ timestamp, offset }) => timestamp === latest && offset > 0);
     if (ends.length > 0) {
-      await this.#looking;
+      await this.#loadingBaseline;
       // Members that subscribed earlier may have committed since.
       this.#baseline?.inherit(await this.#allCommitted());
     }
     const logStarts = await lookUp(ends.map((end) => ({ ...end, timestamp: earliest })));
     const logStartOf = new Map(ends.map((end, index) => [end, logStarts[index]!]));
-    return found.map((answer, index) => {
+    return found.map((result, index) => {
       const { topic, partition, topicId } = partitions[index]!;
       // The topic has just been replaced, and the answer may be about the other one.
       if (areDifferentTopics(topicId, cluster.cache.topic(topic)?.topicId))
         return { topic, partition, offset: 0, leaderEpoch: -1, skipped: 0 };
-      const logStart = logStartOf.get(answer) ?? answer;
+      const logStart = logStartOf.get(result) ?? result;
       const isAdded = this.#baseline?.isAdded(topic, partition, topicId ?? undefined) === true;
-      const { offset, leaderEpoch } = isAdded ? logStart : answer;
+      const { offset, leaderEpoch } = isAdded ? logStart : result;
       return { topic, partition, offset, leaderEpoch, skipped: Math.max(0, offset - logStart.offset) };
     });
   }

@@ -42,8 +42,8 @@ export class TopicLookup {
     const retryTopics = this.#retryTopics();
     if (subscription.kind === "names") return [...new Set([...subscription.topics, ...retryTopics])];
     if (subscription.kind === "brokerPattern") return [...retryTopics];
-    const answer = await this.#ask(null);
-    const topics = answer.topics.flatMap(({ name, isInternal, errorCode }) =>
+    const response = await this.#fetchMetadata(null);
+    const topics = response.topics.flatMap(({ name, isInternal, errorCode }) =>
       name === null || errorCode !== ErrorCode.NONE ? [] : [{ name, isInternal }],
     );
     return [...new Set([...matchTopics(subscription.pattern, topics), ...retryTopics])].sort(compareText);
@@ -79,8 +79,8 @@ export class TopicLookup {
     shapes: Map<string, TopicShape>,
     needed: readonly string[] = [],
   ): Promise<void> {
-    const answer = await this.#ask(names?.map((name) => ({ name })) ?? null);
-    for (const row of answer.topics) {
+    const response = await this.#fetchMetadata(names?.map((name) => ({ name })) ?? null);
+    for (const row of response.topics) {
       const { name, topicId, errorCode, partitions } = row;
       if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && needed.includes(name ?? ""))
         throw brokerError(`subscribe to ${name}`, errorCode, row);
@@ -97,9 +97,9 @@ export class TopicLookup {
     coordinator: CoordinatorConnection,
     names: ReadonlySet<string>,
   ): Promise<Map<string, Uuid | null>> {
-    const answer = await coordinator.request("control", apis.Metadata, metadataOf(names));
-    this.clusterId = answer.clusterId;
-    return topicIdsIn(answer.topics);
+    const response = await coordinator.request("control", apis.Metadata, metadataOf(names));
+    this.clusterId = response.clusterId;
+    return topicIdsIn(response.topics);
   }
 
   /** The names of these topic ids, where known. */
@@ -116,8 +116,8 @@ export class TopicLookup {
   async learnNames(topicIds: readonly Uuid[]): Promise<void> {
     const unknown = topicIds.filter((topicId) => !this.#nameById.has(topicId));
     if (unknown.length === 0) return;
-    const asked = unknown.map((topicId) => ({ topicId, name: null }));
-    for (const { topicId, name, errorCode } of (await this.#ask(asked, topicIdsFrom)).topics) {
+    const byId = unknown.map((topicId) => ({ topicId, name: null }));
+    for (const { topicId, name, errorCode } of (await this.#fetchMetadata(byId, topicIdsFrom)).topics) {
       if (name !== null && errorCode === ErrorCode.NONE) this.#nameById.set(topicId, name);
     }
     // The next attempt then goes to another broker.
@@ -128,11 +128,11 @@ export class TopicLookup {
     for (const id of this.#nameById.keys()) if (!topicIds.has(id)) this.#nameById.delete(id);
   }
 
-  async #ask(topics: { name: string | null; topicId?: Uuid }[] | null, minVersion = 4) {
+  async #fetchMetadata(topics: { name: string | null; topicId?: Uuid }[] | null, minVersion = 4) {
     const body = { topics, allowAutoTopicCreation: false };
     const options = { timeoutMs: this.#timeoutMs, versions: { min: minVersion } };
-    const answer = await this.#cluster.toAny(apis.Metadata, body, options);
-    this.clusterId = answer.clusterId;
-    return answer;
+    const response = await this.#cluster.toAny(apis.Metadata, body, options);
+    this.clusterId = response.clusterId;
+    return response;
   }
 }

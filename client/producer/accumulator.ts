@@ -85,13 +85,13 @@ class PartitionChooser {
   /** Bytes sent to the sticky partition so far. */
   #stickyBytes = 0;
   /** Counts records without a key, with "roundRobin". */
-  #turn: number;
+  #keylessCount: number;
 
   constructor(settings: { partitioner: Partitioner; batchBytes: number }, random: Random) {
     this.#partitioner = settings.partitioner;
     this.#batchBytes = settings.batchBytes;
     this.#random = random;
-    this.#turn = random.uint32();
+    this.#keylessCount = random.uint32();
   }
 
   /**
@@ -113,7 +113,7 @@ class PartitionChooser {
     }
     if (record.key !== null) return partitionOfKey(record.key, count);
     return this.#partitioner === "roundRobin"
-      ? this.#nextInTurn(topic)
+      ? this.#nextRoundRobin(topic)
       : this.#stickyPartition(record, topic);
   }
 
@@ -121,11 +121,11 @@ class PartitionChooser {
     if (partition === this.#sticky) this.#sticky = -1;
   }
 
-  #nextInTurn(topic: TopicInfo): number {
+  #nextRoundRobin(topic: TopicInfo): number {
     const available = partitionsWithLeader(topic);
-    this.#turn = (this.#turn + 1) >>> 0;
-    if (available.length === 0) return this.#turn % topic.partitions.length;
-    return available[this.#turn % available.length]!;
+    this.#keylessCount = (this.#keylessCount + 1) >>> 0;
+    if (available.length === 0) return this.#keylessCount % topic.partitions.length;
+    return available[this.#keylessCount % available.length]!;
   }
 
   #stickyPartition(record: PendingRecord, topic: TopicInfo): number {

@@ -33,8 +33,8 @@ export async function checkNobodyTookOver(
     partitionIndexes: one.partitions,
   }));
   const body = (version: number) => (version < 8 ? { groupId, topics } : { groups: [{ groupId, topics }] });
-  const answer = await coordinator.request("control", apis.OffsetFetch, body);
-  const group = answer.groups[0] ?? answer;
+  const response = await coordinator.request("control", apis.OffsetFetch, body);
+  const group = response.groups[0] ?? response;
   if (group.errorCode !== ErrorCode.NONE) throw brokerError(what, group.errorCode);
   for (const { name: topic, partitions: rows } of group.topics) {
     for (const { partitionIndex: partition, committedOffset, errorCode } of rows) {

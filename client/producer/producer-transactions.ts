@@ -13,7 +13,7 @@ interface TransactionsDeps extends Omit<TransactionHost, "isClosed" | "begin" | 
 }
 
 /** A call to `run`. */
-interface Turn {
+interface QueuedCall {
   readonly begun: PromiseWithResolvers<void>;
   readonly over: PromiseWithResolvers<void>;
 }
@@ -30,7 +30,7 @@ export class ProducerTransactions {
   /** Resolves when the open transaction has ended; null if none is open. */
   #ended: PromiseWithResolvers<void> | null = null;
   #last: Transaction | null = null;
-  #lastTurn: Turn | null = null;
+  #lastCall: QueuedCall | null = null;
   #isClosing = false;
   #isClosed = false;
 
@@ -84,19 +84,19 @@ export class ProducerTransactions {
   /** See `ProducerClient.transaction`. */
   async run<Result>(work: (transaction: Transaction) => Result | Promise<Result>): Promise<Result> {
     if (this.#isClosing) throw closedError();
-    const before = this.#lastTurn;
-    const turn = { begun: Promise.withResolvers<void>(), over: Promise.withResolvers<void>() };
-    this.#lastTurn = turn;
+    const before = this.#lastCall;
+    const call = { begun: Promise.withResolvers<void>(), over: Promise.withResolvers<void>() };
+    this.#lastCall = call;
     const end = (): void => {
-      turn.over.resolve();
-      if (this.#lastTurn === turn) this.#lastTurn = null;
+      call.over.resolve();
+      if (this.#lastCall === call) this.#lastCall = null;
     };
     try {
       if (before !== null) await this.#waitFor(before);
-      turn.begun.resolve();
+      call.begun.resolve();
       return await this.#runNow(work);
     } finally {
-      turn.begun.resolve();
+      call.begun.resolve();
       // After a timeout, the previous call may still be running.
       if (before === null) end();
       else void before.over.promise.then(end);
@@ -106,7 +106,7 @@ export class ProducerTransactions {
   /**
    * Rejects with ClientError TIMED_OUT, because a call nested in another one would otherwise wait forever.
    */
-  async #waitFor({ begun, over }: Turn): Promise<void> {
+  async #waitFor({ begun, over }: QueuedCall): Promise<void> {
     await begun.promise;
     const { clock, maxBlockMs } = this.#deps;
     await withTimeout(clock, maxBlockMs, over.promise, (): never => {
@@ -143,8 +143,8 @@ export class ProducerTransactions {
     const { clock } = this.#deps;
     const untilMs = clock.monotonicMs() + timeoutMs;
     const reservedMs = Math.min(abortMsMax, timeoutMs * abortShare);
-    const turn = this.#lastTurn;
-    if (turn !== null) await withTimeout(clock, timeoutMs - reservedMs, turn.over.promise);
+    const call = this.#lastCall;
+    if (call !== null) await withTimeout(clock, timeoutMs - reservedMs, call.over.promise);
     this.#isClosed = true;
     const ended = this.#ended;
     if (ended === null) return;

@@ -403,7 +403,7 @@ export class ProducerClient implements AsyncDisposable {
     this.#awaitingTopic.clear();
     const restMs = untilMs - clock.monotonicMs();
     if (this.#settings.acks === 0 && restMs > 0)
-      await withTimeout(clock, restMs, this.#sender.handOver(restMs));
+      await withTimeout(clock, restMs, this.#sender.drainUnacknowledged(restMs));
     this.#cluster.close();
   }
 

@@ -213,7 +213,7 @@ export class Sender {
   }
 
   /** Waits until the brokers have read the records with acks 0, which closing a connection would discard. */
-  async handOver(timeoutMs: number): Promise<void> {
+  async drainUnacknowledged(timeoutMs: number): Promise<void> {
     await Promise.all([...this.#unacknowledged.values()].map((one) => one.caughtUp(timeoutMs)));
   }
 
@@ -345,7 +345,7 @@ export class Sender {
     const request: InFlightRequest = { broker, connection, batches };
     if (acks === 0) {
       try {
-        connection.sendWithoutAnswer(produceApi, body, options);
+        connection.sendWithoutResponse(produceApi, body, options);
         this.#unacknowledged.set(broker.id, connection);
         for (const item of batches) this.#complete(item, -1, -1);
         this.wake();

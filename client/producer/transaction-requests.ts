@@ -117,9 +117,9 @@ export class TransactionRequests {
     return await this.#repeat({ what, coordinator, onProblem }, async () => {
       const isNewProtocol = await coordinator.hasFeature(versionFeature, newProtocolLevel);
       const versions = { min: firstInitVersion };
-      const answer = await this.#send(coordinator, what, apis.InitProducerId, body, versions, ownFault);
+      const response = await this.#send(coordinator, what, apis.InitProducerId, body, versions, ownFault);
       this.initProblem = null;
-      return { identity: { producerId: answer.producerId, epoch: answer.producerEpoch }, isNewProtocol };
+      return { identity: { producerId: response.producerId, epoch: response.producerEpoch }, isNewProtocol };
     });
   }
 
@@ -141,9 +141,9 @@ export class TransactionRequests {
     const coordinator = this.#coordinator;
     const versions = { max: lastAddVersion };
     await this.#repeat({ what, coordinator, ...scope }, () =>
-      this.#send(coordinator, what, apis.AddPartitionsToTxn, body, versions, (answer) =>
+      this.#send(coordinator, what, apis.AddPartitionsToTxn, body, versions, (response) =>
         mainFault(
-          answer.resultsByTopicV3AndBelow.flatMap(({ name, resultsByPartition }) =>
+          response.resultsByTopicV3AndBelow.flatMap(({ name, resultsByPartition }) =>
             resultsByPartition.map(({ partitionIndex, partitionErrorCode: code }) => {
               return { code, at: `${name}-${partitionIndex}` };
             }),
@@ -236,9 +236,9 @@ export class TransactionRequests {
     const commit = async (entries: readonly CommitEntry[]): Promise<void> => {
       try {
         const request = { ...body, topics: commitTopics(entries) };
-        await this.#send(coordinator, what, apis.TxnOffsetCommit, request, versions, (answer) =>
+        await this.#send(coordinator, what, apis.TxnOffsetCommit, request, versions, (response) =>
           mainFault(
-            answer.topics.flatMap(({ name, partitions }) =>
+            response.topics.flatMap(({ name, partitions }) =>
               partitions.map(({ partitionIndex, errorCode: code }) => {
                 return { code, at: `${name}-${partitionIndex}` };
               }),
@@ -277,10 +277,10 @@ export class TransactionRequests {
     const what = `${isCommit ? "commit" : "abort"} the transaction of ${transactionalId}`;
     const coordinator = this.#coordinator;
     const versions = isNewProtocol ? { min: firstNewEndVersion } : { max: firstNewEndVersion - 1 };
-    const answer = await this.#repeat({ what, coordinator, onDoubt }, () =>
+    const response = await this.#repeat({ what, coordinator, onDoubt }, () =>
       this.#send(coordinator, what, apis.EndTxn, body, versions, ownFault),
     );
-    return isNewProtocol ? { producerId: answer.producerId, epoch: answer.producerEpoch } : null;
+    return isNewProtocol ? { producerId: response.producerId, epoch: response.producerEpoch } : null;
   }
 
   #groupCoordinator(groupId: string): CoordinatorConnection {
@@ -299,12 +299,12 @@ export class TransactionRequests {
     api: ApiDefinition<Req, Res>,
     body: RequestBody<Req>,
     versions: { readonly min?: number; readonly max?: number },
-    faultIn: (answer: Res) => Fault | null,
+    faultIn: (response: Res) => Fault | null,
   ): Promise<Res> {
-    const answer = await coordinator.waitingRequest(api, body, { versions }, checkCoordinatorMs);
-    const fault = faultIn(answer);
-    if (fault === null) return answer;
-    throw brokerError(fault.at === "" ? what : `${what}: ${fault.at}`, fault.code, answer as object);
+    const response = await coordinator.waitingRequest(api, body, { versions }, checkCoordinatorMs);
+    const fault = faultIn(response);
+    if (fault === null) return response;
+    throw brokerError(fault.at === "" ? what : `${what}: ${fault.at}`, fault.code, response as object);
   }
 
   /**
@@ -329,7 +329,7 @@ export class TransactionRequests {
       if (isSent && isDoubtful(problem)) onDoubt?.();
       const waitedMs = clock.monotonicMs() - startMs;
       if (!this.#canRetry(problem, waitedMs)) throw problem;
-      if (!isOf(problem, answersOfCoordinators)) coordinator.forget();
+      if (!isOf(problem, coordinatorErrorCodes)) coordinator.forget();
       if (shouldContinue?.() === false)
         throw new ClientError("TRANSACTION_ABORTED", `${what}: the transaction was aborted`);
       const { maxBlockMs } = this.#settings;
@@ -355,7 +355,7 @@ export class TransactionRequests {
 }
 
 /** Retriable errors of a broker that is the coordinator. After others, it is looked for again. */
-const answersOfCoordinators: readonly ErrorName[] = [
+const coordinatorErrorCodes: readonly ErrorName[] = [
   "COORDINATOR_LOAD_IN_PROGRESS",
   "CONCURRENT_TRANSACTIONS",
   "UNKNOWN_TOPIC_OR_PARTITION",

@@ -117,8 +117,8 @@ export class Transaction {
   ): Promise<void> | undefined {
     return this.#enqueue(() =>
       this.#host.enqueue(record, (error, delivery) => {
-        const told = error === null ? null : this.#fail(error);
-        onDelivered?.(told, delivery);
+        const reported = error === null ? null : this.#fail(error);
+        onDelivered?.(reported, delivery);
       }),
     );
   }
@@ -131,8 +131,8 @@ export class Transaction {
   ): Promise<void> | undefined {
     return this.#enqueue(() =>
       this.#host.enqueueAll(topic, records, (error, deliveries) => {
-        const told = error === null ? null : this.#fail(error);
-        onDelivered?.(told, deliveries);
+        const reported = error === null ? null : this.#fail(error);
+        onDelivered?.(reported, deliveries);
       }),
     );
   }
@@ -321,11 +321,11 @@ function followedGroup(given: GroupOffsets["group"]): {
   readonly group: GroupOffsets["group"];
   lastMember(): GroupMetadata;
 } {
-  const ask = typeof given === "function" ? given : (consumerOf(given)?.current ?? null);
+  const currentMember = typeof given === "function" ? given : (consumerOf(given)?.current ?? null);
   let last = given as GroupMetadata;
   const group = (): GroupMetadata => {
-    last = ask!();
+    last = currentMember!();
     return last;
   };
-  return { group: ask === null ? given : group, lastMember: () => last };
+  return { group: currentMember === null ? given : group, lastMember: () => last };
 }

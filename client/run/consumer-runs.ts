@@ -69,7 +69,7 @@ export class ConsumerRuns<R> {
     const ended = new AbortController();
     try {
       const running = runner.start(source.topicNames());
-      if (group !== null) this.#lookForStrandedRetries(group, runner, ended.signal);
+      if (group !== null) this.#checkForStrandedRetries(group, runner, ended.signal);
       await running;
     } finally {
       ended.abort();
@@ -96,7 +96,7 @@ export class ConsumerRuns<R> {
     if (call === null || call.isOver) await leaving;
   }
 
-  #lookForStrandedRetries(group: GroupSession, runner: Runner<R>, signal: AbortSignal): void {
+  #checkForStrandedRetries(group: GroupSession, runner: Runner<R>, signal: AbortSignal): void {
     const { env, settings, ranges } = this.#deps;
     const topics = group.topicNames;
     if (topics.length === 0) return;

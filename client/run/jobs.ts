@@ -33,7 +33,7 @@ export interface Job<R> {
   /** The most records that any of its calls has committed. */
   committed?: number;
   /** By offset: attempts of records that have failed while earlier ones were unprocessed. */
-  attemptsOutOfTurn?: Map<number, number>;
+  attemptsOutOfOrder?: Map<number, number>;
 }
 
 /** A partition while its records are given to handlers. */
@@ -209,11 +209,11 @@ export function retryStateOf<R>({ partition }: Job<R>, { raw }: JobRecord<R>): R
 }
 
 /** Counts a failure of a record that is not the job's next one. Returns the job as that record sees it. */
-export function failedOutOfTurn<R>(job: Job<R>, index: number): Job<R> {
+export function failedOutOfOrder<R>(job: Job<R>, index: number): Job<R> {
   const { offset } = job.records[index]!.raw;
-  job.attemptsOutOfTurn ??= new Map();
-  const attempts = (job.attemptsOutOfTurn.get(offset) ?? 0) + 1;
-  job.attemptsOutOfTurn.set(offset, attempts);
+  job.attemptsOutOfOrder ??= new Map();
+  const attempts = (job.attemptsOutOfOrder.get(offset) ?? 0) + 1;
+  job.attemptsOutOfOrder.set(offset, attempts);
   return { ...job, processed: index, attempts };
 }
 

@@ -92,7 +92,7 @@ export class PipelineHandler<T extends AnyTopic> {
     const key = topicPartitionKey(raw);
     if (this.#awaited.has(key)) return waitForRegistry;
     const topics = this.#failureTopics;
-    if (topics.mayHaveCopies(raw.topic) && topics.isCopy(raw.topic, raw.headers))
+    if (topics.mayHaveForeignRecords(raw.topic) && topics.isForeignRecord(raw.topic, raw.headers))
       return { kind: "processed", results: [] };
     const before = this.#failed.get(key);
     let attempts = before?.offset === raw.offset ? before.attempts : 0;

@@ -115,8 +115,8 @@ export class FailureTopics {
     return this.#retryTopicsOf(move.from).some((topic) => topic.name === name) ? move.from : null;
   }
 
-  /** Whether `isCopy` can be true for records of the topic. */
-  mayHaveCopies(name: string): boolean {
+  /** Whether `isForeignRecord` can be true for records of the topic. */
+  mayHaveForeignRecords(name: string): boolean {
     return this.#movesRecords && (this.find(name).level > 0 || this.#reader.pattern() !== null);
   }
 
@@ -124,7 +124,7 @@ export class FailureTopics {
    * Whether the record is another group's retry, or a dead letter that only a pattern has brought in. This
    * group gets such a record from its original topic.
    */
-  isCopy(name: string, headers: readonly RawHeader[]): boolean {
+  isForeignRecord(name: string, headers: readonly RawHeader[]): boolean {
     const move = readMove(headers);
     if (move === null) return false;
     const isOwn = move.group !== null && move.group === this.#reader.groupId;

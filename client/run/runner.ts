@@ -24,7 +24,7 @@ import {
   joinSmallBatches,
 } from "./handler-calls.ts";
 import {
-  failedOutOfTurn,
+  failedOutOfOrder,
   type HandledPartition,
   type Job,
   jobsOf,
@@ -53,7 +53,7 @@ const turnMs = 10;
 /** For shorter waits a partition is not paused. */
 const pauseFromMs = 1_000;
 
-const skippedCopiesWarning =
+const foreignRecordsWarning =
   "the pattern matches a topic with dead letters or retries of its other topics; those records are skipped";
 
 export class Runner<R> {
@@ -262,7 +262,7 @@ export class Runner<R> {
       const batch = await this.#deps.source.next({ signal });
       if (batch === null) return;
       if (this.#state !== "running") return;
-      this.#add(this.#withoutCopies(batch));
+      this.#add(this.#withoutForeignRecords(batch));
       if (clock.monotonicMs() - turnBeganMs < turnMs) continue;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       turnBeganMs = clock.monotonicMs();
@@ -270,7 +270,7 @@ export class Runner<R> {
   }
 
   /** Also takes note of a topic that is new to the run. */
-  #withoutCopies(batch: RunBatch<R>): RunBatch<R> {
+  #withoutForeignRecords(batch: RunBatch<R>): RunBatch<R> {
     const topics = this.#failureTopics;
     const { topic, records } = batch;
     if (!topics.has(topic)) {
@@ -278,10 +278,10 @@ export class Runner<R> {
       if (original !== null) this.#writer.add([original]);
       else this.#addTopics([topic]);
     }
-    if (!topics.mayHaveCopies(topic)) return batch;
-    const own = withoutRecords(batch, ({ headers }) => topics.isCopy(topic, headers));
+    if (!topics.mayHaveForeignRecords(topic)) return batch;
+    const own = withoutRecords(batch, ({ headers }) => topics.isForeignRecord(topic, headers));
     if (own.records.length > 0 && !topics.has(topic)) this.#writer.add([topic]);
-    if (own !== batch && topics.find(topic).level === 0) this.warnOnce(skippedCopiesWarning, { topic });
+    if (own !== batch && topics.find(topic).level === 0) this.warnOnce(foreignRecordsWarning, { topic });
     return own;
   }
 
@@ -438,11 +438,11 @@ export class Runner<R> {
     const index = job.records.findIndex((record) => record.raw.offset === named);
     const isSingle = index >= job.processed;
     // The results of the records before it went down with the transaction, so they are not processed.
-    const isOutOfTurn = call.mayHaveAbortedBefore(index);
-    if (isSingle && index > 0 && !isOutOfTurn) this.#processedInCall(call, index);
+    const isOutOfOrder = call.mayHaveAbortedBefore(index);
+    if (isSingle && index > 0 && !isOutOfOrder) this.#processedInCall(call, index);
     // Attempts count for the first unprocessed record, which is another one now.
     if (job.processed !== call.first) job.attempts = 1;
-    const failed = isOutOfTurn ? failedOutOfTurn(job, index) : job;
+    const failed = isOutOfOrder ? failedOutOfOrder(job, index) : job;
     const outcome = await this.#failures.handle(failed, error, { isSingle, signal: call.signal });
     if (partition.isRetired) return;
     if (outcome.kind === "stop") {
@@ -454,10 +454,10 @@ export class Runner<R> {
     if (outcome.kind === "retry") return this.#callAgain(work, outcome.delayMs);
     job.attempts = 0;
     partition.commits.isOwed = true;
-    if (isOutOfTurn) job.records.splice(index, 1);
+    if (isOutOfOrder) job.records.splice(index, 1);
     else job.processed += outcome.count;
     if (job.processed >= job.records.length) return this.#finish(work);
-    if (!isOutOfTurn) this.#reportPart(work);
+    if (!isOutOfOrder) this.#reportPart(work);
     this.#callAgain(work, 0);
   }
 

@@ -52,7 +52,7 @@ export class WorkQueue<Job> {
   readonly #concurrency: number;
   readonly #gap: { readonly records: number; readonly bytes: number };
   /** Partitions that may have ready work, in the order of their turns. */
-  readonly #turns = new Set<PartitionWork<Job>>();
+  readonly #rotation = new Set<PartitionWork<Job>>();
   readonly #delayed = new MinHeap<Work<Job>>((a, b) => a.notBeforeMs < b.notBeforeMs);
   #running = 0;
 
@@ -92,12 +92,12 @@ export class WorkQueue<Job> {
   take(nowMs: number): Work<Job> | null {
     this.#unlockDue(nowMs);
     if (this.#running >= this.#concurrency) return null;
-    for (const partition of this.#turns) {
-      this.#turns.delete(partition);
+    for (const partition of this.#rotation) {
+      this.#rotation.delete(partition);
       const work = partition.isClosed || partition.isHeld ? null : partition.ready.peek();
       if (work === null || !partition.prefix.isNear(work.index, this.#gap)) continue;
       partition.ready.pop();
-      if (partition.ready.size > 0) this.#turns.add(partition);
+      if (partition.ready.size > 0) this.#rotation.add(partition);
       work.state = "running";
       partition.running++;
       this.#running++;
@@ -138,7 +138,7 @@ export class WorkQueue<Job> {
     work.next = null;
     let end = partition.prefix.finish(work.index);
     for (const { index } of work.joined) end = partition.prefix.finish(index) ?? end;
-    if (partition.ready.size > 0 && !partition.isClosed) this.#turns.add(partition);
+    if (partition.ready.size > 0 && !partition.isClosed) this.#rotation.add(partition);
     return end;
   }
 
@@ -153,13 +153,13 @@ export class WorkQueue<Job> {
 
   release(partition: PartitionWork<Job>): void {
     partition.isHeld = false;
-    if (partition.ready.size > 0 && !partition.isClosed) this.#turns.add(partition);
+    if (partition.ready.size > 0 && !partition.isClosed) this.#rotation.add(partition);
   }
 
   /** Begins no more work of the partition. Running work may still finish. */
   close(partition: PartitionWork<Job>): void {
     partition.isClosed = true;
-    this.#turns.delete(partition);
+    this.#rotation.delete(partition);
     if (partition.delayed.size > 0) this.#delayed.takeUnless((work) => work.partition !== partition);
     partition.delayed.clear();
   }
@@ -205,7 +205,7 @@ export class WorkQueue<Job> {
     }
     work.state = "ready";
     work.partition.ready.push(work);
-    this.#turns.add(work.partition);
+    this.#rotation.add(work.partition);
   }
 
   #unlockDue(nowMs: number): void {

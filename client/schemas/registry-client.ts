@@ -7,6 +7,7 @@ import type { SchemaKey, SchemaReference, SchemaText } from "../../proto/schemas
 import { ClientError, RegistryError } from "../errors.ts";
 import { type ConnectionConfig, readConnection } from "../options/connection-options.ts";
 import { quote } from "../options/read-options.ts";
+import { type RegistryRequest, RegistryRequests } from "./registry-requests.ts";
 import {
   fieldsOf,
   listOf,
@@ -26,8 +27,7 @@ import {
   type StoredSchema,
   type SubjectVersion,
   type WholeConfig,
-} from "./registry-answers.ts";
-import { type RegistryRequest, RegistryRequests } from "./registry-requests.ts";
+} from "./registry-responses.ts";
 
 type Version = number | "latest";
 
@@ -83,7 +83,7 @@ export class RegistryClient implements Disposable {
 
   /** The highest id that each context has ever had. Null if the registry cannot say; only Ottla's can. */
   async highestIds(): Promise<Record<string, number> | null> {
-    const read = (answer: unknown) => (Array.isArray(answer) ? null : readHighestIds(answer));
+    const read = (json: unknown) => (Array.isArray(json) ? null : readHighestIds(json));
     const request = { action: "get the highest ids", path: "/contexts?highestIds=true", read };
     return await orNull(this.#requests.send({ ...request, method: "GET", isNewPath: true }), notFound.path);
   }
@@ -112,15 +112,15 @@ export class RegistryClient implements Disposable {
     const path = `/schemas/${typeof key === "number" ? "ids" : "guids"}/${segment(key)}${query(options)}`;
     const action = `get schema ${key}`;
     const isNewPath = typeof key === "string";
-    const ask = (): Promise<StoredSchema> =>
+    const fetchSchema = (): Promise<StoredSchema> =>
       this.#requests.send({ action, method: "GET", path, read: readSchema, isNewPath });
     try {
-      return await orNull(ask(), notFound.schema);
+      return await orNull(fetchSchema(), notFound.schema);
     } catch (error) {
       if (!(error instanceof RegistryError) || error.errorCode !== notFound.path) throw error;
       // Either the URL is wrong, or the registry has no guids. Only in the second case does this succeed.
       await this.#get(action, "/schemas/types", listOf(readText));
-      return await orNull(ask(), notFound.schema, notFound.path);
+      return await orNull(fetchSchema(), notFound.schema, notFound.path);
     }
   }
 
@@ -301,8 +301,8 @@ export class RegistryClient implements Disposable {
   }
 }
 
-function readMode(answer: unknown): string | undefined {
-  return readText(fieldsOf(answer).mode);
+function readMode(json: unknown): string | undefined {
+  return readText(fieldsOf(json).mode);
 }
 
 /** Resolves with null if the registry refuses the call with one of these codes. */

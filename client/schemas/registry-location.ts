@@ -32,10 +32,10 @@ export interface RegistryLocation {
 
 const urlSetting = "ottla.schemas.url";
 const brokerResource = 4;
-const askTimeoutMs = 5_000;
+const lookupTimeoutMs = 5_000;
 /** How long to wait for the other brokers once one has advertised a URL. */
 const otherBrokersMs = 200;
-const askAgainMs = 3_000;
+const lookupIntervalMs = 3_000;
 
 export function givenLocation(env: ClientEnv, options: SchemaRegistryOptions): RegistryLocation {
   const { username, password = "", token, ssl } = options;
@@ -77,9 +77,9 @@ export class AdvertisedLocation implements RegistryLocation {
   readonly #env: ClientEnv;
   readonly #connection: ConnectionOptions;
   #urls: readonly string[] = [];
-  #asking: Promise<readonly string[]> | null = null;
+  #pendingLookup: Promise<readonly string[]> | null = null;
   #cluster: Cluster | null = null;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #lookedUpAtMs = Number.NEGATIVE_INFINITY;
   #isInDoubt = false;
 
   constructor(env: ClientEnv, connection: ConnectionOptions) {
@@ -88,12 +88,12 @@ export class AdvertisedLocation implements RegistryLocation {
   }
 
   async urls(): Promise<readonly string[]> {
-    const isDue = this.#isInDoubt && this.#env.clock.monotonicMs() - this.#askedMs >= askAgainMs;
+    const isDue = this.#isInDoubt && this.#env.clock.monotonicMs() - this.#lookedUpAtMs >= lookupIntervalMs;
     if (this.#urls.length > 0 && !isDue) return this.#urls;
-    this.#asking ??= this.#ask().finally(() => {
-      this.#asking = null;
+    this.#pendingLookup ??= this.#lookUp().finally(() => {
+      this.#pendingLookup = null;
     });
-    return await this.#asking;
+    return await this.#pendingLookup;
   }
 
   async accessTo(url: string): Promise<RegistryAccess> {
@@ -120,7 +120,7 @@ export class AdvertisedLocation implements RegistryLocation {
     this.#cluster?.close();
   }
 
-  async #ask(): Promise<readonly string[]> {
+  async #lookUp(): Promise<readonly string[]> {
     const cluster = new Cluster(this.#env, { ...this.#connection, onEvent: null });
     this.#cluster = cluster;
     try {
@@ -130,7 +130,7 @@ export class AdvertisedLocation implements RegistryLocation {
       if (this.#urls.length === 0) throw notFound(asError(error));
     } finally {
       cluster.close();
-      this.#askedMs = this.#env.clock.monotonicMs();
+      this.#lookedUpAtMs = this.#env.clock.monotonicMs();
       this.#isInDoubt = false;
     }
     return this.#urls;
@@ -176,7 +176,7 @@ async function urlsOfBroker(cluster: Cluster, id: number): Promise<string[]> {
     configurationKeys: [urlSetting],
   };
   const body = { resources: [resource] };
-  const options = { timeoutMs: askTimeoutMs };
+  const options = { timeoutMs: lookupTimeoutMs };
   const [result] = (await cluster.toBroker(id, "control", apis.DescribeConfigs, body, options)).results;
   if (result !== undefined && result.errorCode !== ErrorCode.NONE)
     throw brokerError(`describe broker ${id}`, result.errorCode, result.errorMessage);

@@ -20,7 +20,7 @@ export interface RegistryRequest<Result> {
   /** Older registries lack this path, so their bare 404 is a RegistryError. */
   readonly isNewPath?: boolean;
   /** Returns undefined if the answer does not have the expected form. */
-  readonly read: (answer: unknown) => Result | undefined;
+  readonly read: (response: unknown) => Result | undefined;
 }
 
 const mediaType = "application/vnd.schemaregistry.v1+json";
@@ -67,7 +67,7 @@ export class RegistryRequests {
         this.#checkOpen();
         if (error instanceof RegistryError) this.#preferred = url;
         if (error instanceof ClientError && error.code !== "AUTHENTICATION_FAILED") throw error;
-        if (error instanceof UnusableAnswer) status = error.status;
+        if (error instanceof UnusableResponse) status = error.status;
         problems.push(`${url}: ${asError(error).message}`);
       }
     }
@@ -129,7 +129,7 @@ export class RegistryRequests {
   }
 }
 
-class UnusableAnswer extends Error {
+class UnusableResponse extends Error {
   readonly status: number;
 
   constructor(status: number, problem: string) {
@@ -138,21 +138,21 @@ class UnusableAnswer extends Error {
   }
 }
 
-function resultOf<Result>(request: RegistryRequest<Result>, answer: HttpAnswer, advice: string): Result {
-  const { status, body } = answer;
-  if (body === null) throw new UnusableAnswer(status, `more than ${limits.registryAnswerBytesMax} bytes`);
+function resultOf<Result>(request: RegistryRequest<Result>, response: HttpAnswer, advice: string): Result {
+  const { status, body } = response;
+  if (body === null) throw new UnusableResponse(status, `more than ${limits.registryAnswerBytesMax} bytes`);
   const json = parsed(body);
   const result = status === 200 && json !== undefined ? request.read(json) : undefined;
   if (result !== undefined) return result;
   const { error_code: code, message } = Object(json) as Record<string, unknown>;
   const text = typeof message === "string" ? message.slice(0, messageLengthMax).replace(/\p{Cc}/gu, " ") : "";
-  if (status === 401 || status === 403) throw new UnusableAnswer(status, `${text || "refused"}; ${advice}`);
+  if (status === 401 || status === 403) throw new UnusableResponse(status, `${text || "refused"}; ${advice}`);
   if (typeof code !== "number" || !String(code).startsWith(String(status)))
-    throw new UnusableAnswer(status, "the response is not that of a schema registry");
+    throw new UnusableResponse(status, "the response is not that of a schema registry");
   // A bare 404 means that the path is unknown, so the URL is wrong.
   const isRefusal =
     status === 404 ? code !== 404 || request.isNewPath : [400, 409, 413, 422].includes(status);
-  throw isRefusal ? new RegistryError(request.action, code, text) : new UnusableAnswer(status, text);
+  throw isRefusal ? new RegistryError(request.action, code, text) : new UnusableResponse(status, text);
 }
 
 function parsed(text: string): unknown {

@@ -8,8 +8,8 @@ import { ClientError, hasClientCode, RegistryError } from "../errors.ts";
 import { emitEvent, type OnClientEvent } from "../events.ts";
 import type { ConnectionConfig } from "../options/connection-options.ts";
 import { Sleeper } from "../timers.ts";
-import { hasRules, type StoredSchema } from "./registry-answers.ts";
 import { RegistryClient } from "./registry-client.ts";
+import { hasRules, type StoredSchema } from "./registry-responses.ts";
 import type { SchemaSource, WriterRequest } from "./schema-source.ts";
 import { findWriter } from "./writer-schemas.ts";
 import { WriterWatch } from "./writer-watch.ts";
@@ -149,7 +149,7 @@ export class SchemaCache implements SchemaSource, Disposable {
   }
 
   async #fetch(key: SchemaKey): Promise<RegisteredSchema | number> {
-    const found = (await this.client.schema(key)) ?? (await this.#askAgain(key));
+    const found = (await this.client.schema(key)) ?? (await this.#fetchAgain(key));
     if (found === null) {
       this.#lastUnknownMs = this.#env.clock.monotonicMs();
       return this.#lastUnknownMs + unknownMs;
@@ -159,7 +159,7 @@ export class SchemaCache implements SchemaSource, Disposable {
   }
 
   /** Does not wait during a run of unknown ids, which means records in another format rather than lag. */
-  async #askAgain(key: SchemaKey): Promise<StoredSchema | null> {
+  async #fetchAgain(key: SchemaKey): Promise<StoredSchema | null> {
     if (this.#env.clock.monotonicMs() - this.#lastUnknownMs < lagMs) return null;
     await this.#sleeper.sleep(lagMs);
     return await this.client.schema(key);
@@ -167,14 +167,14 @@ export class SchemaCache implements SchemaSource, Disposable {
 
   async #retry<T>(attempt: () => Promise<T>): Promise<T> {
     const backoff = new Backoff(backoffTimes, this.#env.random);
-    let isAnswered = true;
+    let hasResponded = true;
     try {
       for (;;) {
         try {
           return await attempt();
         } catch (error) {
           if (!hasClientCode(error, "REGISTRY_UNAVAILABLE") || !error.retriable) {
-            isAnswered = hasClientCode(error, "SCHEMA_REFUSED");
+            hasResponded = hasClientCode(error, "SCHEMA_REFUSED");
             throw error;
           }
           if (!this.#waitsIfDenied && isDenial(error)) throw error;
@@ -184,7 +184,7 @@ export class SchemaCache implements SchemaSource, Disposable {
       }
     } finally {
       const isOver = this.#problems.delete(backoff) && this.#problems.size === 0;
-      if (isOver && isAnswered && !this.#sleeper.isClosed) {
+      if (isOver && hasResponded && !this.#sleeper.isClosed) {
         const afterMs = Math.round(this.#env.clock.monotonicMs() - this.#outageSinceMs);
         emitEvent(this.#onEvent, { kind: "registryAvailable", afterMs });
       }

@@ -2,8 +2,8 @@
 import type { RegisteredSchema, SchemaReference, SchemaText } from "../../proto/schemas/types.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import { hasRules, type NewSchema, type Registration } from "./registry-answers.ts";
 import type { RegistryClient } from "./registry-client.ts";
+import { hasRules, type NewSchema, type Registration } from "./registry-responses.ts";
 import type { WriterRequest } from "./schema-source.ts";
 
 type OwnSchemaRequest = Extract<WriterRequest, { schema: SchemaText }>;

@@ -4,8 +4,8 @@ import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { RegisteredSchema } from "../../proto/schemas/types.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import type { StoredSchema } from "./registry-answers.ts";
 import type { RegistryClient } from "./registry-client.ts";
+import type { StoredSchema } from "./registry-responses.ts";
 
 /** The first check only learns the registry's text of the schema, which a short program does not need. */
 const firstCheckMs = 1_000;

@@ -3,7 +3,11 @@ import { Admin } from "../../client/index.ts";
 import type { ConsoleOptions } from "./options.ts";
 
 /** A page shows a failure after these times, instead of the minute that a program would wait. */
-export const patience = { connectTimeoutMs: 3_000, requestTimeoutMs: 5_000, apiTimeoutMs: 8_000 } as const;
+export const adminTimeouts = {
+  connectTimeoutMs: 3_000,
+  requestTimeoutMs: 5_000,
+  apiTimeoutMs: 8_000,
+} as const;
 
 export class ConsoleContext {
   readonly options: ConsoleOptions;
@@ -27,7 +31,7 @@ export class ConsoleContext {
    * so requests that can wait for a controller should not share one with those that a page polls.
    */
   newAdmin(): Admin {
-    const admin = new Admin({ ...this.options.connection, ...patience });
+    const admin = new Admin({ ...this.options.connection, ...adminTimeouts });
     this.onClose(() => admin.close());
     return admin;
   }

@@ -11,7 +11,7 @@ export interface Reading<T> {
 }
 
 /** How long a page waits for new data if there is older data to show. */
-const patienceMs = 700;
+const pageWaitMs = 700;
 /** A load that takes this long is reported as a silent origin. */
 const silentMs = 2_500;
 
@@ -33,7 +33,7 @@ export class Source<T> {
   async read(): Promise<Reading<T>> {
     if (this.#isOutdated || this.#last === null || performance.now() - this.#last.atMs > this.#freshMs) {
       const { done, sinceMs } = (this.#loading ??= this.#start());
-      const leftMs = Math.max(0, sinceMs + patienceMs - performance.now());
+      const leftMs = Math.max(0, sinceMs + pageWaitMs - performance.now());
       await (this.#last === null ? done : Promise.race([done, pause(leftMs)]));
     }
     if (this.#last !== null)

@@ -17,7 +17,7 @@ import {
 import type { AuthorizerSettings } from "./broker-settings.ts";
 import { whyNeverMatches } from "./never-matches.ts";
 import { parseRole, roleAcls } from "./roles.ts";
-import type { Question } from "./why.ts";
+import type { AccessQuery } from "./why.ts";
 
 export function aclsOfRoles(principal: string, texts: readonly string[]): AclFile {
   const roles = texts.map((text) => ({ principal, role: parseRole(text) }));
@@ -56,19 +56,24 @@ export function checkUserName(name: string): void {
 }
 
 /** Throws FormatError. */
-export function parseQuestion(name: string, operation: string, resource: string, host?: string): Question {
+export function parseAccessQuery(
+  name: string,
+  operation: string,
+  resource: string,
+  host?: string,
+): AccessQuery {
   const { resourceType, resourceName, patternType } = parseResource(resource);
   if (patternType === "PREFIXED" || resourceName === "*")
     throw new FormatError(`${resource} is a pattern; ask about one resource, such as topic:orders`);
-  const question = {
+  const query = {
     principal: parsePrincipal(name),
     operation: parseOperation(operation),
     resourceType,
     resourceName,
     host: host === undefined ? undefined : parseHost(host),
   };
-  if (question.operation === "ALL") throw new FormatError("no request needs all; ask about one operation");
-  return question;
+  if (query.operation === "ALL") throw new FormatError("no request needs all; ask about one operation");
+  return query;
 }
 
 /** No topic name has a space, so it stands for all the names with a prefix. */

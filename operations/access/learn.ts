@@ -12,7 +12,7 @@ import {
   wordOf,
 } from "./acl-text.ts";
 import { whyNeverMatches } from "./never-matches.ts";
-import { othersWithin, type Surroundings, someOf } from "./roles.ts";
+import { type AclContext, othersWithin, someOf } from "./roles.ts";
 
 interface NeededAccess extends Access {
   /** For a schema that several subjects have: the same right on one of these topics would do too. */
@@ -182,13 +182,13 @@ export function usableAcls(proposed: readonly Acl[], accesses: readonly LoggedAc
 export function overreach(
   proposed: readonly Acl[],
   accesses: readonly Access[],
-  { acls, topics }: Surroundings,
+  { acls, topics }: AclContext,
 ): string[] {
-  const asked = accesses.filter(({ resourceType }) => resourceType === "TOPIC");
+  const topicAccesses = accesses.filter(({ resourceType }) => resourceType === "TOPIC");
   const own = new Set(
-    asked.map(({ resourceName }) => resourceName).filter((name) => internalTopic.test(name)),
+    topicAccesses.map(({ resourceName }) => resourceName).filter((name) => internalTopic.test(name)),
   );
-  const literal = asked.map(
+  const literal = topicAccesses.map(
     (one): Acl => ({ ...one, host: "*", permission: "ALLOW", patternType: "LITERAL" }),
   );
   const without = new Authorizer([...acls, ...literal]);

@@ -34,6 +34,6 @@ export function whyNeverMatches(acl: Acl, { maybeSubject = false } = {}): string
   ) {
     return null;
   }
-  if (acl.permission === "ALLOW" && known.some((asked) => allowCovers(operation, asked))) return null;
+  if (acl.permission === "ALLOW" && known.some((requested) => allowCovers(operation, requested))) return null;
   return `a ${wordOf(resourceType)} has only the operations ${known.map(wordOf).join(", ")}`;
 }

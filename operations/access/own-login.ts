@@ -22,20 +22,20 @@ export interface OwnLogin {
 }
 
 /** Asks the first bootstrap server that answers. */
-export async function askOwnLogin(env: ClientEnv, config: ConnectionConfig): Promise<OwnLogin> {
+export async function describeOwnLogin(env: ClientEnv, config: ConnectionConfig): Promise<OwnLogin> {
   const settings = readConnection("ottla", config);
   let problem: unknown;
   for (const address of parseBootstrap(settings.bootstrap)) {
     let connection: Connection | undefined;
     try {
       connection = await Connection.open(env, address, settings);
-      const answer = connection.offers(apis.DescribeCluster, 0)
+      const response = connection.offers(apis.DescribeCluster, 0)
         ? await connection.request(apis.DescribeCluster, { asksForPrincipal: true })
         : null;
       const assumed = connection.who;
       return {
-        principal: answer?.principal || (assumed.startsWith("User:") ? assumed : null),
-        isConfirmed: Boolean(answer?.principal),
+        principal: response?.principal || (assumed.startsWith("User:") ? assumed : null),
+        isConfirmed: Boolean(response?.principal),
         broker: addressText(address),
         protocol: `${settings.sasl ? "SASL_" : ""}${settings.ssl ? "SSL" : "PLAINTEXT"}`,
         mechanism: settings.sasl?.mechanism.toUpperCase() ?? null,

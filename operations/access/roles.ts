@@ -206,7 +206,7 @@ export function roleAcls(principal: string, role: Role | string): Acl[] {
   return sortedAcls(grants.flatMap(([operations, pattern]) => allow(principal, operations, pattern)));
 }
 
-export interface Surroundings {
+export interface AclContext {
   readonly acls: readonly Acl[];
   readonly topics: readonly string[];
 }
@@ -259,7 +259,7 @@ function overlapWarnings(principal: string, role: Role, acls: readonly Acl[]): s
 }
 
 /** Where a role gives more or less than its name suggests. The prefix "shop-" also covers "shop-v2". */
-export function roleWarnings(principal: string, role: Role, { acls, topics }: Surroundings): string[] {
+export function roleWarnings(principal: string, role: Role, { acls, topics }: AclContext): string[] {
   const warnings = overlapWarnings(principal, role, acls);
   if (role.name !== "streams-app") return warnings;
   const prefix = `${role.subject}-`;

@@ -6,9 +6,9 @@ import { aclLine, resourceText, wordOf } from "./acl-text.ts";
 import type { AuthorizerSettings } from "./broker-settings.ts";
 
 /** Without a host, the question is about an address that no ACL names. */
-export type Question = Omit<Access, "host"> & { readonly host?: string | undefined };
+export type AccessQuery = Omit<Access, "host"> & { readonly host?: string | undefined };
 
-export interface Answer {
+export interface AccessDecision {
   readonly isAllowed: boolean;
   readonly reason: Explanation["reason"];
   /** The ACL that decides, if one does. */
@@ -26,12 +26,12 @@ function commandFor(verb: "add" | "remove", acl: Acl): string[] {
 }
 
 export function explainAccess(
-  question: Question,
+  query: AccessQuery,
   acls: readonly Acl[],
   settings: AuthorizerSettings,
-): Answer {
+): AccessDecision {
   const options = { superUsers: settings.superUsers ?? [], allowIfNoAcl: settings.allowIfNoAcl ?? false };
-  const access = { ...question, host: question.host ?? "" };
+  const access = { ...query, host: query.host ?? "" };
   const authorizer = new Authorizer(acls, options);
   const found = authorizer.explain(access);
 
@@ -45,12 +45,12 @@ export function explainAccess(
     next = new Authorizer(remaining, options).explain(access);
   }
   if (!next.isAllowed) {
-    remedy.push(commandFor("add", { ...question, host: "*", permission: "ALLOW", patternType: "LITERAL" }));
+    remedy.push(commandFor("add", { ...query, host: "*", permission: "ALLOW", patternType: "LITERAL" }));
   }
 
   const notes: string[] = [];
   const hosts =
-    question.host === undefined ? new Set(acls.flatMap(({ host }) => canonicalAddress(host) ?? [])) : [];
+    query.host === undefined ? new Set(acls.flatMap(({ host }) => canonicalAddress(host) ?? [])) : [];
   const others = [...hosts].filter((host) => authorizer.isAllowed({ ...access, host }) !== found.isAllowed);
   if (others.length > 0)
     notes.push(`it is ${found.isAllowed ? "denied" : "allowed"} from ${others.join(", ")}`);
@@ -72,9 +72,12 @@ export function explainAccess(
 
 const nearMissesMax = 8;
 
-export function answerLines(question: Question, { isAllowed, reason, acl, nearMisses }: Answer): string[] {
-  const { principal, operation, host } = question;
-  const resource = resourceText({ ...question, patternType: "LITERAL" });
+export function decisionLines(
+  query: AccessQuery,
+  { isAllowed, reason, acl, nearMisses }: AccessDecision,
+): string[] {
+  const { principal, operation, host } = query;
+  const resource = resourceText({ ...query, patternType: "LITERAL" });
   const access = `${wordOf(operation)} ${resource}${host === undefined ? "" : ` from ${host}`}`;
   const because = {
     superUser: "it is in super.users",

@@ -10,7 +10,7 @@ import { carryOut, idleChecksMax, type MovesAdmin } from "./reassignment.ts";
  * The state of the cluster at each check: moving partitions, and replicas by partition. The last state
  * repeats.
  */
-interface Look {
+interface Poll {
   readonly moving?: readonly number[];
   readonly at: Readonly<Record<number, readonly number[]>> | null;
 }
@@ -21,10 +21,10 @@ function move(partition: number, to: number[]): PlannedMove {
   return { topic, partition, from: [1, 2], to, bytes: 100 };
 }
 
-function clusterOf(looks: readonly Look[], refused: readonly number[] = []) {
+function clusterOf(polls: readonly Poll[], refused: readonly number[] = []) {
   let at = -1;
   const sent: number[][] = [];
-  const now = (): Look => looks[Math.min(at, looks.length - 1)]!;
+  const now = (): Poll => polls[Math.min(at, polls.length - 1)]!;
   const admin: MovesAdmin = {
     async alterPartitionReassignments(moves) {
       sent.push(moves.map(({ partition }) => partition));
@@ -59,7 +59,7 @@ function clusterOf(looks: readonly Look[], refused: readonly number[] = []) {
       return [];
     },
   };
-  return { admin, sent, looks: () => at + 1 };
+  return { admin, sent, polls: () => at + 1 };
 }
 
 function carry(admin: MovesAdmin, moves: PlannedMove[], atOnce = 10) {
@@ -77,7 +77,7 @@ describe("carrying a plan out", () => {
       { at: { 0: [3, 2] } },
     ]);
     expect(await carry(cluster.admin, [move(0, [3, 2])])).toEqual([]);
-    expect(cluster.looks()).toBe(4);
+    expect(cluster.polls()).toBe(4);
   });
 
   it("moves at most the given number of partitions at a time", async () => {
@@ -98,7 +98,7 @@ describe("carrying a plan out", () => {
     expect(refused).toEqual([
       { topic, partition: 0, reason: expect.stringMatching(/to \[3,2\] was cancelled/) },
     ]);
-    expect(cluster.looks()).toBe(1 + idleChecksMax);
+    expect(cluster.polls()).toBe(1 + idleChecksMax);
   });
 
   it("starts no further move once one was cancelled", async () => {

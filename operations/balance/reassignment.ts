@@ -147,10 +147,10 @@ export async function startMoves(
 ): Promise<{ started: PlannedMove[]; refused: Refusal[] }> {
   if (moves.length === 0) return { started: [], refused: [] };
   const started: PlannedMove[] = [];
-  const asked = moves.map(({ topic, partition, to }) => ({ topic, partition, replicas: to }));
+  const reassignments = moves.map(({ topic, partition, to }) => ({ topic, partition, replicas: to }));
   const refused: Refusal[] = [];
   const byName = new Map(moves.map((move) => [nameOf(move), move]));
-  for (const { topic, partition, error } of await admin.alterPartitionReassignments(asked)) {
+  for (const { topic, partition, error } of await admin.alterPartitionReassignments(reassignments)) {
     const name = nameOf({ topic, partition });
     if (error === null) started.push(byName.get(name)!);
     else if (error.errorName !== "UNKNOWN_TOPIC_OR_PARTITION")
@@ -164,8 +164,8 @@ export async function cancelMoves(
   admin: AdminClient,
 ): Promise<Record<"cancelled" | "refused", PartitionMoveOutcome[]>> {
   const moving = await admin.listPartitionReassignments();
-  const asked = moving.map(({ topic, partition }) => ({ topic, partition, replicas: null }));
-  const outcomes = asked.length === 0 ? [] : await admin.alterPartitionReassignments(asked);
+  const reassignments = moving.map(({ topic, partition }) => ({ topic, partition, replicas: null }));
+  const outcomes = reassignments.length === 0 ? [] : await admin.alterPartitionReassignments(reassignments);
   const refused = outcomes.filter(
     // These errors mean that the move has finished or that the topic was deleted.
     ({ error }) =>
@@ -187,14 +187,14 @@ function nameOf({ topic, partition }: { topic: string; partition: number }): str
   return `${topic}-${partition}`;
 }
 
-export interface ClusterPicture extends ClusterLayout {
+export interface ClusterSnapshot extends ClusterLayout {
   /** Reassignments that are already in progress. */
   readonly moving: readonly MovingPartition[];
   /** Partitions on the brokers' disks whose topics the login may not describe, or that were just deleted. */
   readonly unseen: number;
 }
 
-export async function pictureOf(admin: AdminClient): Promise<ClusterPicture> {
+export async function clusterSnapshot(admin: AdminClient): Promise<ClusterSnapshot> {
   const { brokers } = await admin.describeCluster();
   const topics = await describedTopics(admin);
   const moving = await admin.listPartitionReassignments();
@@ -309,7 +309,7 @@ export async function throttleOf(admin: AdminClient, id: number): Promise<Broker
 /** New brokers do not inherit the registry, so replacing all brokers would end it. Null if in doubt. */
 export async function registryWarning(
   admin: AdminClient,
-  { brokers }: ClusterPicture,
+  { brokers }: ClusterSnapshot,
   ids: readonly number[],
 ): Promise<string | null> {
   const serves = async (id: number): Promise<boolean> => {

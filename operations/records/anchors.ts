@@ -46,7 +46,7 @@ export class Anchors {
     const unchecked = new Map<number, Error>();
     const fail = (partition: number, code: number): unknown =>
       unchecked.set(partition, brokerError(`check the position in ${this.#topic}-${partition}`, code));
-    const asked = leaderships.flatMap(({ partition, currentLeaderEpoch }) => {
+    const queries = leaderships.flatMap(({ partition, currentLeaderEpoch }) => {
       const leaderEpoch = this.#anchors.get(partition)?.epoch ?? currentLeaderEpoch;
       if (currentLeaderEpoch < 0 || currentLeaderEpoch === this.#checked.get(partition)) return [];
       if (currentLeaderEpoch > leaderEpoch) return [{ partition, currentLeaderEpoch, leaderEpoch }];
@@ -54,8 +54,8 @@ export class Anchors {
       if (currentLeaderEpoch < leaderEpoch) fail(partition, ErrorCode.OFFSET_NOT_AVAILABLE);
       return [];
     });
-    if (asked.length === 0) return unchecked;
-    const body = { replicaId: -1, topics: [{ topic: this.#topic, partitions: asked }] };
+    if (queries.length === 0) return unchecked;
+    const body = { replicaId: -1, topics: [{ topic: this.#topic, partitions: queries }] };
     const response = await this.#cluster
       .toBroker(leader, "control", apis.OffsetForLeaderEpoch, body, { versions: { min: 2 } })
       .catch((error: unknown) => {
@@ -63,7 +63,7 @@ export class Anchors {
       });
     if (response === undefined) return unchecked;
     const rows = new Map(response.topics[0]?.partitions.map((row) => [row.partition, row]));
-    for (const { partition, currentLeaderEpoch } of asked) {
+    for (const { partition, currentLeaderEpoch } of queries) {
       const row = rows.get(partition);
       const { offset, epoch, hasRecord } = this.#anchors.get(partition)!;
       if (row?.errorCode !== ErrorCode.NONE)

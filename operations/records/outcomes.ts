@@ -32,10 +32,10 @@ export class Outcomes {
     if (stable.length > 0) {
       // All of them span this batch, so the list that comes with it has those that were aborted.
       const last = batches.baseOffsets.findLast((offset) => offset < lastStableOffset)!;
-      const answer = await access.fetch(last, 1, true);
-      if (answer.batches === null) throw notYet();
+      const fetched = await access.fetch(last, 1, true);
+      if (fetched.batches === null) throw notYet();
       for (const one of stable) {
-        const isAborted = answer.row.abortedTransactions?.some(
+        const isAborted = fetched.row.abortedTransactions?.some(
           ({ producerId, firstOffset }) => producerId === one.producerId && firstOffset <= one.firstOffset,
         );
         one.outcome = isAborted ? "aborted" : "committed";

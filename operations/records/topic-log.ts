@@ -17,14 +17,14 @@ import { Outcomes, type PartitionAccess } from "./outcomes.ts";
 
 export type { LogRecord } from "./log-batches.ts";
 
-export interface LogAsk {
+export interface LogFetch {
   readonly partition: number;
   readonly offset: number;
   /** The first batch of a response can be larger. */
   readonly bytes: number;
 }
 
-export type LogAnswer =
+export type LogFetchResult =
   | { readonly kind: "batches"; readonly batches: LogBatches }
   /** The response had room for records and contained none. `end` is how far this reader may read. */
   | { readonly kind: "empty"; readonly end: number }
@@ -35,7 +35,7 @@ export type LogAnswer =
   /** A later fetch may succeed. */
   | { readonly kind: "failed"; readonly error: Error };
 
-interface PartitionAsk {
+interface PartitionFetch {
   readonly partition: number;
   readonly currentLeaderEpoch: number;
   readonly fetchOffset: number;
@@ -104,11 +104,11 @@ export class TopicLog {
     const isCommittedOnly = at === "readable" && this.#settings.isolation === "readCommitted";
     const lookup = { ...this.#settings, isCommittedOnly, timeoutMs };
     const found = new Map<number, number | Error>();
-    const ask = async (group: readonly number[]): Promise<void> => {
+    const request = async (group: readonly number[]): Promise<void> => {
       const queries = group.map((partition) => ({ topic: this.name, partition, timestamp }));
       try {
-        const answers = await listOffsets(this.#env, this.#cluster, queries, lookup);
-        for (const { partition, offset, leaderEpoch: epoch } of answers) {
+        const results = await listOffsets(this.#env, this.#cluster, queries, lookup);
+        for (const { partition, offset, leaderEpoch: epoch } of results) {
           found.set(partition, offset);
           if (at === "readable") this.anchors.set({ partition, offset, epoch });
         }
@@ -117,16 +117,16 @@ export class TopicLog {
         for (const partition of group) found.set(partition, asError(asError(error).cause ?? error));
       }
     };
-    await Promise.all([...Map.groupBy(partitions, (one) => this.#leaderOf(one)).values()].map(ask));
+    await Promise.all([...Map.groupBy(partitions, (one) => this.#leaderOf(one)).values()].map(request));
     this.#checkId();
     return found;
   }
 
   /** One request to each leader, without waiting for new records. Rejects if retrying would not help. */
-  async fetch(asks: readonly LogAsk[]): Promise<Map<number, LogAnswer>> {
-    const byLeader = Map.groupBy(asks, ({ partition }) => this.#leaderOf(partition));
-    const answers = await Promise.all([...byLeader].map(([id, group]) => this.#fetchFrom(id, group)));
-    return new Map(answers.flat());
+  async fetch(requests: readonly LogFetch[]): Promise<Map<number, LogFetchResult>> {
+    const byLeader = Map.groupBy(requests, ({ partition }) => this.#leaderOf(partition));
+    const results = await Promise.all([...byLeader].map(([id, group]) => this.#fetchFrom(id, group)));
+    return new Map(results.flat());
   }
 
   /** Call it after failures. Rejects if the topic has been deleted or replaced. */
@@ -150,8 +150,8 @@ export class TopicLog {
     return this.#cluster.cache.partition(this.name, partition)?.leader ?? -1;
   }
 
-  async #fetchFrom(leader: number, asks: readonly LogAsk[]): Promise<[number, LogAnswer][]> {
-    const partitions = asks.map(({ partition, offset, bytes }) => ({
+  async #fetchFrom(leader: number, requests: readonly LogFetch[]): Promise<[number, LogFetchResult][]> {
+    const partitions = requests.map(({ partition, offset, bytes }) => ({
       partition,
       currentLeaderEpoch: this.#cluster.cache.partition(this.name, partition)?.leaderEpoch ?? -1,
       fetchOffset: offset,
@@ -166,24 +166,24 @@ export class TopicLog {
       rows = await this.#request(leader, checked, this.#settings.isolation === "readCommitted");
     } catch (error) {
       if (leader >= 0 && !isRetriable(error)) throw error;
-      return asks.map(({ partition }) => [partition, { kind: "failed", error: asError(error) }]);
+      return requests.map(({ partition }) => [partition, { kind: "failed", error: asError(error) }]);
     }
     const byPartition = new Map(rows.map((row) => [row.partitionIndex, row]));
     const hasRecords = rows.some(({ records }) => records !== null && records.length > 0);
-    const answers = await Promise.all(
-      partitions.map((ask): LogAnswer | Promise<LogAnswer> => {
-        const error = unchecked.get(ask.partition);
+    const results = await Promise.all(
+      partitions.map((request): LogFetchResult | Promise<LogFetchResult> => {
+        const error = unchecked.get(request.partition);
         if (error !== undefined) return { kind: "failed", error };
-        return this.#answerOf(leader, ask, byPartition.get(ask.partition), hasRecords);
+        return this.#resultOf(leader, request, byPartition.get(request.partition), hasRecords);
       }),
     );
-    if (asks.length > 1) await this.#confirmGaps(leader, asks, answers);
-    return asks.map(({ partition }, at) => [partition, answers[at]!]);
+    if (requests.length > 1) await this.#confirmGaps(leader, requests, results);
+    return requests.map(({ partition }, at) => [partition, results[at]!]);
   }
 
   async #request(
     leader: number,
-    partitions: PartitionAsk[],
+    partitions: PartitionFetch[],
     isCommittedOnly: boolean,
   ): Promise<FetchResponsePartitionData[]> {
     if (partitions.length === 0) return [];
@@ -206,18 +206,18 @@ export class TopicLog {
     return new LogBatches(`${this.name}-${row.partitionIndex}`, this.#env.codecs, row.records, aborted);
   }
 
-  /** For further questions to the leader that has answered `ask`, in the same epoch. */
-  #accessTo(leader: number, ask: PartitionAsk): PartitionAccess {
+  /** For further questions to the leader that has answered `request`, in the same epoch. */
+  #accessTo(leader: number, request: PartitionFetch): PartitionAccess {
     return {
       fetch: async (fetchOffset, partitionMaxBytes, isCommittedOnly) => {
-        const again = { ...ask, fetchOffset, partitionMaxBytes };
+        const again = { ...request, fetchOffset, partitionMaxBytes };
         const [row] = await this.#request(leader, [again], isCommittedOnly);
         if (row?.errorCode === ErrorCode.NONE) return { row, batches: this.#batchesOf(row, isCommittedOnly) };
         // The next fetch meets the same error, and knows what to do about it.
-        throw brokerError(`read ${this.name}-${ask.partition}`, ErrorCode.OFFSET_NOT_AVAILABLE);
+        throw brokerError(`read ${this.name}-${request.partition}`, ErrorCode.OFFSET_NOT_AVAILABLE);
       },
       openSince: async () => {
-        const body = { topics: [{ name: this.name, partitionIndexes: [ask.partition] }] };
+        const body = { topics: [{ name: this.name, partitionIndexes: [request.partition] }] };
         const response = await this.#cluster
           .toBroker(leader, "control", apis.DescribeProducers, body)
           .catch(() => null);
@@ -232,30 +232,34 @@ export class TopicLog {
    * An error or a gap in one partition makes a broker respond without waiting for its disk. So a partition
    * counts as empty before its end only if it was fetched alone.
    */
-  async #confirmGaps(leader: number, asks: readonly LogAsk[], answers: LogAnswer[]): Promise<void> {
+  async #confirmGaps(
+    leader: number,
+    requests: readonly LogFetch[],
+    results: LogFetchResult[],
+  ): Promise<void> {
     let isDone = false;
-    for (const [at, ask] of asks.entries()) {
-      const answer = answers[at]!;
-      if (answer.kind !== "empty" || ask.offset >= answer.end) continue;
-      answers[at] = isDone ? { kind: "crowded" } : (await this.#fetchFrom(leader, [ask]))[0]![1];
-      isDone = answers[at].kind !== "empty";
+    for (const [at, request] of requests.entries()) {
+      const result = results[at]!;
+      if (result.kind !== "empty" || request.offset >= result.end) continue;
+      results[at] = isDone ? { kind: "crowded" } : (await this.#fetchFrom(leader, [request]))[0]![1];
+      isDone = results[at].kind !== "empty";
     }
   }
 
-  async #answerOf(
+  async #resultOf(
     leader: number,
-    ask: PartitionAsk,
+    request: PartitionFetch,
     row: FetchResponsePartitionData | undefined,
     hasRecords: boolean,
-  ): Promise<LogAnswer> {
-    const { partition, fetchOffset: offset } = ask;
+  ): Promise<LogFetchResult> {
+    const { partition, fetchOffset: offset } = request;
     const name = `${this.name}-${partition}`;
     if (row === undefined)
       return { kind: "failed", error: new ClientError("TIMED_OUT", "a quota is throttling the reads") };
     if (row.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       const start = (await this.offsets([partition], "start", 1_000)).get(partition)!;
       if (typeof start !== "number") return { kind: "failed", error: start };
-      if (start > offset) return { kind: "deleted", start, leaderEpoch: ask.currentLeaderEpoch };
+      if (start > offset) return { kind: "deleted", start, leaderEpoch: request.currentLeaderEpoch };
       const error = new ClientError("LOG_TRUNCATED", `${name} now ends before offset ${offset}`);
       return { kind: "failed", error };
     }
@@ -270,7 +274,7 @@ export class TopicLog {
     if (batches !== null && batches.unfinished.length > 0) {
       if (!this.#outcomes.has(partition)) this.#outcomes.set(partition, new Outcomes());
       try {
-        await this.#outcomes.get(partition)!.settle(batches, row, this.#accessTo(leader, ask));
+        await this.#outcomes.get(partition)!.settle(batches, row, this.#accessTo(leader, request));
       } catch (error) {
         if (!isRetriable(error) && !hasClientCode(error, "TIMED_OUT")) throw error;
         return { kind: "failed", error: asError(error) };

@@ -73,9 +73,9 @@ function wanted(target: ResetTarget, facts: ResetFacts): { offset: number | null
   }
 }
 
-function clipping(asked: number, to: number, { logStart, logEnd }: ResetFacts): string {
-  if (asked === to) return "";
-  return asked < to
-    ? `the log begins at ${logStart}, not ${asked}`
-    : `the log ends at ${logEnd}, not ${asked}`;
+function clipping(requested: number, to: number, { logStart, logEnd }: ResetFacts): string {
+  if (requested === to) return "";
+  return requested < to
+    ? `the log begins at ${logStart}, not ${requested}`
+    : `the log ends at ${logEnd}, not ${requested}`;
 }

@@ -6,8 +6,8 @@ import { AddingWatch } from "./adding-watch.ts";
 it("tells new replicas from lagging ones", async () => {
   let nowMs = 0;
   let moves: Map<string, number[]> | null = new Map([["orders 0", [3]]]);
-  const askAny = async <T>(): Promise<T> => (moves as T | null) ?? Promise.reject(new Error("denied"));
-  const watch = new AddingWatch({ monotonicMs: () => nowMs } as Clock, { askAny });
+  const onAnyBroker = async <T>(): Promise<T> => (moves as T | null) ?? Promise.reject(new Error("denied"));
+  const watch = new AddingWatch({ monotonicMs: () => nowMs } as Clock, { onAnyBroker });
   const partitions = [0, 1, 2].map((partition) => ({ partition, replicas: [1, 3], isr: [1] }));
   const adding = () => partitions.map((one) => watch.adding("orders", one));
   await watch.refresh([{ name: "orders", partitions: partitions.slice(0, 1) }]);

@@ -1,7 +1,7 @@
 // shell: distinguishes replicas that a reassignment is adding from those that have fallen behind, for tools
 // that poll. Both look the same in the metadata, so it asks the controller about each that is not in sync.
 import type { Clock } from "../../base/ports/clock.ts";
-import { reassignmentsAt } from "./broker-questions.ts";
+import { reassignmentsAt } from "./broker-requests.ts";
 import type { ClusterProbe } from "./cluster-probe.ts";
 import type { PartitionState } from "./cluster-report.ts";
 
@@ -22,12 +22,12 @@ const outOfSync = ({ replicas, isr }: Replicas): number[] => replicas.filter((id
 
 export class AddingWatch {
   readonly #clock: Clock;
-  readonly #probe: Pick<ClusterProbe, "askAny">;
+  readonly #probe: Pick<ClusterProbe, "onAnyBroker">;
   /** By topic, partition and broker: when the controller was last asked, and when it last said "adding". */
-  readonly #answers = new Map<string, { readonly atMs: number; readonly addingMs: number }>();
-  #asking: Promise<void> | null = null;
+  readonly #results = new Map<string, { readonly atMs: number; readonly addingMs: number }>();
+  #refreshing: Promise<void> | null = null;
 
-  constructor(clock: Clock, probe: Pick<ClusterProbe, "askAny">) {
+  constructor(clock: Clock, probe: Pick<ClusterProbe, "onAnyBroker">) {
     this.#clock = clock;
     this.#probe = probe;
   }
@@ -38,38 +38,38 @@ export class AddingWatch {
       partitions.flatMap((one) => outOfSync(one).map((id) => `${name} ${one.partition} ${id}`)),
     );
     const isDue = (key: string): boolean => this.#ageMs(key) >= freshMs;
-    if (keys.some(isDue)) await this.#asking;
+    if (keys.some(isDue)) await this.#refreshing;
     if (!keys.some(isDue)) return;
-    this.#asking ??= this.#ask(keys).finally(() => {
-      this.#asking = null;
+    this.#refreshing ??= this.#fetch(keys).finally(() => {
+      this.#refreshing = null;
     });
-    await this.#asking;
+    await this.#refreshing;
   }
 
   /** The new replicas that are still copying. One counts as such until its question has ended. */
   adding(topic: string, partition: Replicas): number[] | null {
     const ids = outOfSync(partition).filter((id) => {
-      const answer = this.#answers.get(`${topic} ${partition.partition} ${id}`);
-      return answer === undefined || answer.atMs - answer.addingMs < endingMs;
+      const result = this.#results.get(`${topic} ${partition.partition} ${id}`);
+      return result === undefined || result.atMs - result.addingMs < endingMs;
     });
     return ids.length === 0 ? null : ids;
   }
 
   #ageMs(key: string): number {
-    return this.#clock.monotonicMs() - (this.#answers.get(key)?.atMs ?? Number.NEGATIVE_INFINITY);
+    return this.#clock.monotonicMs() - (this.#results.get(key)?.atMs ?? Number.NEGATIVE_INFINITY);
   }
 
-  async #ask(keys: readonly string[]): Promise<void> {
+  async #fetch(keys: readonly string[]): Promise<void> {
     // Without an answer, every replica that is not in sync has fallen behind.
     const moves = await this.#probe
-      .askAny("moves", (one) => reassignmentsAt(one, controllerMs))
+      .onAnyBroker("moves", (one) => reassignmentsAt(one, controllerMs))
       .catch(() => []);
     const adding = new Set([...moves].flatMap(([partition, ids]) => ids.map((id) => `${partition} ${id}`)));
     const atMs = this.#clock.monotonicMs();
     for (const key of keys) {
-      const beforeMs = this.#answers.get(key)?.addingMs ?? Number.NEGATIVE_INFINITY;
-      this.#answers.set(key, { atMs, addingMs: adding.has(key) ? atMs : beforeMs });
+      const beforeMs = this.#results.get(key)?.addingMs ?? Number.NEGATIVE_INFINITY;
+      this.#results.set(key, { atMs, addingMs: adding.has(key) ? atMs : beforeMs });
     }
-    for (const key of this.#answers.keys()) if (this.#ageMs(key) >= expiredMs) this.#answers.delete(key);
+    for (const key of this.#results.keys()) if (this.#ageMs(key) >= expiredMs) this.#results.delete(key);
   }
 }

@@ -15,14 +15,14 @@ import {
   parseBootstrap,
 } from "../../client/options/connection-options.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { probeSettings, type RegisteredBroker, registeredBrokers } from "./ask-cluster.ts";
-import { levelsOf, quorumAt } from "./broker-questions.ts";
-import { whyNoAnswer } from "./cluster-problems.ts";
+import { levelsOf, quorumAt } from "./broker-requests.ts";
+import { connectFailureOf } from "./cluster-problems.ts";
 import type { ProbedBroker, ProbedCluster } from "./probed-cluster.ts";
+import { probeSettings, type RegisteredBroker, registeredBrokers } from "./reachability.ts";
 
 export type { ProbedBroker, ProbedCluster };
 
-interface Answer {
+interface BrokerReport {
   readonly clusterId: string;
   readonly brokers: readonly RegisteredBroker[];
   readonly applied: number;
@@ -30,10 +30,10 @@ interface Answer {
 
 interface Peer {
   /** Null before the first attempt has ended. */
-  outcome: Answer | Error | null;
-  asking: { readonly done: Promise<void>; readonly sinceMs: number } | null;
+  outcome: BrokerReport | Error | null;
+  pending: { readonly done: Promise<void>; readonly sinceMs: number } | null;
   /** A broker answers each connection in order, so slow kinds of requests have a lane of their own. */
-  readonly lanes: Map<string, Promise<Connection>>;
+  readonly connections: Map<string, Promise<Connection>>;
 }
 
 const timeoutMs = 5_000;
@@ -52,10 +52,10 @@ export class ClusterProbe {
   readonly #peers = new Map<string, Peer>();
   /** Connections that wait for the broker's first answer or for the login. */
   readonly #greeting = new Set<Connection>();
-  #listing: Answer | null = null;
+  #listing: BrokerReport | null = null;
   /** Addresses that answered in the last round, the newest metadata first. */
   #ranking: readonly string[] = [];
-  #looking: Promise<ProbedCluster> | null = null;
+  #polling: Promise<ProbedCluster> | null = null;
   #isClosed = false;
 
   constructor(env: ClientEnv, config: ConnectionConfig) {
@@ -66,16 +66,18 @@ export class ClusterProbe {
 
   /** Asks every broker. Rejects only if the cluster refuses the login. */
   brokers(): Promise<ProbedCluster> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = null;
+    this.#polling ??= this.#poll().finally(() => {
+      this.#polling = null;
     });
-    return this.#looking;
+    return this.#polling;
   }
 
   /** All topics that the login may describe, including internal ones, sorted by name. */
   async topics(): Promise<TopicDescription[]> {
     const body = { topics: null, allowAutoTopicCreation: false };
-    const { topics } = await this.askAny("topics", (connection) => connection.request(apis.Metadata, body));
+    const { topics } = await this.onAnyBroker("topics", (connection) =>
+      connection.request(apis.Metadata, body),
+    );
     return topics
       .filter(({ name, partitions }) => name !== null && partitions.length > 0)
       .map(toDescription)
@@ -84,7 +86,7 @@ export class ClusterProbe {
 
   /** Null if brokers answer, but no controller does. */
   async quorum(): Promise<QuorumDescription | null> {
-    const ranking = await this.#answering();
+    const ranking = await this.#responsive();
     try {
       const quorum = await this.#hedged(ranking, "quorum", (connection) => quorumAt(connection, quorumMs));
       return quorum.leaderId < 0 ? null : quorum;
@@ -95,15 +97,15 @@ export class ClusterProbe {
   }
 
   /** Asks the broker with the newest metadata, and others too if it is slow. `work` must change nothing. */
-  async askAny<T>(lane: string, work: (connection: Connection) => Promise<T>): Promise<T> {
-    return await this.#hedged(await this.#answering(), lane, work);
+  async onAnyBroker<T>(purpose: string, work: (connection: Connection) => Promise<T>): Promise<T> {
+    return await this.#hedged(await this.#responsive(), purpose, work);
   }
 
   /** One attempt, at a broker that `brokers` has listed. */
-  async askBroker<T>(id: number, lane: string, work: (connection: Connection) => Promise<T>): Promise<T> {
+  async onBroker<T>(id: number, purpose: string, work: (connection: Connection) => Promise<T>): Promise<T> {
     const broker = this.#listing?.brokers.find(({ brokerId }) => brokerId === id);
     if (broker === undefined) throw new ClientError("CLUSTER_UNREACHABLE", `broker ${id} is not listed`);
-    return await work(await this.#connection(addressText(broker), lane));
+    return await work(await this.#connection(addressText(broker), purpose));
   }
 
   close(): void {
@@ -112,28 +114,28 @@ export class ClusterProbe {
     for (const address of this.#peers.keys()) this.#forget(address);
   }
 
-  async #answering(): Promise<readonly string[]> {
+  async #responsive(): Promise<readonly string[]> {
     const { unreachable } = await this.brokers();
     if (unreachable !== null) throw new ClientError("CLUSTER_UNREACHABLE", unreachable);
     return this.#ranking;
   }
 
-  async #look(): Promise<ProbedCluster> {
+  async #poll(): Promise<ProbedCluster> {
     const listed = (): string[] => this.#listing?.brokers.map(addressText) ?? [];
     const needsSeeds = !listed().some((address) => this.#ranking.includes(address));
-    const asked = new Set([...listed(), ...(needsSeeds ? this.#seeds : [])]);
-    await this.#round([...asked]);
+    const polled = new Set([...listed(), ...(needsSeeds ? this.#seeds : [])]);
+    await this.#round([...polled]);
     // A second round reaches brokers that are new, and the bootstrap servers if all known brokers failed.
-    const more = this.#rank(asked) ? listed() : this.#seeds;
-    await this.#round(more.filter((address) => !asked.has(address)));
-    for (const address of more) asked.add(address);
-    const isReached = this.#rank(asked);
+    const more = this.#rank(polled) ? listed() : this.#seeds;
+    await this.#round(more.filter((address) => !polled.has(address)));
+    for (const address of more) polled.add(address);
+    const isReached = this.#rank(polled);
     for (const address of this.#peers.keys())
       if (!this.#seeds.includes(address) && !listed().includes(address)) this.#forget(address);
     return {
       clusterId: this.#listing?.clusterId ?? null,
       brokers: (this.#listing?.brokers ?? []).map((one) => this.#probed(one)).sort((a, b) => a.id - b.id),
-      unreachable: isReached ? null : this.#whyUnreachable([...asked]),
+      unreachable: isReached ? null : this.#whyUnreachable([...polled]),
     };
   }
 
@@ -142,8 +144,8 @@ export class ClusterProbe {
     const { clock } = this.#env;
     const peers = addresses.map((address) => {
       const peer = this.#peer(address);
-      peer.asking ??= { done: this.#ask(address, peer), sinceMs: clock.monotonicMs() };
-      return { peer, ...peer.asking };
+      peer.pending ??= { done: this.#pollBroker(address, peer), sinceMs: clock.monotonicMs() };
+      return { peer, ...peer.pending };
     });
     const awaited = peers.filter(({ sinceMs }) => clock.monotonicMs() - sinceMs < silentMs);
     const isNew = peers.some(({ peer }) => peer.outcome === null);
@@ -157,13 +159,13 @@ export class ClusterProbe {
       void Promise.all(awaited.map(({ done }) => done)).then(finish);
       for (const { peer, done } of awaited)
         void done.then(() => {
-          if (timers.length === 1 && answerOf(peer)?.brokers.length)
+          if (timers.length === 1 && reportOf(peer)?.brokers.length)
             timers.push(clock.after(isNew ? silentMs : graceMs, finish));
         });
     });
   }
 
-  async #ask(address: string, peer: Peer): Promise<void> {
+  async #pollBroker(address: string, peer: Peer): Promise<void> {
     try {
       const connection = await this.#connection(address, "probe");
       const [{ applied }, listing] = await Promise.all([levelsOf(connection), registeredBrokers(connection)]);
@@ -171,26 +173,26 @@ export class ClusterProbe {
     } catch (error) {
       peer.outcome = asError(error);
     }
-    peer.asking = null;
+    peer.pending = null;
   }
 
   /** Chooses whose list counts. False if nobody has one. */
   #rank(addresses: ReadonlySet<string>): boolean {
-    const answers = [...addresses].flatMap((address) => {
+    const reports = [...addresses].flatMap((address) => {
       const peer = this.#peers.get(address);
-      const answer = peer?.asking === null ? answerOf(peer) : null;
+      const report = peer?.pending === null ? reportOf(peer) : null;
       // A broker that has just started lists nobody.
-      return answer === null || answer.brokers.length === 0 ? [] : [{ address, answer }];
+      return report === null || report.brokers.length === 0 ? [] : [{ address, report }];
     });
     // Only a bootstrap server can introduce another cluster.
     const leading =
-      answers.find(({ answer }) => answer.clusterId === this.#listing?.clusterId) ??
-      answers.find(({ address }) => this.#seeds.includes(address));
-    const ours = answers
-      .filter(({ answer }) => answer.clusterId === leading?.answer.clusterId)
-      .sort((one, other) => other.answer.applied - one.answer.applied);
+      reports.find(({ report }) => report.clusterId === this.#listing?.clusterId) ??
+      reports.find(({ address }) => this.#seeds.includes(address));
+    const ours = reports
+      .filter(({ report }) => report.clusterId === leading?.report.clusterId)
+      .sort((one, other) => other.report.applied - one.report.applied);
     this.#ranking = ours.map(({ address }) => address);
-    this.#listing = ours[0]?.answer ?? this.#listing;
+    this.#listing = ours[0]?.report ?? this.#listing;
     return ours.length > 0;
   }
 
@@ -198,15 +200,15 @@ export class ClusterProbe {
     const broker = { id, host, port, rack };
     const peer = this.#peers.get(addressText(broker));
     const outcome = peer?.outcome ?? null;
-    const waitedMs = peer?.asking ? this.#env.clock.monotonicMs() - peer.asking.sinceMs : 0;
+    const waitedMs = peer?.pending ? this.#env.clock.monotonicMs() - peer.pending.sinceMs : 0;
     if (outcome instanceof Error && !hasClientCode(outcome, "REQUEST_TIMED_OUT"))
-      return { ...broker, state: "down", reason: whyNoAnswer(broker, outcome, timeoutMs).reason };
+      return { ...broker, state: "down", reason: connectFailureOf(broker, outcome, timeoutMs).reason };
     if (outcome === null || outcome instanceof Error || waitedMs >= silentMs)
       return { ...broker, state: "silent", reason: "it does not answer" };
     if (outcome.brokers.length > 0 && outcome.clusterId !== this.#listing?.clusterId)
       return { ...broker, state: "down", reason: "another cluster answers at its address" };
     // The controller has just fenced it, and it is late too.
-    if (isFenced && peer?.asking) return { ...broker, state: "silent", reason: "it does not answer" };
+    if (isFenced && peer?.pending) return { ...broker, state: "silent", reason: "it does not answer" };
     return { ...broker, state: isFenced || outcome.brokers.length === 0 ? "fenced" : "up", reason: null };
   }
 
@@ -216,10 +218,10 @@ export class ClusterProbe {
     if (refusal !== undefined) throw refusal;
     const [address = ""] = addresses;
     const [outcome] = outcomes;
-    const isWaiting = this.#peers.get(address)?.asking !== null;
+    const isWaiting = this.#peers.get(address)?.pending !== null;
     const reason =
       outcome instanceof Error
-        ? whyNoAnswer(parseBootstrap(address)[0]!, outcome, timeoutMs).reason
+        ? connectFailureOf(parseBootstrap(address)[0]!, outcome, timeoutMs).reason
         : isWaiting
           ? "it does not answer"
           : "it does not list this cluster's brokers";
@@ -228,12 +230,12 @@ export class ClusterProbe {
 
   async #hedged<T>(
     addresses: readonly string[],
-    lane: string,
+    purpose: string,
     work: (connection: Connection) => Promise<T>,
   ): Promise<T> {
     const attempts: Promise<T>[] = [];
     for (const address of addresses.slice(0, hedgesMax)) {
-      attempts.push(this.#connection(address, lane).then(work));
+      attempts.push(this.#connection(address, purpose).then(work));
       const first = Promise.any(attempts).then(
         (value) => ({ value }),
         () => null,
@@ -245,25 +247,25 @@ export class ClusterProbe {
   }
 
   #peer(address: string): Peer {
-    const peer = this.#peers.get(address) ?? { outcome: null, asking: null, lanes: new Map() };
+    const peer = this.#peers.get(address) ?? { outcome: null, pending: null, connections: new Map() };
     this.#peers.set(address, peer);
     return peer;
   }
 
-  async #connection(address: string, lane: string): Promise<Connection> {
+  async #connection(address: string, purpose: string): Promise<Connection> {
     if (this.#isClosed) throw new ClientError("CLUSTER_UNREACHABLE", "the probe is closed");
-    const { lanes } = this.#peer(address);
-    const known = lanes.get(lane);
+    const { connections } = this.#peer(address);
+    const known = connections.get(purpose);
     if (known !== undefined) return await known;
     const opening = this.#open(address);
-    lanes.set(lane, opening);
+    connections.set(purpose, opening);
     try {
       const connection = await opening;
-      if (connection.isOpen) connection.onClose = () => void lanes.delete(lane);
-      else lanes.delete(lane);
+      if (connection.isOpen) connection.onClose = () => void connections.delete(purpose);
+      else connections.delete(purpose);
       return connection;
     } catch (error) {
-      lanes.delete(lane);
+      connections.delete(purpose);
       throw error;
     }
   }
@@ -282,12 +284,12 @@ export class ClusterProbe {
   }
 
   #forget(address: string): void {
-    for (const opening of this.#peer(address).lanes.values())
+    for (const opening of this.#peer(address).connections.values())
       opening.then((connection) => connection.close()).catch(() => {});
     this.#peers.delete(address);
   }
 }
 
-function answerOf({ outcome }: Peer): Answer | null {
+function reportOf({ outcome }: Peer): BrokerReport | null {
   return outcome instanceof Error ? null : outcome;
 }

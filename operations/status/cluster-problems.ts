@@ -9,7 +9,7 @@ import { addressText } from "../../client/options/connection-options.ts";
 /** Node id of the active controller; "unknown" if the cluster does not report it. */
 export type ActiveController = number | "none" | "unknown";
 
-export interface BrokerAnswer {
+export interface BrokerReachability {
   readonly id: number;
   readonly endpoint: Address;
   /** The endpoint as host:port. */
@@ -25,10 +25,10 @@ export interface BrokerAnswer {
   readonly fault: AddressFault | null;
 }
 
-export interface ClusterAnswers {
+export interface ClusterReachability {
   readonly clusterId: string;
   /** Sorted by id. */
-  readonly brokers: readonly BrokerAnswer[];
+  readonly brokers: readonly BrokerReachability[];
   readonly controller: ActiveController;
   /** Bootstrap servers that belong to a different cluster from the first one that answered. */
   readonly strangers: readonly string[];
@@ -42,7 +42,7 @@ export const noControllerText =
  * an unfenced broker is silent, its advertised address is probably wrong.
  */
 export function silentText(
-  brokers: readonly BrokerAnswer[],
+  brokers: readonly BrokerReachability[],
   controller: ActiveController = "none",
 ): string[] {
   return brokers.flatMap(({ id, address, endpoint, isFenced, noAnswer, fault }) => {
@@ -54,11 +54,11 @@ export function silentText(
 }
 
 /** What is wrong with the controller and with the brokers' answers. Empty if nothing is. */
-export function problemsOf(answers: ClusterAnswers): string[] {
-  return [...silenceText(answers), ...fencedText(answers.brokers)];
+export function problemsOf(reachability: ClusterReachability): string[] {
+  return [...silenceText(reachability), ...fencedText(reachability.brokers)];
 }
 
-export function silenceText({ clusterId, brokers, controller, strangers }: ClusterAnswers): string[] {
+export function silenceText({ clusterId, brokers, controller, strangers }: ClusterReachability): string[] {
   const noList =
     "no bootstrap server lists the brokers, because none has current metadata. Wait until it has caught " +
     "up, or name another broker in --bootstrap";
@@ -69,7 +69,7 @@ export function silenceText({ clusterId, brokers, controller, strangers }: Clust
   ];
 }
 
-export function fencedText(brokers: readonly BrokerAnswer[]): string[] {
+export function fencedText(brokers: readonly BrokerReachability[]): string[] {
   return brokers
     .filter(({ isFenced, noAnswer }) => isFenced && noAnswer === null)
     .map(
@@ -79,7 +79,7 @@ export function fencedText(brokers: readonly BrokerAnswer[]): string[] {
     );
 }
 
-export interface NoAnswer {
+export interface ConnectFailure {
   readonly reason: string;
   /** What to do, besides checking the list of servers. */
   readonly remedy: string | null;
@@ -88,7 +88,7 @@ export interface NoAnswer {
 }
 
 /** `error` is the rejection of `Connection.open` after at most `timeoutMs`. */
-export function whyNoAnswer(address: Address, error: unknown, timeoutMs: number): NoAnswer {
+export function connectFailureOf(address: Address, error: unknown, timeoutMs: number): ConnectFailure {
   const cause = error instanceof ClientError ? error.cause : error;
   const code = cause instanceof Error && "code" in cause ? String(cause.code) : "";
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") {

@@ -3,9 +3,9 @@
 import type { QuorumDescription } from "../../client/admin/quorum.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { ResponseOf } from "../../proto/kafka/apis.ts";
-import type { BrokerAnswer, ClusterAnswers } from "./cluster-problems.ts";
+import type { BrokerReachability, ClusterReachability } from "./cluster-problems.ts";
 
-export interface ClusterReport extends ClusterAnswers {
+export interface ClusterReport extends ClusterReachability {
   /** One for each broker that answers and is not fenced. */
   readonly reports: readonly BrokerReport[];
   /** By broker id, including fenced brokers. Apache Kafka and older releases report none. */
@@ -99,7 +99,7 @@ export const about =
   (subject: NonNullable<Finding["about"]>) =>
   (finding: Finding): Finding => ({ ...finding, about: subject });
 
-export const isUp = ({ isFenced, noAnswer }: BrokerAnswer): boolean => !isFenced && noAnswer === null;
+export const isUp = ({ isFenced, noAnswer }: BrokerReachability): boolean => !isFenced && noAnswer === null;
 
 const namesMax = 3;
 

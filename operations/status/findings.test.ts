@@ -1,7 +1,7 @@
 // test: which states of a cluster are problems, which are notes, and what is said about them.
 import { describe, expect, it } from "vitest";
 import type { QuorumDescription, QuorumMember } from "../../client/admin/quorum.ts";
-import type { BrokerAnswer } from "./cluster-problems.ts";
+import type { BrokerReachability } from "./cluster-problems.ts";
 import type { BrokerReport, ClusterReport, PartitionState, TopicState } from "./cluster-report.ts";
 import { findingsOf } from "./findings.ts";
 
@@ -57,12 +57,12 @@ function disk(usableBytes: number, hasFailed = false): Partial<ClusterReport> {
   return broker2({ logDirs: [{ path: "/data", hasFailed, usableBytes, totalBytes: 1_000 * mebibyte }] });
 }
 
-function answer(id: number, more: Partial<BrokerAnswer> = {}): BrokerAnswer {
+function answer(id: number, more: Partial<BrokerReachability> = {}): BrokerReachability {
   const place = { endpoint: { host: `b${id}`, port: 9092 }, address: `b${id}:9092`, rack: null };
   return { id, ...place, isFenced: false, noAnswer: null, fault: null, ...more };
 }
 
-function oneNode(extra: Partial<BrokerAnswer>, holder: number): Partial<ClusterReport> {
+function oneNode(extra: Partial<BrokerReachability>, holder: number): Partial<ClusterReport> {
   return {
     brokers: [answer(1), answer(1001, { parentId: 1, ...extra })],
     ...quorum([member(1)]),

@@ -8,9 +8,9 @@ import type { QuorumDescription } from "../../client/admin/quorum.ts";
 import { asError } from "../../client/errors.ts";
 import { addressText } from "../../client/options/connection-options.ts";
 import { AddingWatch } from "./adding-watch.ts";
-import * as ask from "./broker-questions.ts";
+import * as requests from "./broker-requests.ts";
 import type { ClusterProbe } from "./cluster-probe.ts";
-import type { BrokerAnswer } from "./cluster-problems.ts";
+import type { BrokerReachability } from "./cluster-problems.ts";
 import {
   about,
   type ClusterReport,
@@ -50,35 +50,35 @@ const settleMs = 3_000;
 class Polled<T> {
   failure: Error | null = null;
   readonly #clock: Clock;
-  #answer: T | undefined;
-  #answeredMs = Number.NEGATIVE_INFINITY;
-  #asking: Promise<void> | null = null;
+  #value: T | undefined;
+  #loadedAtMs = Number.NEGATIVE_INFINITY;
+  #loading: Promise<void> | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  get answer(): T | undefined {
-    return this.#clock.monotonicMs() - this.#answeredMs < expiredMs ? this.#answer : undefined;
+  get value(): T | undefined {
+    return this.#clock.monotonicMs() - this.#loadedAtMs < expiredMs ? this.#value : undefined;
   }
 
-  refresh(question: () => Promise<T>): Promise<void> {
-    if (this.#clock.monotonicMs() - this.#answeredMs < freshMs) return Promise.resolve();
-    const end = (answer: T | undefined, failure: Error | null): void => {
-      this.#answer = answer;
+  refresh(load: () => Promise<T>): Promise<void> {
+    if (this.#clock.monotonicMs() - this.#loadedAtMs < freshMs) return Promise.resolve();
+    const end = (value: T | undefined, failure: Error | null): void => {
+      this.#value = value;
       this.failure = failure;
-      this.#answeredMs = this.#clock.monotonicMs();
-      this.#asking = null;
+      this.#loadedAtMs = this.#clock.monotonicMs();
+      this.#loading = null;
     };
-    this.#asking ??= question().then(
-      (answer) => end(answer, null),
+    this.#loading ??= load().then(
+      (value) => end(value, null),
       (error: unknown) => end(undefined, asError(error)),
     );
-    return this.#asking;
+    return this.#loading;
   }
 }
 
-type Disks = ask.BrokerDisks & { readonly settings: ReadonlyMap<string, string> };
+type Disks = requests.BrokerDisks & { readonly settings: ReadonlyMap<string, string> };
 
 export class HealthWatch {
   readonly #clock: Clock;
@@ -102,16 +102,16 @@ export class HealthWatch {
     if (quorum) this.#addQuorum(quorum);
     const ids = cluster.brokers.filter((broker) => !isLost(broker)).map(({ id }) => id);
     this.#disks = new Map(ids.map((id) => [id, this.#disks.get(id) ?? new Polled(this.#clock)]));
-    const asked = [...this.#disks].map(([id, disks]) => disks.refresh(() => this.#disksOf(id)));
+    const refreshes = [...this.#disks].map(([id, disks]) => disks.refresh(() => this.#disksOf(id)));
     const lagging = topics
       .filter(({ partitions }) => partitions.some(({ replicas, isr }) => isr.length < replicas.length))
       .map(({ name }) => name);
     if (lagging.length > 0)
-      asked.push(
-        this.#minIsr.refresh(() => probe.askAny("settings", (one) => ask.minIsrOf(one, lagging))),
+      refreshes.push(
+        this.#minIsr.refresh(() => probe.onAnyBroker("settings", (one) => requests.minIsrOf(one, lagging))),
         this.#adding.refresh(topics),
       );
-    await Promise.all(asked);
+    await Promise.all(refreshes);
   }
 
   health(probed: Probed): Health {
@@ -131,10 +131,10 @@ export class HealthWatch {
   }
 
   #disksOf(id: number): Promise<Disks> {
-    return this.#probe.askBroker(id, "disks", async (connection) => ({
-      ...(await ask.disksOf(connection)),
+    return this.#probe.onBroker(id, "disks", async (connection) => ({
+      ...(await requests.disksOf(connection)),
       // They only refine when a disk counts as full, and need a permission of their own.
-      settings: await ask.settingsOf(connection, id).catch(() => new Map<string, string>()),
+      settings: await requests.settingsOf(connection, id).catch(() => new Map<string, string>()),
     }));
   }
 
@@ -156,21 +156,21 @@ export class HealthWatch {
   }
 
   #report({ cluster, topics, quorum }: Probed): ClusterReport {
-    const disksOf = (id: number): Disks | undefined => this.#disks.get(id)?.answer;
-    const answering = cluster.brokers.filter((broker) => !isLost(broker));
+    const disksOf = (id: number): Disks | undefined => this.#disks.get(id)?.value;
+    const responsive = cluster.brokers.filter((broker) => !isLost(broker));
     const unchecked = { loading: [], levels: null, isCutOff: false, refused: [] };
     return {
       clusterId: cluster.clusterId ?? "",
-      brokers: cluster.brokers.map(answerOf),
+      brokers: cluster.brokers.map(reachabilityOf),
       controller: quorum === null ? "none" : (quorum?.leaderId ?? "unknown"),
       strangers: [],
-      reports: answering
+      reports: responsive
         .filter(({ state }) => state === "up")
         .map(({ id }) => {
           const { logDirs = [], settings = new Map() } = disksOf(id) ?? {};
           return { id, logDirs, settings, ...unchecked };
         }),
-      reportedProblems: new Map(answering.map(({ id }) => [id, disksOf(id)?.problems ?? []])),
+      reportedProblems: new Map(responsive.map(({ id }) => [id, disksOf(id)?.problems ?? []])),
       quorum: quorum ? this.#quorumReport() : null,
       topics: topics.map((topic) => this.#topicState(topic)),
       hanging: [],
@@ -182,7 +182,7 @@ export class HealthWatch {
     return {
       name: topic,
       isInternal,
-      minIsr: this.#minIsr.answer?.get(topic) ?? 1,
+      minIsr: this.#minIsr.value?.get(topic) ?? 1,
       partitions: partitions.map(({ partition, leader, replicas, isr }) => {
         const adding = this.#adding.adding(topic, { partition, replicas, isr });
         return { topic, partition, leader, replicas, isr, adding };
@@ -191,7 +191,7 @@ export class HealthWatch {
   }
 }
 
-function answerOf({ id, host, port, rack, state, reason }: ProbedBroker): BrokerAnswer {
+function reachabilityOf({ id, host, port, rack, state, reason }: ProbedBroker): BrokerReachability {
   const endpoint = { host, port };
   const noAnswer = state === "silent" ? "it may be paused, overloaded or cut off from here" : reason;
   const isFenced = state === "fenced";

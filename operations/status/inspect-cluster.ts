@@ -1,5 +1,5 @@
 // shell: the entry point of the status check. It gathers a report, which findings.ts turns into problems and
-// notes. All brokers are asked about themselves in parallel (broker-questions.ts). Topics are read from the
+// notes. All brokers are asked about themselves in parallel (broker-requests.ts). Topics are read from the
 // broker with the newest metadata among those that reach the controller, because a broker that is cut off
 // still describes the cluster as it last saw it.
 import type { ClientEnv } from "../../base/ports/env.ts";
@@ -16,9 +16,8 @@ import {
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { askCluster, controllerMs } from "./ask-cluster.ts";
-import * as ask from "./broker-questions.ts";
-import type { BrokerAnswer, ClusterAnswers } from "./cluster-problems.ts";
+import * as requests from "./broker-requests.ts";
+import type { BrokerReachability, ClusterReachability } from "./cluster-problems.ts";
 import {
   type BrokerReport,
   type ClusterReport,
@@ -32,6 +31,7 @@ import {
 } from "./cluster-report.ts";
 import { findingsOf } from "./findings.ts";
 import { awaitedMembers } from "./quorum-findings.ts";
+import { checkReachability, controllerMs } from "./reachability.ts";
 
 const timeouts = { connectTimeoutMs: 3_000, requestTimeoutMs: 10_000 };
 /** How long a state that is normal for a moment may last: a lagging voter, a coordinator that loads. */
@@ -56,7 +56,7 @@ export async function clusterStatus(
 ): Promise<ClusterStatus> {
   const startMs = env.clock.monotonicMs();
   for (;;) {
-    const report = await new Inspection(env, config, await askCluster(env, config)).run();
+    const report = await new Inspection(env, config, await checkReachability(env, config)).run();
     const findings = findingsOf(report, options.command);
     const kinds = new Set(findings.map(({ kind }) => kind));
     // A broker that has just started lists no brokers until it has read the metadata.
@@ -81,22 +81,22 @@ interface Visit {
 class Inspection {
   readonly #env: ClientEnv;
   readonly #config: ConnectionConfig;
-  readonly #asked: ClusterAnswers;
+  readonly #reachability: ClusterReachability;
   readonly #failedChecks: FailedCheck[] = [];
   readonly #reportedProblems = new Map<number, readonly ReportedProblem[]>();
   readonly #opened: Promise<Connection>[] = [];
 
-  constructor(env: ClientEnv, config: ConnectionConfig, asked: ClusterAnswers) {
+  constructor(env: ClientEnv, config: ConnectionConfig, reachability: ClusterReachability) {
     this.#env = env;
     this.#config = { ...timeouts, ...config };
-    this.#asked = asked;
+    this.#reachability = reachability;
   }
 
   async run(): Promise<ClusterReport> {
     try {
-      const answering = this.#asked.brokers.filter(({ noAnswer }) => noAnswer === null);
+      const responsive = this.#reachability.brokers.filter(({ noAnswer }) => noAnswer === null);
       const found = await Promise.all(
-        answering.map((broker) => (broker.isFenced ? this.#visitFenced(broker) : this.#visit(broker))),
+        responsive.map((broker) => (broker.isFenced ? this.#visitFenced(broker) : this.#visit(broker))),
       );
       const visits = found.filter((visit) => visit !== null);
       const termOf = ({ quorum }: Visit): number => quorum?.leaderEpoch ?? -1;
@@ -104,13 +104,13 @@ class Inspection {
         .filter(({ connection }) => connection.isOpen)
         .sort((one, other) => termOf(other) - termOf(one) || other.applied - one.applied);
       const quorum = best?.quorum ? await this.#settledQuorum(best.connection, best.quorum) : null;
-      const topics = this.#asked.brokers.length === 0 ? [] : await this.#topics(best);
+      const topics = this.#reachability.brokers.length === 0 ? [] : await this.#topics(best);
       const led = await Promise.all(visits.map((visit) => this.#ledBy(visit, topics)));
       // If no broker reaches the controller, it was lost after it had answered.
       const isLost = visits.length > 0 && visits.every(({ report }) => report.isCutOff);
       return {
-        ...this.#asked,
-        controller: isLost ? "none" : (quorum?.latest.leaderId ?? this.#asked.controller),
+        ...this.#reachability,
+        controller: isLost ? "none" : (quorum?.latest.leaderId ?? this.#reachability.controller),
         reports: visits.map(({ report }, at) => {
           return { ...report, isCutOff: report.isCutOff && !isLost, refused: led[at]!.refused };
         }),
@@ -148,25 +148,26 @@ class Inspection {
     }
   }
 
-  async #visit({ id, address }: BrokerAnswer): Promise<Visit | null> {
+  async #visit({ id, address }: BrokerReachability): Promise<Visit | null> {
     const connection = await this.#check(`broker ${id}`, this.#open(address));
     if (connection === null) return null;
     const check = <T>(what: string, work: Promise<T>) => this.#check(`the ${what} of broker ${id}`, work);
-    const own = (await check("settings", ask.settingsOf(connection, id))) ?? new Map<string, string>();
-    const { logDirs = [], problems = [] } = (await check("log directories", ask.disksOf(connection))) ?? {};
+    const own = (await check("settings", requests.settingsOf(connection, id))) ?? new Map<string, string>();
+    const { logDirs = [], problems = [] } =
+      (await check("log directories", requests.disksOf(connection))) ?? {};
     this.#reportedProblems.set(id, problems);
-    const loading = (await check("coordinators", ask.loadingCoordinators(connection))) ?? [];
-    const { levels = null, applied = -1 } = (await check("features", ask.levelsOf(connection))) ?? {};
-    const hasQuorum = typeof this.#asked.controller === "number" && connection.isOpen;
-    const quorum = hasQuorum ? await ask.quorumAt(connection, controllerMs).catch(() => null) : null;
+    const loading = (await check("coordinators", requests.loadingCoordinators(connection))) ?? [];
+    const { levels = null, applied = -1 } = (await check("features", requests.levelsOf(connection))) ?? {};
+    const hasQuorum = typeof this.#reachability.controller === "number" && connection.isOpen;
+    const quorum = hasQuorum ? await requests.quorumAt(connection, controllerMs).catch(() => null) : null;
     const isCutOff = hasQuorum && quorum === null;
     return { connection, quorum, applied, report: { id, settings: own, logDirs, loading, levels, isCutOff } };
   }
 
   /** It may know why it is fenced. That it is fenced is reported anyway, so a failure adds nothing. */
-  async #visitFenced({ id, address }: BrokerAnswer): Promise<null> {
+  async #visitFenced({ id, address }: BrokerReachability): Promise<null> {
     const disks = await this.#open(address)
-      .then(ask.disksOf)
+      .then(requests.disksOf)
       .catch(() => null);
     this.#reportedProblems.set(id, disks?.problems ?? []);
     return null;
@@ -177,9 +178,12 @@ class Inspection {
     const { clock } = this.#env;
     const deadlineMs = clock.monotonicMs() + settleMs;
     let report: QuorumReport = { first, latest: first };
-    while (awaitedMembers(report, this.#asked.brokers).length > 0 && clock.monotonicMs() < deadlineMs) {
+    while (
+      awaitedMembers(report, this.#reachability.brokers).length > 0 &&
+      clock.monotonicMs() < deadlineMs
+    ) {
       await sleep(clock, pollMs);
-      const latest = await this.#check("the controller quorum", ask.quorumAt(connection, controllerMs));
+      const latest = await this.#check("the controller quorum", requests.quorumAt(connection, controllerMs));
       if (latest === null) break;
       // A new leader reports times from a different clock, so the comparison starts again.
       report = { first: latest.leaderEpoch === report.first.leaderEpoch ? report.first : latest, latest };
@@ -193,17 +197,17 @@ class Inspection {
     if (connection === null) return [];
     // Only the controller knows of reassignments. They are listed before and after the partitions, so that a
     // replica of one that begins or ends in between is not taken for a lagging one.
-    const hasController = this.#asked.controller !== "none" && best?.report.isCutOff !== true;
+    const hasController = this.#reachability.controller !== "none" && best?.report.isCutOff !== true;
     const listMoves = async () =>
       hasController
-        ? await this.#check("reassignments", ask.reassignmentsAt(connection, controllerMs))
+        ? await this.#check("reassignments", requests.reassignmentsAt(connection, controllerMs))
         : null;
     const before = await listMoves();
     const body = { topics: null, allowAutoTopicCreation: false };
     const topics = (await this.#check("the topics", connection.request(apis.Metadata, body)))?.topics ?? [];
     const after = before === null ? null : await listMoves();
     const names = topics.map(({ name }) => name!);
-    const minIsr = await this.#check("min.insync.replicas", ask.minIsrOf(connection, names));
+    const minIsr = await this.#check("min.insync.replicas", requests.minIsrOf(connection, names));
     return topics
       .map(({ name, isInternal, partitions }) => ({
         name: name!,
@@ -220,16 +224,19 @@ class Inspection {
       .sort((one, other) => (one.name < other.name ? -1 : 1));
   }
 
-  async #ledBy({ connection, report }: Visit, topics: readonly TopicState[]): Promise<ask.LedPartitions> {
+  async #ledBy(
+    { connection, report }: Visit,
+    topics: readonly TopicState[],
+  ): Promise<requests.LedPartitions> {
     const led = topics.flatMap(({ partitions }) => partitions.filter(({ leader }) => leader === report.id));
     const timeoutMs = Number(report.settings.get("transaction.max.timeout.ms") ?? transactionTimeoutMaxMs);
     // A broker that is cut off is reported anyway.
-    const asking = ask.ledPartitionsOf(
+    const request = requests.ledPartitionsOf(
       connection,
       report.isCutOff ? [] : led,
       this.#env.clock.wallMs() - timeoutMs,
     );
-    return (await this.#check(`the partitions of broker ${report.id}`, asking)) ?? { refused: [], idle: [] };
+    return (await this.#check(`the partitions of broker ${report.id}`, request)) ?? { refused: [], idle: [] };
   }
 
   /**
@@ -238,7 +245,7 @@ class Inspection {
    */
   async #hanging(partitions: readonly TopicPartition[]): Promise<TopicPartition[]> {
     if (partitions.length === 0) return [];
-    const bootstrap = this.#asked.brokers.filter(isUp).map(({ address }) => address);
+    const bootstrap = this.#reachability.brokers.filter(isUp).map(({ address }) => address);
     await using admin = new AdminClient(this.#env, { ...this.#config, bootstrap, apiTimeoutMs: settleMs });
     const finding = admin.findHangingTransactions({ partitions, idleForMs: 0 });
     return (await this.#check("open transactions", finding)) ?? [];

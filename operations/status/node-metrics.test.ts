@@ -22,14 +22,14 @@ describe("metrics", () => {
   });
 
   it("give rates by two looks, and none across a new start", () => {
-    const look = (bytes: number, cpu: number, atMs: number) =>
+    const reading = (bytes: number, cpu: number, atMs: number) =>
       readMetrics(
         `kafka_server_brokertopicmetrics_bytesin_total{topic="t"} ${bytes}\n` +
           `process_cpu_seconds_total ${cpu}\nkafka_server_raft_metrics_current_epoch 4\n`,
         atMs,
       );
-    const first = look(1_000, 2, 0);
-    const second = look(3_000, 2.1, 500);
+    const first = reading(1_000, 2, 0);
+    const second = reading(3_000, 2.1, 500);
     expect(loadOf(null, first)).toMatchObject({
       term: 4,
       inBytesPerSecond: null,
@@ -40,6 +40,6 @@ describe("metrics", () => {
     expect(load.inBytesPerSecond).toBe(4_000);
     expect(load.cpuPercent).toBeCloseTo(20);
     expect(load.outBytesPerSecond).toBeNull();
-    expect(loadOf(second, look(10, 0.1, 1_000)).inBytesPerSecond).toBeNull();
+    expect(loadOf(second, reading(10, 0.1, 1_000)).inBytesPerSecond).toBeNull();
   });
 });

@@ -4,7 +4,7 @@ import { typedCommand } from "../../base/shell-command.ts";
 import type { QuorumDescription, QuorumMember } from "../../client/admin/quorum.ts";
 import { nodeCount } from "../../client/cluster/metadata-cache.ts";
 import { addressText } from "../../client/options/connection-options.ts";
-import type { BrokerAnswer } from "./cluster-problems.ts";
+import type { BrokerReachability } from "./cluster-problems.ts";
 import {
   about,
   type ClusterReport,
@@ -51,7 +51,7 @@ export function quorumFindings(report: ClusterReport, command: CommandLine): Fin
  */
 export function awaitedMembers(
   { first, latest }: QuorumReport,
-  brokers: readonly BrokerAnswer[],
+  brokers: readonly BrokerReachability[],
 ): QuorumMember[] {
   const isRunning = (id: number): boolean => brokers.some((one) => one.id === id && isUp(one));
   const isBehind = ({ logEndOffset }: QuorumMember): boolean => logEndOffset < first.highWatermark;
@@ -81,7 +81,7 @@ export function timeOf({ voters, leaderId }: QuorumDescription): number {
   return voters.find(({ id }) => id === leaderId)?.lastFetchMs ?? -1;
 }
 
-function isBroker(brokers: readonly BrokerAnswer[], id: number): boolean {
+function isBroker(brokers: readonly BrokerReachability[], id: number): boolean {
   return brokers.some((broker) => broker.id === id);
 }
 

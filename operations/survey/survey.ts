@@ -52,7 +52,7 @@ export class Survey {
 
   /** Rejects only if no broker responds. */
   async listGroups(): Promise<GroupsOfBroker[]> {
-    const brokers = await this.#calls.askEveryBroker("list groups", async (broker) => broker);
+    const brokers = await this.#calls.onEveryBroker("list groups", async (broker) => broker);
     const found = new Map<number, GroupListing[] | Error>();
     await this.#awaitBrokers(
       brokers.map(async (broker) => {
@@ -65,9 +65,9 @@ export class Survey {
   }
 
   /** Waits for all but stragglers. Each promise resolves with whether its broker has answered. */
-  async #awaitBrokers(asked: readonly Promise<boolean>[]): Promise<void> {
-    const all = Promise.all(asked);
-    await Promise.race([all, ...asked.map(async (one) => (await one) || all)]);
+  async #awaitBrokers(requests: readonly Promise<boolean>[]): Promise<void> {
+    const all = Promise.all(requests);
+    await Promise.race([all, ...requests.map(async (one) => (await one) || all)]);
     await withTimeout(this.#clock, stragglerMs, all);
   }
 
@@ -96,7 +96,7 @@ export class Survey {
       else if (batches.has(coordinator.id)) batches.get(coordinator.id)!.push(id);
       else batches.set(coordinator.id, [id]);
     }
-    const ask = async ([broker, ids]: [number, string[]]): Promise<boolean> => {
+    const fetchFrom = async ([broker, ids]: [number, string[]]): Promise<boolean> => {
       const error = silent(broker);
       for (const id of ids) fail(id, error);
       const [descriptions, offsets] = await Promise.all([
@@ -111,7 +111,7 @@ export class Survey {
         });
       return !(offsets instanceof Error);
     };
-    await this.#awaitBrokers([...batches].map(ask));
+    await this.#awaitBrokers([...batches].map(fetchFrom));
     return groupIds.map((id) => facts.get(id)!);
   }
 

@@ -6,26 +6,26 @@ describe("the shift of a node's clock", () => {
   it("is the middle of what an exchange allows, and narrows with quick ones", () => {
     const shift = new ClockShift();
     expect(shift.ms).toBe(0);
-    shift.heard({ askedMs: 90_000, nowMs: 50, answeredMs: 90_100 });
+    shift.addSample({ sentMs: 90_000, nowMs: 50, receivedMs: 90_100 });
     expect(shift.ms).toBe(90_000);
-    shift.heard({ askedMs: 91_000, nowMs: 1_008, answeredMs: 91_010 });
+    shift.addSample({ sentMs: 91_000, nowMs: 1_008, receivedMs: 91_010 });
     expect(shift.ms).toBe(89_997);
     // A slow answer gives no better estimate.
-    shift.heard({ askedMs: 92_000, nowMs: 2_900, answeredMs: 93_000 });
+    shift.addSample({ sentMs: 92_000, nowMs: 2_900, receivedMs: 93_000 });
     expect(shift.ms).toBe(89_997);
   });
 
   it("is none where both may be one clock", () => {
     const shift = new ClockShift();
-    shift.heard({ askedMs: 1_000, nowMs: 1_030, answeredMs: 1_031 });
-    shift.heard({ askedMs: 2_000, nowMs: 2_000, answeredMs: 2_000 });
+    shift.addSample({ sentMs: 1_000, nowMs: 1_030, receivedMs: 1_031 });
+    shift.addSample({ sentMs: 2_000, nowMs: 2_000, receivedMs: 2_000 });
     expect(shift.ms).toBe(0);
   });
 
   it("is another one when a clock is set", () => {
     const shift = new ClockShift();
-    shift.heard({ askedMs: 1_000, nowMs: 1_000, answeredMs: 1_001 });
-    shift.heard({ askedMs: 2_000, nowMs: 7_000, answeredMs: 2_000 });
+    shift.addSample({ sentMs: 1_000, nowMs: 1_000, receivedMs: 1_001 });
+    shift.addSample({ sentMs: 2_000, nowMs: 7_000, receivedMs: 2_000 });
     expect(shift.ms).toBe(-5_000);
   });
 });

@@ -12,7 +12,7 @@ export interface NodeEvent {
   readonly detail: Readonly<Record<string, unknown>>;
 }
 
-export interface TimelineAnswer {
+export interface TimelineResponse {
   readonly node: number;
   /** Differs after each start of the process. */
   readonly incarnation: string;
@@ -101,12 +101,12 @@ export class ClockShift {
   }
 
   /**
-   * `nowMs` is the node's time in its answer, `askedMs` and `answeredMs` are the times of this process
+   * `nowMs` is the node's time in its answer, `sentMs` and `receivedMs` are the times of this process
    * before and after.
    */
-  heard({ askedMs, nowMs, answeredMs }: { askedMs: number; nowMs: number; answeredMs: number }): void {
-    const least = askedMs - nowMs - slackMs;
-    const most = answeredMs - nowMs + slackMs;
+  addSample({ sentMs, nowMs, receivedMs }: { sentMs: number; nowMs: number; receivedMs: number }): void {
+    const least = sentMs - nowMs - slackMs;
+    const most = receivedMs - nowMs + slackMs;
     // One of the clocks was set, or they have drifted apart.
     const isOther = least > this.#mostMs || most < this.#leastMs;
     this.#leastMs = isOther ? least : Math.max(least, this.#leastMs);

@@ -51,48 +51,48 @@ const signs = new Set([
   "heartbeat-missed",
   "session-lost",
 ]);
-const asks = new Set(["pre-candidate", "candidate"]);
-const givesUp = new Set(["session-expired", "shutting-down", "fenced"]);
+const electionKinds = new Set(["pre-candidate", "candidate"]);
+const fencingKinds = new Set(["session-expired", "shutting-down", "fenced"]);
 
-export function marksOf(struck: FailedBroker, all: readonly NodeEvent[]): Marks {
+export function marksOf(failed: FailedBroker, all: readonly NodeEvent[]): Marks {
   const events = all
-    .filter(({ node, wallMs }) => node !== struck.victim && wallMs >= struck.wallMs - slackMs)
+    .filter(({ node, wallMs }) => node !== failed.victim && wallMs >= failed.wallMs - slackMs)
     .sort((a, b) => a.wallMs - b.wallMs);
   const first = (isIt: (event: NodeEvent) => boolean): number | null => {
     const found = events.find(isIt);
-    return found === undefined ? null : Math.max(0, found.wallMs - struck.wallMs);
+    return found === undefined ? null : Math.max(0, found.wallMs - failed.wallMs);
   };
   const ofVictim = ({ detail }: NodeEvent): boolean =>
-    [detail.broker, detail.peer, detail.controller].includes(struck.victim);
+    [detail.broker, detail.peer, detail.controller].includes(failed.victim);
   const ofPartition = ({ detail }: NodeEvent): boolean =>
-    detail.topic === struck.topic && detail.partition === struck.partition;
+    detail.topic === failed.topic && detail.partition === failed.partition;
   const newLeader = events.find((event) => event.kind === "became-leader" && ofPartition(event));
   const isPublished = (event: NodeEvent): boolean =>
-    struck.wasLeader
+    failed.wasLeader
       ? event === newLeader
-      : event.kind === "in-sync-shrunk" && ofPartition(event) && has(event.detail.left, struck.victim);
+      : event.kind === "in-sync-shrunk" && ofPartition(event) && has(event.detail.left, failed.victim);
   const isWrite = (event: NodeEvent): boolean =>
     event.kind === "first-acknowledged-write" &&
     ofPartition(event) &&
     event.detail.epoch === newLeader?.detail.epoch;
   return {
     firstSign: first((event) => signs.has(event.kind) && ofVictim(event)),
-    candidate: first(({ kind }) => asks.has(kind)),
-    elected: struck.wasController ? first(({ kind }) => kind === "controller-active") : null,
-    givenUp: first((event) => givesUp.has(event.kind) && event.detail.broker === struck.victim),
+    candidate: first(({ kind }) => electionKinds.has(kind)),
+    elected: failed.wasController ? first(({ kind }) => kind === "controller-active") : null,
+    givenUp: first((event) => fencingKinds.has(event.kind) && event.detail.broker === failed.victim),
     published: first(isPublished),
-    firstWrite: struck.wasLeader ? first(isWrite) : null,
+    firstWrite: failed.wasLeader ? first(isWrite) : null,
   };
 }
 
 /** `gapMs` is the writer's gap. It marks the end of the last phase if the leader did not change. */
-export function phasesOf(struck: FailedBroker, marks: Marks, gapMs: number): Phases {
+export function phasesOf(failed: FailedBroker, marks: Marks, gapMs: number): Phases {
   const { published } = marks;
   const isHandedOver = published !== null && marks.elected !== null && published <= marks.elected;
-  const noticed = isHandedOver ? published : struck.wasController ? marks.candidate : marks.givenUp;
-  const elected = struck.wasController && !isHandedOver ? marks.elected : noticed;
+  const noticed = isHandedOver ? published : failed.wasController ? marks.candidate : marks.givenUp;
+  const elected = failed.wasController && !isHandedOver ? marks.elected : noticed;
   const wrote =
-    marks.firstWrite ?? (struck.wasLeader || published === null ? null : Math.max(published, gapMs));
+    marks.firstWrite ?? (failed.wasLeader || published === null ? null : Math.max(published, gapMs));
   return {
     notice: noticed,
     elect: between(noticed, elected),
@@ -102,8 +102,8 @@ export function phasesOf(struck: FailedBroker, marks: Marks, gapMs: number): Pha
 }
 
 /** True if the events show all phases of the round. */
-export function isComplete(struck: FailedBroker, marks: Marks): boolean {
-  const { notice, elect, publish, firstWrite } = phasesOf(struck, marks, 0);
+export function isComplete(failed: FailedBroker, marks: Marks): boolean {
+  const { notice, elect, publish, firstWrite } = phasesOf(failed, marks, 0);
   return notice !== null && elect !== null && publish !== null && firstWrite !== null;
 }
 

@@ -22,10 +22,10 @@ async function nodeBehind(ms: number, saysTime: boolean): Promise<TimelineReader
 describe("the reader of a timeline", () => {
   it("gives events the time of this process's clock", async () => {
     const reader = await nodeBehind(3_600_000, true);
-    const askedMs = Date.now();
+    const sentMs = Date.now();
     const [event] = await reader.read();
-    const tookMs = Date.now() - askedMs;
-    expect(Math.abs(event!.wallMs - askedMs)).toBeLessThanOrEqual(tookMs + 2);
+    const tookMs = Date.now() - sentMs;
+    expect(Math.abs(event!.wallMs - sentMs)).toBeLessThanOrEqual(tookMs + 2);
   });
 
   it("leaves them as they are where a node of an older release does not say its time", async () => {

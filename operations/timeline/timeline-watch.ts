@@ -7,17 +7,17 @@ import {
   ClockShift,
   DistinctEvents,
   type NodeEvent,
-  type TimelineAnswer,
+  type TimelineResponse,
   type WatchedNode,
 } from "./events.ts";
 
 /** Gets a path from the HTTP listener of a node. A caller's own function can add TLS and a login. */
-export type AskNode = (http: string, path: string, signal: AbortSignal) => Promise<Response>;
+export type NodeFetch = (http: string, path: string, signal: AbortSignal) => Promise<Response>;
 
-const askOpenNode: AskNode = (http, path, signal) => fetch(`http://${http}${path}`, { signal });
+const fetchWithoutLogin: NodeFetch = (http, path, signal) => fetch(`http://${http}${path}`, { signal });
 
 export class TimelineWatch {
-  readonly #askNode: AskNode | undefined;
+  readonly #fetchFromNode: NodeFetch | undefined;
   readonly #distinct = new DistinctEvents();
   readonly #readers: TimelineReader[];
   readonly #reading = new Map<TimelineReader, Promise<void>>();
@@ -29,10 +29,10 @@ export class TimelineWatch {
     nodes: readonly Pick<WatchedNode, "http">[];
     everyMs: number;
     onEvent: (event: NodeEvent) => void;
-    askNode?: AskNode;
+    fetchFromNode?: NodeFetch;
   }) {
-    this.#askNode = options.askNode;
-    this.#readers = options.nodes.map((node) => new TimelineReader(node, options.askNode));
+    this.#fetchFromNode = options.fetchFromNode;
+    this.#readers = options.nodes.map((node) => new TimelineReader(node, options.fetchFromNode));
     this.#onEvent = options.onEvent;
     this.#timer = setInterval(() => void this.poll(), options.everyMs);
   }
@@ -44,7 +44,7 @@ export class TimelineWatch {
 
   /** Adds a node. */
   add(http: string): void {
-    this.#readers.push(new TimelineReader({ http }, this.#askNode));
+    this.#readers.push(new TimelineReader({ http }, this.#fetchFromNode));
   }
 
   /** Node id as reported by the node; null until it has answered. */
@@ -56,8 +56,8 @@ export class TimelineWatch {
   async poll(): Promise<void> {
     // Reports the events that arrived since the last poll.
     this.#report();
-    const asked = this.#readers.filter((reader) => !this.#reading.has(reader)).map((one) => this.#read(one));
-    await Promise.all(asked);
+    const reads = this.#readers.filter((reader) => !this.#reading.has(reader)).map((one) => this.#read(one));
+    await Promise.all(reads);
     if (this.#reading.size === 0) this.#report();
   }
 
@@ -83,7 +83,7 @@ export class TimelineWatch {
   }
 }
 
-const answerMs = 1_000;
+const responseTimeoutMs = 1_000;
 
 export class TimelineReader {
   readonly http: string;
@@ -91,36 +91,40 @@ export class TimelineReader {
   nodeId: number | null = null;
   /** Events that the node dropped before they were read. */
   dropped = 0;
-  readonly #askNode: AskNode;
+  readonly #fetchFromNode: NodeFetch;
   readonly #shift = new ClockShift();
   #incarnation = "";
   #next = 0;
 
-  constructor({ http }: Pick<WatchedNode, "http">, askNode = askOpenNode) {
+  constructor({ http }: Pick<WatchedNode, "http">, fetchFromNode = fetchWithoutLogin) {
     this.http = http;
-    this.#askNode = askNode;
+    this.#fetchFromNode = fetchFromNode;
   }
 
   /** New events. Rejects if the node does not answer. */
   async read(): Promise<NodeEvent[]> {
-    let answer = await this.#ask(this.#next);
-    if (answer.incarnation !== this.#incarnation && this.#next > 0) answer = await this.#ask(0);
-    const isKnown = answer.incarnation === this.#incarnation;
-    this.#incarnation = answer.incarnation;
-    this.#next = answer.next;
-    this.nodeId = answer.node;
-    if (isKnown) this.dropped += answer.dropped;
+    let page = await this.#fetch(this.#next);
+    if (page.incarnation !== this.#incarnation && this.#next > 0) page = await this.#fetch(0);
+    const isKnown = page.incarnation === this.#incarnation;
+    this.#incarnation = page.incarnation;
+    this.#next = page.next;
+    this.nodeId = page.node;
+    if (isKnown) this.dropped += page.dropped;
     const { ms } = this.#shift;
-    return answer.events.map((event) => ({ node: answer.node, ...event, wallMs: event.wallMs + ms }));
+    return page.events.map((event) => ({ node: page.node, ...event, wallMs: event.wallMs + ms }));
   }
 
-  async #ask(from: number): Promise<TimelineAnswer> {
-    const askedMs = Date.now();
-    const answer = await this.#askNode(this.http, `/timeline?from=${from}`, AbortSignal.timeout(answerMs));
-    const answeredMs = Date.now();
-    if (!answer.ok) throw new Error(`${this.http}/timeline answers ${answer.status}`);
-    const events = (await answer.json()) as TimelineAnswer;
-    if (events.nowMs !== undefined) this.#shift.heard({ askedMs, nowMs: events.nowMs, answeredMs });
+  async #fetch(from: number): Promise<TimelineResponse> {
+    const sentMs = Date.now();
+    const page = await this.#fetchFromNode(
+      this.http,
+      `/timeline?from=${from}`,
+      AbortSignal.timeout(responseTimeoutMs),
+    );
+    const receivedMs = Date.now();
+    if (!page.ok) throw new Error(`${this.http}/timeline answers ${page.status}`);
+    const events = (await page.json()) as TimelineResponse;
+    if (events.nowMs !== undefined) this.#shift.addSample({ sentMs, nowMs: events.nowMs, receivedMs });
     return events;
   }
 }

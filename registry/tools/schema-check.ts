@@ -1,8 +1,8 @@
 // adapter: what there is to say about a schema before it is registered.
 
 import { RegistryError } from "../../client/errors.ts";
-import type { NewSchema } from "../../client/schemas/registry-answers.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
+import type { NewSchema } from "../../client/schemas/registry-responses.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { logicalChanges } from "../formats/avro/compatibility.ts";
 import { parseAvro } from "../formats/avro/parse.ts";

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { zeroUuid } from "../../base/uuid.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import {
-  type FetchAnswers,
+  type FetchResults,
   FetchSessionHandler,
   type WantedPartition,
 } from "../../client/consumer/fetch-session-handler.ts";
@@ -170,7 +170,7 @@ class SessionModel {
       this.client.refused(received.errorCode);
       return;
     }
-    const answers = this.client.answered(received);
+    const answers = this.client.handleResponse(received);
     expect(answers).not.toBe(null);
     this.#learn(answers!, wanted);
   }
@@ -206,7 +206,7 @@ class SessionModel {
     return [...this.#ids].find(([, id]) => id === topicId)![0];
   }
 
-  #learn(answers: FetchAnswers, wanted: readonly WantedPartition[]): void {
+  #learn(answers: FetchResults, wanted: readonly WantedPartition[]): void {
     for (const { topic, partition } of wanted) {
       const key = `${topic}/${partition}`;
       const truth = this.#truth.get(key)!;

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { Admin } from "../../client/index.ts";
-import { pictureOf, throttleOf } from "../../operations/balance/reassignment.ts";
+import { clusterSnapshot, throttleOf } from "../../operations/balance/reassignment.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 
@@ -64,7 +64,7 @@ describe("moving replicas", { timeout: 120_000 }, () => {
     await eventually(async () =>
       expect(await moves()).toMatchObject({ moving: [], throttles: [], run: { outcome: { failed: 0 } } }),
     );
-    const { partitions } = await pictureOf(admin);
+    const { partitions } = await clusterSnapshot(admin);
     for (const { topic, partition, to } of shown.moves)
       expect(partitions).toContainEqual(expect.objectContaining({ topic, partition, replicas: to }));
     expect(await start(shown, null)).toEqual(refusal("has moved"));

@@ -12,12 +12,12 @@ const rangeAssignor: Assignor = {
   name: "range",
   rebalance: "eager",
   userData: () => null,
-  assign: (question) => {
-    const assignment = emptyAssignment(question.members);
-    const sorted = sortMembers(question.members);
-    for (const topic of topicsToAssign(question)) {
+  assign: (input) => {
+    const assignment = emptyAssignment(input.members);
+    const sorted = sortMembers(input.members);
+    for (const topic of topicsToAssign(input)) {
       const members = sorted.filter((member) => member.topics.includes(topic));
-      const count = question.partitionCounts.get(topic)!;
+      const count = input.partitionCounts.get(topic)!;
       const perMember = Math.floor(count / members.length);
       const remainder = count % members.length;
       let partition = 0;
@@ -34,16 +34,16 @@ const roundRobinAssignor: Assignor = {
   name: "roundrobin",
   rebalance: "eager",
   userData: () => null,
-  assign: (question) => {
-    const assignment = emptyAssignment(question.members);
-    const members = sortMembers(question.members);
-    let turn = 0;
-    for (const topic of topicsToAssign(question)) {
-      for (let partition = 0; partition < question.partitionCounts.get(topic)!; partition++) {
+  assign: (input) => {
+    const assignment = emptyAssignment(input.members);
+    const members = sortMembers(input.members);
+    let next = 0;
+    for (const topic of topicsToAssign(input)) {
+      for (let partition = 0; partition < input.partitionCounts.get(topic)!; partition++) {
         // Ends, since the topic has a subscriber.
-        while (!members[turn % members.length]!.topics.includes(topic)) turn++;
-        assignment.get(members[turn % members.length]!.memberId)!.push({ topic, partition });
-        turn++;
+        while (!members[next % members.length]!.topics.includes(topic)) next++;
+        assignment.get(members[next % members.length]!.memberId)!.push({ topic, partition });
+        next++;
       }
     }
     return assignment;

@@ -117,11 +117,15 @@ function Why(): ReactNode {
   const [fields, setFields] = useState({ principal: "", operation: "read", resource: "" });
   const [query, setQuery] = useState<typeof fields | null>(null);
   // Part of the key, so that the same question gets a new answer.
-  const [askedMs, setAskedMs] = useState(0);
-  const { data, error } = usePolled(["why", query, askedMs], () => api.access.why.$get({ query: query! }), {
-    everyMs: false,
-    isEnabled: query !== null,
-  });
+  const [submittedMs, setSubmittedMs] = useState(0);
+  const { data, error } = usePolled(
+    ["why", query, submittedMs],
+    () => api.access.why.$get({ query: query! }),
+    {
+      everyMs: false,
+      isEnabled: query !== null,
+    },
+  );
   const input = (name: keyof typeof fields, label: string, placeholder: string): ReactNode => (
     <Input
       required
@@ -135,7 +139,7 @@ function Why(): ReactNode {
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     setQuery(fields);
-    setAskedMs(Date.now());
+    setSubmittedMs(Date.now());
   };
   return (
     <Card>

@@ -64,8 +64,11 @@ export function ChangeDialog(props: ChangeDialogProps): ReactNode {
   const { title, verb, done, change, command, close, children } = props;
   const key = JSON.stringify(change);
   const isEnabled = useIsSettled(key) && change !== null;
-  const ask = () => api.read.access.preview.$post({ json: { change: change! } });
-  const { data, error, isFetching } = usePolled(["access-preview", key], ask, { everyMs: false, isEnabled });
+  const fetchPreview = () => api.read.access.preview.$post({ json: { change: change! } });
+  const { data, error, isFetching } = usePolled(["access-preview", key], fetchPreview, {
+    everyMs: false,
+    isEnabled,
+  });
   const preview = isEnabled && !isFetching && error === null ? data : undefined;
   const [acceptedFor, setAcceptedFor] = useState<string | null>(null);
   const acceptsLockOut = acceptedFor === key;

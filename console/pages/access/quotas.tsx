@@ -113,10 +113,10 @@ export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void
   const [kind, setKind] = useState<keyof typeof kinds>("user");
   const [names, setNames] = useState({ user: "", clientId: "", ip: "" });
   const [typed, setTyped] = useState<Partial<Record<QuotaKey, string>>>({});
-  const asked = kind.split(" ") as (keyof typeof parts)[];
+  const entityFields = kind.split(" ") as (keyof typeof parts)[];
   const named = (part: keyof typeof parts): string | null =>
     names[part].trim().replace(part === "user" ? /^User:/ : "", "") || null;
-  const entity = quota?.entity ?? Object.fromEntries(asked.map((part) => [part, named(part)]));
+  const entity = quota?.entity ?? Object.fromEntries(entityFields.map((part) => [part, named(part)]));
   const offered = limits.filter(({ key }) => (key === "connection_creation_rate") === "ip" in entity);
   const edited = offered.map(({ key }) => key).filter((key) => typed[key] !== undefined);
   const set = edited.filter((key) => typed[key] !== "").map((key) => ({ key, limit: Number(typed[key]) }));
@@ -143,7 +143,7 @@ export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void
           <Field label="For">
             <Select value={kind} onChange={setKind} options={kinds} />
           </Field>
-          {asked.map((part) => (
+          {entityFields.map((part) => (
             <Field key={part} label={parts[part]}>
               <Input
                 placeholder="Default for all"

@@ -75,7 +75,7 @@ export function BenchmarkPage(): ReactNode {
       <Button onClick={() => picker.current!.click()}>Open a result</Button>
       {isDev && (
         <DialogButton
-          look="primary"
+          variant="primary"
           icon="play"
           disabled={isActive}
           dialog={(close) => (

@@ -40,10 +40,10 @@ function Topics({ map }: { map: MapData }): ReactNode {
         <a href={href("topics")}>Create a topic</a> to see which broker leads each partition.
       </Empty>
     );
-  const look = first.cells === null ? "bars" : map.partitions > 150 ? "dense" : "";
+  const variant = first.cells === null ? "bars" : map.partitions > 150 ? "dense" : "";
   return (
     <>
-      <div className={`map ${look}`}>
+      <div className={`map ${variant}`}>
         {map.topics.map((topic) => (
           <Topic key={topic.name} topic={topic} />
         ))}

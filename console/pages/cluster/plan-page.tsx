@@ -57,7 +57,7 @@ export function PlanPage(): ReactNode {
       {plan && isUseful && (
         <DialogButton
           key={plan.id}
-          look="primary"
+          variant="primary"
           dialog={(close) => <StartDialog plan={plan} onClose={close} />}
         >
           {plan.stuck.length > 0 ? "Move the others" : "Start moving"}

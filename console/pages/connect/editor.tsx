@@ -28,7 +28,7 @@ export function EditButton({ connector }: { connector?: ConnectorView }): ReactN
   };
   return (
     <DialogButton
-      look="primary"
+      variant="primary"
       icon={connector ? undefined : "plus"}
       {...(!useSession().connect?.mayEdit && locked)}
       dialog={(close) => <Editor connector={connector} onClose={close} />}
@@ -287,7 +287,7 @@ function SettingField({ name, option, stored, edited, findings, onChange }: Sett
         )}
       </Field>
       <Button
-        look="quiet"
+        variant="quiet"
         isSmall
         icon="close"
         aria-label={`Remove ${visible(name)}`}

@@ -7,7 +7,7 @@ import { useSession } from "../api/session.ts";
 import { ActionButton } from "../ui/action.tsx";
 import { navigate } from "../ui/view.ts";
 
-const looks = {
+const buttons = {
   kill: { label: "Kill", icon: "power", done: "was killed" },
   pause: { label: "Pause", icon: "pause", done: "is paused" },
   resume: { label: "Resume", icon: "play", done: "continues" },
@@ -24,18 +24,18 @@ export function BrokerButtons({ id, isForRecovery }: { id: number; isForRecovery
   const button = (action: ChaosAction): ReactNode => (
     <ActionButton
       isSmall
-      icon={looks[action].icon}
-      aria-label={`${looks[action].label} broker ${id}`}
+      icon={buttons[action].icon}
+      aria-label={`${buttons[action].label} broker ${id}`}
       command={chaosCommand(action, id)}
       run={async () => {
         const { hash } = location;
         const { atMs } = await json(processes.change.$post({ json: { id, action } }));
         // Someone who has moved on in the meantime is not pulled back.
         if (action === "kill" && location.hash === hash) navigate("failover", { killed: id, at: atMs });
-        return `Broker ${id} ${looks[action].done}.`;
+        return `Broker ${id} ${buttons[action].done}.`;
       }}
     >
-      {looks[action].label}
+      {buttons[action].label}
       {isForRecovery && ` broker ${id}`}
     </ActionButton>
   );

@@ -44,7 +44,7 @@ export function FailoverPage(): ReactNode {
     from === "" ? (
       <Select<string> aria-label="Time span" options={spans} value={span} onChange={setSpan} />
     ) : (
-      <Button look="primary" icon="play" onClick={() => navigate("failover")}>
+      <Button variant="primary" icon="play" onClick={() => navigate("failover")}>
         Back to live
       </Button>
     );

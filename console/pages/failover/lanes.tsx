@@ -123,13 +123,15 @@ function PhaseBands({
   });
 }
 
-function Span(props: Scale & { fromMs: number; toMs: number | null; look: string; text: string }): ReactNode {
-  const { data, x, fromMs, look, text } = props;
+function Span(
+  props: Scale & { fromMs: number; toMs: number | null; variant: string; text: string },
+): ReactNode {
+  const { data, x, fromMs, variant, text } = props;
   const toMs = props.toMs ?? data.nowMs;
   if (toMs < data.fromMs || fromMs > data.toMs || toMs <= fromMs) return null;
   const width = Math.max(2, x(toMs) - x(fromMs));
   return (
-    <g className={look} transform={`translate(${x(fromMs)})`}>
+    <g className={variant} transform={`translate(${x(fromMs)})`}>
       <rect y={19} width={width} height={18} rx={3} />
       {text.length * letter + 16 < width && (
         <text x={width - 8} y={32} textAnchor="end">
@@ -161,21 +163,21 @@ function Lane({ id, ...scale }: Scale & { id: number }): ReactNode {
       <text className="name" x={15} y={32}>
         Node {id}
       </text>
-      <Span {...scale} fromMs={sinceMs} toMs={null} look="alive" text="" />
+      <Span {...scale} fromMs={sinceMs} toMs={null} variant="alive" text="" />
       {data.controllerTerms.map(({ node, startMs }, at) => {
         const nextMs = data.controllerTerms[at + 1]?.startMs ?? data.nowMs;
         const lost = own.findLast((one) => one.startMs >= startMs && one.cause !== "shutdown" && one.phases);
         const toMs = Math.min(nextMs, lost?.startMs ?? nextMs);
         return (
           node === id && (
-            <Span key={startMs} {...scale} fromMs={startMs} toMs={toMs} look="reign" text="controller" />
+            <Span key={startMs} {...scale} fromMs={startMs} toMs={toMs} variant="term" text="controller" />
           )
         );
       })}
       {own.map((one) => (
         <g key={keyOf(one)}>
           {one.backMs !== null && one.caughtUpMs !== null && (
-            <Span {...scale} fromMs={one.backMs} toMs={one.caughtUpMs} look="behind" text="catching up" />
+            <Span {...scale} fromMs={one.backMs} toMs={one.caughtUpMs} variant="behind" text="catching up" />
           )}
           {(one.backMs ?? data.nowMs) >= data.fromMs && one.startMs <= data.toMs && (
             <a href={zoomLink(one)} aria-label={`Zoom to: ${titleOf(one)}`}>
@@ -184,7 +186,7 @@ function Lane({ id, ...scale }: Scale & { id: number }): ReactNode {
                 {...scale}
                 fromMs={one.startMs}
                 toMs={one.backMs}
-                look="away"
+                variant="away"
                 text={absences[one.cause] ?? "down"}
               />
             </a>

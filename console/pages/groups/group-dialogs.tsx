@@ -50,21 +50,21 @@ function StopMembers({ members }: { members: number }): ReactNode {
 /** Not polled: a preview must not change between reading it and confirming it. */
 function usePreview(choice: ResetChoice | null, attempt: number): ResetPlan | Problem | null {
   const key = JSON.stringify([choice, attempt]);
-  const [answer, setAnswer] = useState<{ key: string; outcome: ResetPlan | Problem } | null>(null);
+  const [response, setResponse] = useState<{ key: string; outcome: ResetPlan | Problem } | null>(null);
   // biome-ignore lint/correctness/useExhaustiveDependencies: `key` holds the choice.
   useEffect(() => {
     let isCurrent = true;
     const timer = setTimeout(async () => {
       const outcome = choice && (await json(api.read.groups.reset.$post({ json: choice })).catch(asProblem));
-      if (isCurrent && outcome) setAnswer({ key, outcome });
+      if (isCurrent && outcome) setResponse({ key, outcome });
     }, typingPauseMs);
     return () => {
       isCurrent = false;
       clearTimeout(timer);
-      setAnswer(null);
+      setResponse(null);
     };
   }, [key]);
-  return answer?.key === key ? answer.outcome : null;
+  return response?.key === key ? response.outcome : null;
 }
 
 export function ResetOffsets({

@@ -52,8 +52,8 @@ export function useFieldColumns(selection: Selection, topicId: string, rows: rea
   // A row is replaced when its transaction ends.
   const shownKeys = new Set(reported.map(keyOf));
   const shown = fields.length > 0 ? rows.filter((row) => shownKeys.has(keyOf(row))) : [];
-  const [answer, setAnswer] = useState<{ known: object; problem: Problem | null }>();
-  const problem = answer?.known === known ? answer.problem : null;
+  const [response, setResponse] = useState<{ known: object; problem: Problem | null }>();
+  const problem = response?.known === known ? response.problem : null;
   const wanted = problem ? [] : shown.filter((row) => cellsIn(row).includes(undefined)).slice(0, 200);
   // biome-ignore lint/correctness/useExhaustiveDependencies: rows that appear meanwhile wait for the answer.
   useEffect(() => {
@@ -61,17 +61,17 @@ export function useFieldColumns(selection: Selection, topicId: string, rows: rea
     const stop = new AbortController();
     const { topic, keyDecoder, valueDecoder } = selection;
     const places = wanted.map(({ partition, offset, leaderEpoch }) => ({ partition, offset, leaderEpoch }));
-    const asked = { topic, topicId, places, fields: [...fields], keyDecoder, valueDecoder };
-    json(api.read.records.fields.$post({ json: asked }, { init: { signal: stop.signal } })).then(
+    const request = { topic, topicId, places, fields: [...fields], keyDecoder, valueDecoder };
+    json(api.read.records.fields.$post({ json: request }, { init: { signal: stop.signal } })).then(
       (lines) => {
         const cells = new Map(lines.map((line) => [keyOf(line), line.cells]));
         for (const row of wanted) known.set(row, cells.get(keyOf(row))!);
-        setAnswer({ known, problem: null });
+        setResponse({ known, problem: null });
       },
-      (error) => stop.signal.aborted || setAnswer({ known, problem: asProblem(error) }),
+      (error) => stop.signal.aborted || setResponse({ known, problem: asProblem(error) }),
     );
     return () => stop.abort();
-  }, [known, answer, wanted.length > 0]);
+  }, [known, response, wanted.length > 0]);
   const columns = fields.map(
     (field, at): Column<Row> => ({
       title: visible(titleOf(field)),
@@ -79,7 +79,7 @@ export function useFieldColumns(selection: Selection, topicId: string, rows: rea
       cell: (row) => <FieldCell cell={cellsIn(row)[at]} field={field} selection={selection} />,
     }),
   );
-  return { columns, onShown, problem, retry: () => setAnswer(undefined) };
+  return { columns, onShown, problem, retry: () => setResponse(undefined) };
 }
 
 interface CellProps {

@@ -108,18 +108,24 @@ function PartViews({ title, part, file, sought, note, action }: PartProps & { pa
         {note}
         <div className="actions">
           {marks.length > 1 && (
-            <Button isSmall look="quiet" icon="search" title="Go to the next match" onClick={next}>
+            <Button isSmall variant="quiet" icon="search" title="Go to the next match" onClick={next}>
               {marks.length}
               {marks.length === marksMax && "+"} matches
             </Button>
           )}
           {!isCut && !isLossy && <CopyButton text={text} label="Copy" />}
           {views.names.map((one) => (
-            <Button key={one} isSmall look="quiet" aria-pressed={one === name} onClick={() => setName(one)}>
+            <Button
+              key={one}
+              isSmall
+              variant="quiet"
+              aria-pressed={one === name}
+              onClick={() => setName(one)}
+            >
               {labels[one]}
             </Button>
           ))}
-          <Button isSmall look="quiet" icon="download" onClick={() => save(bytes, file)}>
+          <Button isSmall variant="quiet" icon="download" onClick={() => save(bytes, file)}>
             Raw bytes
           </Button>
         </div>
@@ -160,7 +166,7 @@ function FoldButtons({ onAll }: { onAll: (areOpen: boolean) => void }): ReactNod
   const button = (label: string, icon: "unfold" | "fold"): ReactNode => (
     <Button
       isSmall
-      look="quiet"
+      variant="quiet"
       icon={icon}
       aria-label={label}
       title={label}

@@ -79,14 +79,14 @@ export function SearchForm({ initial, onSubmit, children }: FormProps): ReactNod
             />
             {conditions.length > 1 && (
               <Button
-                look="quiet"
+                variant="quiet"
                 icon="close"
                 aria-label="Remove the condition"
                 onClick={() => change({ conditions: without(conditions, index) })}
               />
             )}
             {index === conditions.length - 1 && (
-              <Button type="submit" look="primary" icon="search">
+              <Button type="submit" variant="primary" icon="search">
                 Search
               </Button>
             )}
@@ -99,7 +99,7 @@ export function SearchForm({ initial, onSubmit, children }: FormProps): ReactNod
             <Input aria-label="Offset" size={12} value={at} onChange={(at) => change({ at })} />
           )}
           <Button
-            look="quiet"
+            variant="quiet"
             icon={hasMore ? "plus" : "options"}
             disabled={conditions.length >= 10}
             onClick={() => (hasMore ? change({ conditions: [...conditions, blank] }) : setWantsMore(true))}
@@ -157,7 +157,7 @@ function Options({ draft, change, submit }: OptionsProps): ReactNode {
   );
 }
 
-const joints = { and: "and", or: "or" };
+const connectives = { and: "and", or: "or" };
 const tests: Readonly<Record<string, string>> = {
   ...operators,
   ...Object.fromEntries(Object.entries(negatedOperators).map(([name, label]) => [`not ${name}`, label])),
@@ -178,9 +178,9 @@ function ConditionFields({ value, isFirst, hasMore, onChange }: ConditionProps):
       {!isFirst && (
         <Select
           aria-label="Combination"
-          options={joints}
+          options={connectives}
           value={isOr ? "or" : "and"}
-          onChange={(joint) => change({ isOr: joint === "or" })}
+          onChange={(connective) => change({ isOr: connective === "or" })}
         />
       )}
       <Select aria-label="Field" options={fields} value={field} onChange={(field) => change({ field })} />

@@ -194,7 +194,7 @@ export function RecordFields({ topic, known, record, onChange, children }: Recor
             </Field>
             <TypedField label={`Header ${at + 1} value`} value={header} onChange={change} />
             <Button
-              look="quiet"
+              variant="quiet"
               icon="close"
               aria-label={`Remove header ${at + 1}`}
               onClick={() => onChange({ headers: headers.toSpliced(at, 1) })}

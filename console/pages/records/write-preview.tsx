@@ -9,8 +9,8 @@ import { Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
 
-interface Answer {
-  readonly asked: string;
+interface PreviewResponse {
+  readonly requestKey: string;
   readonly record?: object | null;
   readonly schemaId?: number | null;
   readonly doubts?: readonly string[];
@@ -32,33 +32,33 @@ const typingMs = 250;
 
 /** `request` is null while the fields do not make one. */
 export function usePreview(request: WriteRequest | CopyRequest | null): Preview {
-  const [answer, setAnswer] = useState<Answer | null>(null);
+  const [response, setResponse] = useState<PreviewResponse | null>(null);
   const [confirmed, setConfirmed] = useState<string | null>(null);
   const [attempt, setAttempt] = useState(0);
-  const asked = `${attempt} ${JSON.stringify(request)}`;
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `asked` stands for the request.
+  const requestKey = `${attempt} ${JSON.stringify(request)}`;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `requestKey` stands for the request.
   useEffect(() => {
     if (request === null) return;
     const stop = new AbortController();
     const options = { init: { signal: stop.signal } };
     const { write, copy } = api.read.records;
-    const ask = async (): Promise<void> => {
+    const fetchPreview = async (): Promise<void> => {
       const call =
         "record" in request
           ? write.$post({ json: request }, options)
           : copy.$post({ json: request }, options);
       const result = await json(call).catch((error) => ({ problem: asProblem(error) }));
-      if (!stop.signal.aborted) setAnswer({ asked, ...result });
+      if (!stop.signal.aborted) setResponse({ requestKey, ...result });
     };
-    const timer = setTimeout(ask, typingMs);
+    const timer = setTimeout(fetchPreview, typingMs);
     return () => {
       clearTimeout(timer);
       stop.abort();
     };
-  }, [asked]);
-  const doubts = answer?.doubts?.join("\n") ?? "";
+  }, [requestKey]);
+  const doubts = response?.doubts?.join("\n") ?? "";
   const isConfirmed = confirmed === doubts;
-  const isCurrent = answer?.asked === asked && answer.problem === undefined;
+  const isCurrent = response?.requestKey === requestKey && response.problem === undefined;
   const again = (): void => setAttempt(attempt + 1);
   const write = async (): Promise<string> => {
     const given = { ...request!, isConfirmed };
@@ -73,10 +73,10 @@ export function usePreview(request: WriteRequest | CopyRequest | null): Preview 
   };
   const notices = request !== null && (
     <>
-      {answer?.problem && (
+      {response?.problem && (
         <ProblemNotice
-          problem={answer.problem}
-          actions={answer.problem.kind !== "invalid" && <Button onClick={again}>Try again</Button>}
+          problem={response.problem}
+          actions={response.problem.kind !== "invalid" && <Button onClick={again}>Try again</Button>}
         />
       )}
       {doubts !== "" && (
@@ -91,7 +91,7 @@ export function usePreview(request: WriteRequest | CopyRequest | null): Preview 
       )}
     </>
   );
-  const record = (request !== null && answer?.record) || null;
-  const schemaId = (record && answer?.schemaId) ?? null;
+  const record = (request !== null && response?.record) || null;
+  const schemaId = (record && response?.schemaId) ?? null;
   return { isReady: isCurrent && (doubts === "" || isConfirmed), record, schemaId, notices, write };
 }

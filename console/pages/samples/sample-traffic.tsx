@@ -58,7 +58,7 @@ export function SampleTraffic(): ReactNode {
     <>
       <ActionButton
         isSmall={!isOffer}
-        look={isOffer ? "primary" : undefined}
+        variant={isOffer ? "primary" : undefined}
         icon="play"
         command={trafficCommand}
         run={start}

@@ -38,7 +38,7 @@ export function CheckResult({ draft, verdict, base, onRegistered }: CheckResultP
     return `Registered ${what} of ${subject}, with the id ${id}.`;
   };
   const button = isReady && (
-    <ActionButton look="primary" run={register} command={command}>
+    <ActionButton variant="primary" run={register} command={command}>
       Register
     </ActionButton>
   );

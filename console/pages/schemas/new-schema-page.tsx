@@ -52,15 +52,15 @@ interface EditorProps {
 function Editor({ isNew, fields, onChange }: EditorProps): ReactNode {
   const area = useRef<HTMLTextAreaElement>(null);
   const [isChecking, setIsChecking] = useState(false);
-  const [answer, setAnswer] = useState<{ to: DraftFields; outcome: Checked | Problem } | null>(null);
+  const [response, setResponse] = useState<{ to: DraftFields; outcome: Checked | Problem } | null>(null);
   // An answer counts only for the very fields that were sent.
-  const outcome = answer?.to === fields ? answer.outcome : null;
+  const outcome = response?.to === fields ? response.outcome : null;
   const set = (changes: Partial<DraftFields>): void => onChange({ ...fields, ...changes });
   const check = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     if (isChecking) return;
     onChange(fields);
-    setAnswer(null);
+    setResponse(null);
     setIsChecking(true);
     const draft = draftOf(fields);
     const call = api.read.schemas.check.$post({ json: { ...draft, references: [...draft.references] } });
@@ -68,7 +68,7 @@ function Editor({ isNew, fields, onChange }: EditorProps): ReactNode {
       verdict,
       draft: { ...draft, references: verdict.references },
     }));
-    setAnswer({ to: fields, outcome: await checked.catch(asProblem) });
+    setResponse({ to: fields, outcome: await checked.catch(asProblem) });
     setIsChecking(false);
   };
   return (
@@ -104,7 +104,7 @@ function Editor({ isNew, fields, onChange }: EditorProps): ReactNode {
           </Field>
           <References fields={fields} onChange={(references) => set({ references })} />
           <div className="row">
-            <Button type="submit" look={outcome === null ? "primary" : undefined} aria-busy={isChecking}>
+            <Button type="submit" variant={outcome === null ? "primary" : undefined} aria-busy={isChecking}>
               Check compatibility
             </Button>
             <Button
@@ -115,7 +115,7 @@ function Editor({ isNew, fields, onChange }: EditorProps): ReactNode {
             >
               Add a reference
             </Button>
-            <Button look="quiet" onClick={() => confirm("Discard your changes?") && onChange(null)}>
+            <Button variant="quiet" onClick={() => confirm("Discard your changes?") && onChange(null)}>
               Start over
             </Button>
           </div>
@@ -187,7 +187,7 @@ function References({
           />
         </Field>
         <Button
-          look="quiet"
+          variant="quiet"
           icon="close"
           aria-label="Remove the reference"
           onClick={() => onChange(references.toSpliced(at, 1))}

@@ -45,7 +45,7 @@ export function SchemasPage(): ReactNode {
 function SubjectsPage(): ReactNode {
   const list = usePolled(["schemas"], () => api.schemas.list.$get());
   const add = list.data && (
-    <Button look="primary" icon="plus" onClick={() => navigate("new-schema")}>
+    <Button variant="primary" icon="plus" onClick={() => navigate("new-schema")}>
       New subject
     </Button>
   );

@@ -64,7 +64,7 @@ function TokenForm(): ReactNode {
       <Field label="Token" hint="Open the link that ottla dev or ottla console printed, or paste it here.">
         <Input type="password" required value={token} onChange={setToken} />
       </Field>
-      <Button type="submit" look="primary">
+      <Button type="submit" variant="primary">
         Open the console
       </Button>
     </form>
@@ -142,7 +142,7 @@ function SideFoot(): ReactNode {
         <code title={bootstrap}>{bootstrap.split(",", 1)[0]}</code>
       </div>
       <Button
-        look="quiet"
+        variant="quiet"
         isSmall
         icon={isDark ? "sun" : "moon"}
         aria-label={label}

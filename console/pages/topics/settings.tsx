@@ -63,7 +63,7 @@ export function Settings(owner: Owner): ReactNode {
     <Button
       changes
       isSmall
-      look="quiet"
+      variant="quiet"
       aria-label={`${verb} ${visible(entry.name)}`}
       onClick={() => setEdit({ owner, entry, verb })}
     >

@@ -25,7 +25,7 @@ export function TopicsPage(): ReactNode {
   const topics = usePolled(["topics"], () => api.topics.list.$get());
   const isCurrent = !useHealth()?.isStalled && topics.error === null && topics.data?.problem === null;
   const create = (
-    <DialogButton look="primary" icon="plus" dialog={(close) => <CreateTopic onClose={close} />}>
+    <DialogButton variant="primary" icon="plus" dialog={(close) => <CreateTopic onClose={close} />}>
       Create topic
     </DialogButton>
   );

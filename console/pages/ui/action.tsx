@@ -107,7 +107,7 @@ export function ActionDialog(props: ActionDialogProps): ReactNode {
           <Button onClick={() => dialog.current!.close()}>{isRunning ? "Close" : "Cancel"}</Button>
           <Button
             type="submit"
-            look={isDestructive ? "danger" : "primary"}
+            variant={isDestructive ? "danger" : "primary"}
             disabled={!isReady}
             aria-busy={isRunning}
           >

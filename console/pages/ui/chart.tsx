@@ -92,13 +92,13 @@ export function Chart(props: ChartProps): ReactNode {
   const plot = useRef<UPlot>(null);
   const latest = useRef(props);
   latest.current = props;
-  const look = JSON.stringify([
+  const layoutKey = JSON.stringify([
     useIsDark(),
     props.height,
     props.categories,
     props.series.map(({ label }) => label),
   ]);
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `look` holds what needs a new chart.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `layoutKey` holds what needs a new chart.
   useEffect(() => {
     const chart = new UPlot(
       optionsOf(latest, box.current!.clientWidth),
@@ -114,7 +114,7 @@ export function Chart(props: ChartProps): ReactNode {
       resizes.disconnect();
       chart.destroy();
     };
-  }, [look]);
+  }, [layoutKey]);
   useEffect(() => plot.current!.setData(dataOf(props)));
   return <div ref={box} className="chart" role="img" aria-label={props.label} />;
 }

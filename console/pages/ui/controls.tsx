@@ -4,7 +4,7 @@ import { useSession } from "../api/session.ts";
 import { Icon, type IconName } from "./icon.tsx";
 
 export interface ButtonProps extends ComponentProps<"button"> {
-  readonly look?: "primary" | "danger" | "quiet" | undefined;
+  readonly variant?: "primary" | "danger" | "quiet" | undefined;
   readonly icon?: IconName | undefined;
   /** For a row of a table. */
   readonly isSmall?: boolean | undefined;
@@ -12,12 +12,19 @@ export interface ButtonProps extends ComponentProps<"button"> {
   readonly changes?: boolean;
 }
 
-export function Button({ look, icon, isSmall, changes = false, children, ...rest }: ButtonProps): ReactNode {
+export function Button({
+  variant,
+  icon,
+  isSmall,
+  changes = false,
+  children,
+  ...rest
+}: ButtonProps): ReactNode {
   const isLocked = useSession()?.isReadOnly && changes;
   return (
     <button
       type="button"
-      className={`button ${look ?? ""} ${isSmall ? "small" : ""}`}
+      className={`button ${variant ?? ""} ${isSmall ? "small" : ""}`}
       {...rest}
       {...(isLocked && { disabled: true, title: "This console is read-only." })}
     >
@@ -119,7 +126,7 @@ export function CopyButton({ text, label }: { text: string; label: string }): Re
     );
   return (
     <Button
-      look="quiet"
+      variant="quiet"
       isSmall
       icon={isCopied ? "good" : "copy"}
       aria-label={label}

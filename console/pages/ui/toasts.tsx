@@ -37,7 +37,9 @@ function subscribe(listener: () => void): () => void {
 export function Toasts(): ReactNode {
   const shown = useSyncExternalStore(subscribe, () => current);
   const keep = (): void => clearTimeout(timer);
-  const close = <Button look="quiet" isSmall icon="close" aria-label="Dismiss" onClick={() => show(null)} />;
+  const close = (
+    <Button variant="quiet" isSmall icon="close" aria-label="Dismiss" onClick={() => show(null)} />
+  );
   return (
     <aside className="toast" aria-label="Outcome" aria-live="polite" onPointerEnter={keep} onFocus={keep}>
       {typeof shown?.outcome === "string" && (

@@ -22,9 +22,9 @@ import {
 } from "../../../operations/access/acl-checks.ts";
 import { type AclPlan, aclsWithout } from "../../../operations/access/acl-file.ts";
 import { aclIdentity, aclLines, parseHost, parsePrincipal } from "../../../operations/access/acl-text.ts";
-import { askOwnLogin, type OwnLogin } from "../../../operations/access/own-login.ts";
+import { describeOwnLogin, type OwnLogin } from "../../../operations/access/own-login.ts";
 import type { Grant } from "../../commands/access.ts";
-import { type ConsoleContext, patience } from "../context.ts";
+import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { refuse } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { Source } from "../source.ts";
@@ -53,7 +53,10 @@ export class Planner {
   constructor(context: ConsoleContext) {
     const { connection } = context.options;
     this.admin = context.newAdmin();
-    this.login = new Source(() => askOwnLogin(realClientEnv(), { ...connection, ...patience }), 60_000);
+    this.login = new Source(
+      () => describeOwnLogin(realClientEnv(), { ...connection, ...adminTimeouts }),
+      60_000,
+    );
     this.ownUser = connection.sasl && "username" in connection.sasl ? connection.sasl.username : null;
   }
 

@@ -8,11 +8,11 @@ import {
   mechanismsOf,
   readAuthorizerSettings,
 } from "../../../operations/access/access-calls.ts";
-import { checkUserName, parseQuestion } from "../../../operations/access/acl-checks.ts";
+import { checkUserName, parseAccessQuery } from "../../../operations/access/acl-checks.ts";
 import { resourceText, wordOf } from "../../../operations/access/acl-text.ts";
 import { parseQuotaKey, takeEntity } from "../../../operations/access/quota-text.ts";
 import { roleHelp } from "../../../operations/access/roles.ts";
-import { answerLines, explainAccess } from "../../../operations/access/why.ts";
+import { decisionLines, explainAccess } from "../../../operations/access/why.ts";
 import {
   aclOperationCodes,
   patternTypeCodes,
@@ -120,11 +120,11 @@ export function accessRoutes(context: ConsoleContext) {
     .get("/access/roles", (c) => c.json(roleHelp.map(({ usage, about }) => ({ usage, about }))))
     .get("/access/why", query({ principal: text(), operation: text(100), resource: text() }), async (c) => {
       const { principal, operation, resource } = c.req.valid("query");
-      const question = await parsing(() => parseQuestion(principal, operation, resource));
-      const answer = explainAccess(question, await planner.acls(), await readAuthorizerSettings(admin));
+      const access = await parsing(() => parseAccessQuery(principal, operation, resource));
+      const decision = explainAccess(access, await planner.acls(), await readAuthorizerSettings(admin));
       return c.json({
-        isAllowed: answer.isAllowed,
-        lines: [...answerLines(question, answer), ...answer.notes],
+        isAllowed: decision.isAllowed,
+        lines: [...decisionLines(access, decision), ...decision.notes],
       });
     })
     .post("/read/access/preview", body({ change }), async (c) =>

@@ -7,7 +7,7 @@ import { layoutChange } from "../../../operations/balance/planning.ts";
 import {
   cancelMoves,
   carryOut,
-  pictureOf,
+  clusterSnapshot,
   type Refusal,
   startMoves,
   type Throttled,
@@ -55,12 +55,12 @@ export class Mover {
     this.#admin = context.newAdmin();
   }
 
-  start({ plan, picture }: KeptPlan, rate: number | null): Promise<{ started: number; refused: number }> {
+  start({ plan, snapshot }: KeptPlan, rate: number | null): Promise<{ started: number; refused: number }> {
     return this.#alone(async () => {
       const admin = this.#admin;
-      const now = await pictureOf(admin);
+      const now = await clusterSnapshot(admin);
       refuseWhileMoving(now.moving);
-      const change = layoutChange(picture, now);
+      const change = layoutChange(snapshot, now);
       if (change !== null) {
         const problem = `The cluster has changed since this plan was made: ${change}.`;
         throw new ProblemError("conflict", `${problem} Nothing was moved. Plan again.`);
@@ -140,7 +140,7 @@ export class Mover {
       failures = [...refused, ...(await carryOut({ ...options, onProgress() {} }))];
       const isDrained = (id: number): boolean => run!.drain.includes(id);
       if (run?.drain.length)
-        left = (await pictureOf(admin)).partitions.flatMap(({ replicas }) =>
+        left = (await clusterSnapshot(admin)).partitions.flatMap(({ replicas }) =>
           replicas.filter(isDrained),
         ).length;
       return true;

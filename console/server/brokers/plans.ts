@@ -10,7 +10,11 @@ import {
   planRebalance,
   rackWarning,
 } from "../../../operations/balance/planning.ts";
-import { type ClusterPicture, pictureOf, registryWarning } from "../../../operations/balance/reassignment.ts";
+import {
+  type ClusterSnapshot,
+  clusterSnapshot,
+  registryWarning,
+} from "../../../operations/balance/reassignment.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 
@@ -22,7 +26,7 @@ export interface ShownPlan extends BalancePlan {
 
 export interface KeptPlan {
   readonly plan: ShownPlan;
-  readonly picture: ClusterPicture;
+  readonly snapshot: ClusterSnapshot;
 }
 
 /** Each holds the layout of the whole cluster. */
@@ -45,20 +49,20 @@ export class Plans {
 
   /** Without brokers to drain, it plans a rebalance. */
   async make(drain: readonly number[]): Promise<ShownPlan> {
-    const picture = await pictureOf(this.#admin);
-    refuseWhileMoving(picture.moving);
-    const refusal = drainRefusal(picture, drain);
+    const snapshot = await clusterSnapshot(this.#admin);
+    refuseWhileMoving(snapshot.moving);
+    const refusal = drainRefusal(snapshot, drain);
     if (refusal !== null) throw new ProblemError("invalid", sentence(refusal));
-    if (drain.length === 0 && picture.away.length > 0) {
-      const problem = `Broker ${picture.away.join(", ")} is down and holds replicas.`;
+    if (drain.length === 0 && snapshot.away.length > 0) {
+      const problem = `Broker ${snapshot.away.join(", ")} is down and holds replicas.`;
       throw new ProblemError("conflict", `${problem} Restart it first, or drain it.`);
     }
-    const made = drain.length === 0 ? planRebalance(picture) : planDrain(picture, drain);
-    const registry = await registryWarning(this.#admin, picture, drain);
-    const racks = rackWarning(picture, made);
-    const warnings = [racks && `${racks}.`, registry && sentence(registry), ...gapsIn(picture, drain)];
+    const made = drain.length === 0 ? planRebalance(snapshot) : planDrain(snapshot, drain);
+    const registry = await registryWarning(this.#admin, snapshot, drain);
+    const racks = rackWarning(snapshot, made);
+    const warnings = [racks && `${racks}.`, registry && sentence(registry), ...gapsIn(snapshot, drain)];
     const plan = { ...made, id: randomUUID(), drain, warnings: warnings.filter((one) => one !== null) };
-    this.#kept.set(plan.id, { plan, picture });
+    this.#kept.set(plan.id, { plan, snapshot });
     if (this.#kept.size > keptMax) this.#kept.delete(this.#kept.keys().next().value!);
     return plan;
   }
@@ -71,16 +75,16 @@ export class Plans {
 }
 
 /** What the plan leaves out although one might expect it. */
-function gapsIn(picture: ClusterPicture, drain: readonly number[]): string[] {
+function gapsIn(snapshot: ClusterSnapshot, drain: readonly number[]): string[] {
   const gaps = new Set<string>();
-  for (const { node, brokers } of drain.map((id) => nodeOf(picture, id))) {
+  for (const { node, brokers } of drain.map((id) => nodeOf(snapshot, id))) {
     const others = brokers.filter((id) => !drain.includes(id)).join(", ");
     if (others !== "")
       gaps.add(`Node ${node} also runs broker ${others}. Drain all before you remove the node.`);
   }
-  if (picture.unseen > 0) {
+  if (snapshot.unseen > 0) {
     const why = "they were just deleted, or the console's login may not describe their topics";
-    gaps.add(`The plan leaves out ${picture.unseen} of the partitions on the brokers' disks: ${why}.`);
+    gaps.add(`The plan leaves out ${snapshot.unseen} of the partitions on the brokers' disks: ${why}.`);
   }
   return [...gaps];
 }

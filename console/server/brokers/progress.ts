@@ -26,7 +26,7 @@ export interface Moves {
 }
 
 /** A broker that has just died must not hold up the figures of the others. */
-const brokerPatienceMs = 1_500;
+const brokerTimeoutMs = 1_500;
 
 export class MovesWatch {
   readonly #state: ClusterState;
@@ -55,13 +55,13 @@ export class MovesWatch {
   }
 
   /** The answers of those brokers that give one. */
-  async #ofBrokers<T>(ask: (id: number) => Promise<T | null>): Promise<T[]> {
+  async #ofBrokers<T>(request: (id: number) => Promise<T | null>): Promise<T[]> {
     const ids = await this.#upIds();
-    const answered = new AbortController();
-    const late = pause(brokerPatienceMs, answered.signal).then(() => null);
-    const answers = await Promise.all(ids.map((id) => Promise.race([ask(id).catch(() => null), late])));
-    answered.abort();
-    return answers.filter((one) => one !== null);
+    const finished = new AbortController();
+    const late = pause(brokerTimeoutMs, finished.signal).then(() => null);
+    const results = await Promise.all(ids.map((id) => Promise.race([request(id).catch(() => null), late])));
+    finished.abort();
+    return results.filter((one) => one !== null);
   }
 
   async #load(): Promise<Omit<Moves, "throttles">> {

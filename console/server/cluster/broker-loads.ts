@@ -49,12 +49,12 @@ export class BrokerLoads {
     const sources = sourcesFor(this.#sources, addresses, (address) => this.#sourceAt(address));
     const nowMs = performance.now();
     const isDue = (source: object): boolean => nowMs - (this.#triedMs.get(source) ?? -guessMs) >= guessMs;
-    const asked = isIdle && this.#areGuessed ? sources.filter(isDue) : sources;
-    if (isIdle) await Promise.allSettled(asked.map((source) => source.readFresh()));
-    const peeks = await Promise.all(asked.map(peek));
+    const polled = isIdle && this.#areGuessed ? sources.filter(isDue) : sources;
+    if (isIdle) await Promise.allSettled(polled.map((source) => source.readFresh()));
+    const peeks = await Promise.all(polled.map(peek));
     for (const [at, { data, problem }] of peeks.entries())
-      if (data === undefined && problem !== null) this.#triedMs.set(asked[at]!, nowMs);
-      else this.#triedMs.delete(asked[at]!);
+      if (data === undefined && problem !== null) this.#triedMs.set(polled[at]!, nowMs);
+      else this.#triedMs.delete(polled[at]!);
     return {
       byId: new Map(peeks.flatMap((one) => (one.data === undefined ? [] : [[one.data.id, one]]))),
       isPending: peeks.some(({ data, problem }) => data === undefined && problem === null),

@@ -59,7 +59,7 @@ export class OverviewWatch {
   async read(): Promise<Reading<Overview>> {
     const state = this.#state;
     const { data: cluster, ageMs, problem } = await state.brokers.read();
-    const [topics, quorumGlance, loads, owned] = await Promise.all([
+    const [topics, peekedQuorum, loads, owned] = await Promise.all([
       peek(state.topics),
       peek(state.quorum),
       this.#context.shared(BrokerLoads).read(),
@@ -67,7 +67,7 @@ export class OverviewWatch {
     ]);
     const { clusterId, unreachable } = cluster;
     const described = unreachable === null ? current(topics) : undefined;
-    const found = unreachable === null ? current(quorumGlance) : undefined;
+    const found = unreachable === null ? current(peekedQuorum) : undefined;
     const quorum = found && quorumView(found);
     const probed = { cluster, topics: described ?? [], quorum: found };
     await Promise.race([this.#health.refresh(probed), pause(reportsMs)]);
@@ -96,7 +96,7 @@ export class OverviewWatch {
       counts: described ? partitionCounts(marked, lostIds) : null,
       problems: {
         topics: unreachable === null ? topics.problem : null,
-        quorum: quorumGlance.problem,
+        quorum: peekedQuorum.problem,
         metrics: brokers.some((one) => one.state === "up" && one.load === null) ? loads.problem : null,
         disks: health.disksFailure && problemOf(health.disksFailure),
       },

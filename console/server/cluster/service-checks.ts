@@ -4,7 +4,7 @@ import { realClientEnv } from "../../../base/real/client-env.ts";
 import { hasClientCode, RegistryError } from "../../../client/core.ts";
 import { RegistryClient } from "../../../client/shells.ts";
 import { Workers } from "../connect/workers.ts";
-import { type ConsoleContext, patience } from "../context.ts";
+import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
 import { StreamsState } from "../streams/streams-state.ts";
@@ -50,7 +50,7 @@ export class ServiceChecks {
     const { connection, connect } = context.options;
     const workers = context.shared(Workers);
     const admin = context.newAdmin();
-    const { apiTimeoutMs: _, ...timeouts } = patience;
+    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
     const registry = new RegistryClient(realClientEnv(), { ...connection, ...timeouts });
     context.onClose(() => registry.close());
     const { list } = context.shared(StreamsState);

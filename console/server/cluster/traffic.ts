@@ -1,6 +1,6 @@
 // adapter: samples the cluster's traffic: from the brokers' metrics, or from the growth of the end offsets if
 // a broker has none.
-import { endOffsetsOf } from "../../../operations/status/broker-questions.ts";
+import { endOffsetsOf } from "../../../operations/status/broker-requests.ts";
 import type { ConsoleContext } from "../context.ts";
 import { type Reading, Source } from "../source.ts";
 import { BrokerLoads, rateSpanMaxMs, sampleMs } from "./broker-loads.ts";
@@ -88,11 +88,11 @@ export class TrafficWatch {
       this.#origin = "none";
       return null;
     }
-    const asked = [...Map.groupBy(partitions, ({ leader }) => leader)]
+    const requests = [...Map.groupBy(partitions, ({ leader }) => leader)]
       .filter(([id]) => upIds.includes(id))
-      .map(([id, led]) => this.#state.probe.askBroker(id, "offsets", (one) => endOffsetsOf(one, led)));
+      .map(([id, led]) => this.#state.probe.onBroker(id, "offsets", (one) => endOffsetsOf(one, led)));
     const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
-    const rows = (await Promise.all(asked)).flat();
+    const rows = (await Promise.all(requests)).flat();
     const ends = new Map(
       rows.map((row) => [`${ids.get(row.topic)} ${row.topic} ${row.partition}`, row.offset]),
     );

@@ -153,7 +153,7 @@ export class Connectors {
 
   /** Kafka Connect has no such reports. */
   async #reports(): Promise<Reports> {
-    const all = itemsOf(await this.#worker.ask("/ottla/tasks").catch(() => null)).map(fieldsOf);
+    const all = itemsOf(await this.#worker.request("/ottla/tasks").catch(() => null)).map(fieldsOf);
     return new Map(all.map((report) => [`${textOf(report.connector)}-${numberOf(report.task)}`, report]));
   }
 
@@ -179,7 +179,7 @@ export class Connectors {
   /** Of each error, only the first line. */
   async list(): Promise<ConnectorRow[]> {
     const [all, facts] = await Promise.all([
-      this.#worker.ask("/connectors?expand=status&expand=info"),
+      this.#worker.request("/connectors?expand=status&expand=info"),
       this.#facts(),
     ]);
     const rows = Object.entries(fieldsOf(all)).map(async ([name, parts]) => {
@@ -203,8 +203,8 @@ export class Connectors {
   async describe(name: string): Promise<ConnectorView> {
     const { path, config, revision, types, redact } = await this.#stored(name);
     const [status, tracked, facts] = await Promise.all([
-      this.#worker.ask(`${path}/status`, { redact }).catch(absent),
-      this.#worker.ask(`${path}/topics`, { redact }).catch(() => null),
+      this.#worker.request(`${path}/status`, { redact }).catch(absent),
+      this.#worker.request(`${path}/topics`, { redact }).catch(() => null),
       this.#facts(),
     ]);
     return {
@@ -219,7 +219,7 @@ export class Connectors {
   /** As JSON text, so that long numbers stay exact. */
   async offsets(name: string): Promise<{ total: number; rows: { partition: string; offset: string }[] }> {
     const { path, redact } = await this.#stored(name);
-    const all = itemsOf(fieldsOf(await this.#worker.ask(`${path}/offsets`, { redact })).offsets);
+    const all = itemsOf(fieldsOf(await this.#worker.request(`${path}/offsets`, { redact })).offsets);
     const shown = (value: unknown): string => redact(jsonText(value ?? null)).slice(0, traceMax);
     const rows = all.slice(0, offsetsMax).map(fieldsOf);
     return {
@@ -232,7 +232,7 @@ export class Connectors {
   async logs(name: string): Promise<LogLine[] | null> {
     const { redact } = await this.#stored(name);
     const path = `/ottla/logs?connector=${encodeURIComponent(name)}`;
-    const all = await this.#worker.ask(path, { redact }).catch((error: unknown) => {
+    const all = await this.#worker.request(path, { redact }).catch((error: unknown) => {
       if (problemOf(error).kind !== "missing") throw error;
       return null;
     });
@@ -250,7 +250,7 @@ export class Connectors {
   async control(name: string, control: Control): Promise<void> {
     const { path, redact } = await this.#stored(name);
     const [method, route] = controls[control];
-    await this.#worker.ask(path + route, { method, redact });
+    await this.#worker.request(path + route, { method, redact });
   }
 
   /** A draft has only changes, so a mask never travels back. Saves nothing if there is an error. */
@@ -275,11 +275,12 @@ export class Connectors {
     const body = { ...Object.fromEntries(nulls), ...config };
     const findings = await this.#validate(config["connector.class"] ?? "", body, redact);
     if (isSaved && !findings.some(({ isError }) => isError)) {
-      if (isNew) await this.#worker.ask("/connectors", { method: "POST", body: { name, config }, redact });
+      if (isNew)
+        await this.#worker.request("/connectors", { method: "POST", body: { name, config }, redact });
       else {
         // Kafka Connect has no conditional requests.
         if (stored.etag === null) requireRevision((await this.#stored(name)).revision);
-        await this.#worker.ask(`${path}/config`, {
+        await this.#worker.request(`${path}/config`, {
           method: "PUT",
           body,
           redact,
@@ -296,8 +297,8 @@ export class Connectors {
 
   async #validate(plugin: string, body: object, redact: Redact): Promise<Finding[]> {
     const path = `${pathOf("connector-plugins", plugin.trim())}/config/validate`;
-    const answer = fieldsOf(await this.#worker.ask(path, { method: "PUT", body, redact }));
-    return itemsOf(answer.configs).flatMap((entry) => {
+    const response = fieldsOf(await this.#worker.request(path, { method: "PUT", body, redact }));
+    return itemsOf(response.configs).flatMap((entry) => {
       const { name, errors, warnings } = fieldsOf(fieldsOf(entry).value);
       const findings = (messages: unknown, isError: boolean): Finding[] =>
         [...new Set(textsOf(messages))].map((message) => ({

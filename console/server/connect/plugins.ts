@@ -35,11 +35,11 @@ export class Plugins {
   constructor(worker: Worker, builtIns: BuiltIns) {
     this.#builtIns = builtIns;
     this.#isOttla = new Source(
-      async () => textOf(fieldsOf(await worker.ask("/")).commit)?.startsWith("ottla-") ?? false,
+      async () => textOf(fieldsOf(await worker.request("/")).commit)?.startsWith("ottla-") ?? false,
       freshMs,
     );
     this.list = new Source(async () => {
-      const all = itemsOf(await worker.ask("/connector-plugins")).map(fieldsOf);
+      const all = itemsOf(await worker.request("/connector-plugins")).map(fieldsOf);
       const nameOf = await this.naming();
       const plugins = all.map((one) => ({
         className: textOf(one.class) ?? "",
@@ -50,7 +50,7 @@ export class Plugins {
       return [...new Map(plugins.map((plugin) => [plugin.className, plugin])).values()];
     }, freshMs);
     this.options = new Sources(async (name) => {
-      const all = itemsOf(await worker.ask(`${pathOf("connector-plugins", name)}/config`));
+      const all = itemsOf(await worker.request(`${pathOf("connector-plugins", name)}/config`));
       return all.map(fieldsOf).map((one) => ({
         name: textOf(one.name) ?? "",
         type: textOf(one.type) ?? "PASSWORD",

@@ -21,7 +21,7 @@ const draft = {
 export function connectRoutes(context: ConsoleContext) {
   const { connect, dev } = context.options;
   const workers = context.shared(Workers);
-  const need = (): Promise<Connectors> => workers.connectors();
+  const requireConnectors = (): Promise<Connectors> => workers.connectors();
   const { connectorList: all, views, offsets, logs } = workers;
   /** A change that fails may still have been made. */
   const changing = <T>(one: string, change: Promise<T>): Promise<T> =>
@@ -51,9 +51,9 @@ export function connectRoutes(context: ConsoleContext) {
       c.json(await offsets.read(c.req.valid("query").name)),
     )
     .get("/connect/logs", query({ name }), async (c) => c.json(await logs.read(c.req.valid("query").name)))
-    .get("/connect/plugins", async (c) => c.json(await (await need()).plugins.list.read()))
+    .get("/connect/plugins", async (c) => c.json(await (await requireConnectors()).plugins.list.read()))
     .get("/connect/options", query({ name }), async (c) =>
-      c.json(await (await need()).plugins.options.read(c.req.valid("query").name)),
+      c.json(await (await requireConnectors()).plugins.options.read(c.req.valid("query").name)),
     )
     .post(
       "/connect/control",

@@ -59,7 +59,7 @@ export class Worker {
   }
 
   /** Resolves with null if the response has no body. Rejects only with ProblemError. */
-  async ask(path: string, call: Call = {}): Promise<unknown> {
+  async request(path: string, call: Call = {}): Promise<unknown> {
     return (await this.exchange(path, call)).body;
   }
 

@@ -215,7 +215,7 @@ export class Workers {
     if (state === "Empty") return [];
     const { groups } = await this.#context
       .shared(ClusterState)
-      .probe.askBroker(coordinatorId, "groups", (one) =>
+      .probe.onBroker(coordinatorId, "groups", (one) =>
         one.request(apis.DescribeGroups, { groups: [groupId] }),
       );
     if (groups[0]?.groupState !== "Stable") return null;
@@ -235,6 +235,6 @@ export class Workers {
 
   async #clusterIdAt(url: string): Promise<unknown> {
     const worker = new Worker({ url, access: openAccess }, this.#context.closing);
-    return fieldsOf(await worker.ask("/", { timeoutMs: probeMs })).kafka_cluster_id;
+    return fieldsOf(await worker.request("/", { timeoutMs: probeMs })).kafka_cluster_id;
   }
 }

@@ -42,7 +42,7 @@ export class Canary {
     return { isOn: this.#isOn, isWriting: this.#writer !== null, sentMs, problem: this.#problem };
   }
 
-  async turn(isOn: boolean): Promise<void> {
+  async setEnabled(isOn: boolean): Promise<void> {
     this.#isOn = isOn;
     this.#problem = null;
     if (isOn) await this.renew();
@@ -108,7 +108,7 @@ export class Canary {
           this.#problem = { kind: "unavailable", message };
         }),
         denied: whileCurrent((message) => {
-          void this.turn(false);
+          void this.setEnabled(false);
           this.#problem = { kind: "denied", message };
         }),
       },

@@ -23,7 +23,7 @@ const until = (ms: number): NodeEvent[] => recorded.filter(({ wallMs }) => wallM
 function fold(given: readonly NodeEvent[], further: Partial<Observed> = {}): Incident[] {
   const events = given.toSorted((a, b) => a.wallMs - b.wallMs);
   const nowMs = events.at(-1)?.wallMs ?? 0;
-  const observed = { events, gaps: [], answers: new Map(), waits: [], nowMs, ...further };
+  const observed = { events, gaps: [], responding: new Map(), waits: [], nowMs, ...further };
   return foldIncidents(observed).incidents.reverse();
 }
 
@@ -116,7 +116,7 @@ describe("after a first start", () => {
   it("a missed heartbeat is an incident only while the node does not answer", () => {
     const events = startedThen(at(5_000, 1, "heartbeat-missed", { broker: 2 }));
     expect(fold(events, { nowMs: 60_000 })).toEqual([]);
-    expect(fold(events, { answers: new Map([[2, false]]) })).toMatchObject([{ node: 2, cause: "silent" }]);
+    expect(fold(events, { responding: new Map([[2, false]]) })).toMatchObject([{ node: 2, cause: "silent" }]);
     const death = [
       at(6_000, 1, "session-connection-lost", { broker: 2 }),
       at(6_200, 1, "fenced", { broker: 2 }),

@@ -41,7 +41,7 @@ export interface Observed {
   readonly events: readonly NodeEvent[];
   readonly gaps: readonly Gap[];
   /** Whether a node's listener responds now, if known. */
-  readonly answers: ReadonlyMap<number, boolean>;
+  readonly responding: ReadonlyMap<number, boolean>;
   /** The canary's long waits. */
   readonly waits: readonly Wait[];
   readonly nowMs: number;
@@ -58,7 +58,7 @@ export function foldIncidents(observed: Observed): {
   incidents: Incident[];
   controllerTerms: ControllerTerm[];
 } {
-  const { outages, controllerTerms } = findOutages(observed.events, observed.answers, observed.nowMs);
+  const { outages, controllerTerms } = findOutages(observed.events, observed.responding, observed.nowMs);
   const lossFrom = majorityLosses(observed.events, outages);
   const incidents = outages.slice(-incidentsMax).map((outage, at, all) => {
     const next = all.slice(at + 1).find(({ node, cause }) => node === outage.node && cause !== "moved");
@@ -108,7 +108,7 @@ function measure(
 ): { phases: Phases; endMs: number; waitMs: number | null } {
   const events = all.filter(({ wallMs }) => wallMs < lossMs);
   const followed = followedPartition(node, led, events);
-  const struck = {
+  const failed = {
     victim: node,
     wallMs: startMs,
     wasController,
@@ -116,20 +116,21 @@ function measure(
     topic: String(followed?.detail.topic),
     partition: Number(followed?.detail.partition),
   };
-  const seen = marksOf(struck, events);
+  const seen = marksOf(failed, events);
   const isPrompt = (seen.firstWrite ?? 0) - (seen.published ?? 0) <= promptMs;
   const marks = isPrompt ? seen : { ...seen, firstWrite: null };
   const decidedMs = startMs + Math.max(marks.published ?? 0, marks.elected ?? 0, marks.givenUp ?? 0);
   // The canary pauses between records, so its wait can begin a little after the failure.
-  const felt = waits
+  const overlapping = waits
     .filter(({ sentMs, waitMs }) => sentMs <= Math.max(decidedMs, startMs + 200) && sentMs + waitMs > startMs)
     .reduce<Wait | null>((most, one) => (one.waitMs > (most?.waitMs ?? 0) ? one : most), null);
-  const gapMs = felt === null ? 0 : felt.sentMs + felt.waitMs - startMs;
+  const gapMs = overlapping === null ? 0 : overlapping.sentMs + overlapping.waitMs - startMs;
   // If no moved partition is written to, only a canary that waited for this failover shows when it ended.
-  const hasWaited = felt !== null && gapMs >= (marks.published ?? 0) - closeMs && startMs + gapMs < lossMs;
-  const phases = phasesOf({ ...struck, wasLeader: !hasWaited }, marks, gapMs);
+  const hasWaited =
+    overlapping !== null && gapMs >= (marks.published ?? 0) - closeMs && startMs + gapMs < lossMs;
+  const phases = phasesOf({ ...failed, wasLeader: !hasWaited }, marks, gapMs);
   const endMs = Math.max(decidedMs, startMs + (marks.published ?? 0) + (phases.firstWrite ?? 0));
-  return { phases, endMs, waitMs: felt?.waitMs ?? null };
+  return { phases, endMs, waitMs: overlapping?.waitMs ?? null };
 }
 
 /** An event of the partition whose phases are shown: the first that was written to under its new leader. */

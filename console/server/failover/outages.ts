@@ -42,15 +42,15 @@ const lastingMs = 2_000;
 export const partitionOf = ({ detail }: NodeEvent): string => `${detail.partition} ${detail.topic}`;
 const idsOf = (list: unknown): number[] => (Array.isArray(list) ? list : []);
 
-/** `events` are in the order of their times. `answers` says which nodes' listeners respond now, if known. */
+/** `events` are sorted by time. `responding` says whether each node's listener responds, if known. */
 export function findOutages(
   events: readonly NodeEvent[],
-  answers: ReadonlyMap<number, boolean>,
+  responding: ReadonlyMap<number, boolean>,
   nowMs: number,
 ): { outages: Outage[]; controllerTerms: ControllerTerm[] } {
   const fold = new OutageFold();
   for (const event of events) fold.add(event);
-  return fold.finish(answers, nowMs);
+  return fold.finish(responding, nowMs);
 }
 
 class NodeState {
@@ -88,12 +88,12 @@ class OutageFold {
   }
 
   finish(
-    answers: ReadonlyMap<number, boolean>,
+    responding: ReadonlyMap<number, boolean>,
     nowMs: number,
   ): { outages: Outage[]; controllerTerms: ControllerTerm[] } {
     for (const [id, { suspicion, isUnreachable }] of this.#nodes) {
-      if (suspicion === null || answers.get(id) === true) continue;
-      if (answers.has(id) || (isUnreachable && nowMs - suspicion.startMs >= lastingMs))
+      if (suspicion === null || responding.get(id) === true) continue;
+      if (responding.has(id) || (isUnreachable && nowMs - suspicion.startMs >= lastingMs))
         this.#confirm(id, "silent");
     }
     return {

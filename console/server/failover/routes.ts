@@ -46,7 +46,7 @@ export function failoverRoutes(context: ConsoleContext) {
       async (c) => c.json(await lanes(context, c.req.valid("query"))),
     )
     .post("/failover/canary", body({ isOn: flag }), async (c) => {
-      await context.shared(Canary).turn(c.req.valid("json").isOn);
+      await context.shared(Canary).setEnabled(c.req.valid("json").isOn);
       return c.json(context.shared(Canary).status);
     })
     .post("/failover/canary/renew", body({}), async (c) => {

@@ -33,7 +33,7 @@ interface Listener {
 
 const freshMs = 250;
 /** A node that hangs delays a page by no more than this. Its events are used when they arrive. */
-const patienceMs = 150;
+const pageWaitMs = 150;
 
 export class Timelines {
   readonly history = new History();
@@ -72,18 +72,18 @@ export class Timelines {
     await Promise.all(listeners.map((listener) => this.#read(listener)));
     const processes = this.#processes();
     const { events, gaps } = this.history;
-    const answers = new Map<number, boolean>();
+    const responding = new Map<number, boolean>();
     const nodes: Folded["nodes"][number][] = [];
     const unread: Folded["unread"][number][] = [];
     for (const { reader, problem = null } of listeners) {
       const id = reader.nodeId ?? processes.find(({ http }) => http === reader.http)?.id;
-      if (id !== undefined) answers.set(id, problem === null);
+      if (id !== undefined) responding.set(id, problem === null);
       const sinceMs = events.find(({ node }) => node === id)?.wallMs ?? null;
       if (Number.isInteger(reader.nodeId)) nodes.push({ id: reader.nodeId!, sinceMs });
       else if (problem !== null) unread.push({ address: reader.http, problem });
     }
     const waits = this.#context.shared(Canary).waits.long;
-    return { ...foldIncidents({ events, gaps, answers, waits, nowMs: Date.now() }), nodes, unread };
+    return { ...foldIncidents({ events, gaps, responding, waits, nowMs: Date.now() }), nodes, unread };
   }
 
   #read(listener: Listener): Promise<unknown> {
@@ -102,7 +102,7 @@ export class Timelines {
       .finally(() => {
         listener.reading = null;
       });
-    return isFirst ? listener.reading : Promise.race([listener.reading, pause(patienceMs)]);
+    return isFirst ? listener.reading : Promise.race([listener.reading, pause(pageWaitMs)]);
   }
 
   /** Also records pauses and resumptions that the console did not cause. */

@@ -115,24 +115,24 @@ export class GroupState {
   }
 
   async #list(): Promise<GroupList> {
-    const [answers, topics] = await Promise.all([this.#survey.listGroups(), this.#cluster.topics.read()]);
+    const [listings, topics] = await Promise.all([this.#survey.listGroups(), this.#cluster.topics.read()]);
     const offsetsTopic = topics.data.find(({ name }) => name === "__consumer_offsets");
     let problem: Problem | null = offsetsTopic?.partitions.some(({ leader }) => leader < 0)
       ? { kind: "unavailable", message: "Some partitions of __consumer_offsets have no leader." }
       : null;
     const listed = new Map<string, GroupListing>();
-    const answered = new Set<number>();
-    for (const { broker, groups } of answers) {
+    const responded = new Set<number>();
+    for (const { broker, groups } of listings) {
       if (groups instanceof Error) problem = problemOf(groups);
       else {
-        answered.add(broker);
+        responded.add(broker);
         for (const group of groups) listed.set(group.groupId, group);
       }
     }
     for (const [id, group] of this.#listed) {
       if (listed.has(id)) continue;
       // The groups of a silent coordinator have not been deleted.
-      if (problem !== null && !answered.has(group.coordinatorId))
+      if (problem !== null && !responded.has(group.coordinatorId))
         listed.set(id, { ...group, state: "Unknown" });
       else this.#survey.forgetGroup(id);
     }

@@ -13,11 +13,11 @@ import { openSchemaCache, type SchemaCache } from "../../../client/shells.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import { type Decoded, RecordDecoder } from "../../../registry/tools/record-decoder.ts";
 import { Undecoded } from "../../../registry/tools/undecoded.ts";
-import { patience } from "../context.ts";
+import { adminTimeouts } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 
 const attemptsMax = 2;
-const askAgainMs = 5_000;
+const retryDelayMs = 5_000;
 /** Outlives a request, so that a record opens as it was listed. */
 const schemaUses = new WeakMap<ConnectionConfig, Set<string>>();
 
@@ -55,7 +55,7 @@ export class Decoding {
     if (!this.applies(record, part)) return decodeUnregistered(decoder, record[part]);
     const topic = decoder === "schema" ? null : this.decoders.topic;
     this.#signal.throwIfAborted();
-    if (this.#outage === null || performance.now() - this.#outage.atMs > askAgainMs) {
+    if (this.#outage === null || performance.now() - this.#outage.atMs > retryDelayMs) {
       try {
         return await (this.#open ??= this.#connect()).decoder.decode(record, part, topic);
       } catch (error) {
@@ -72,7 +72,7 @@ export class Decoding {
   }
 
   #connect(): { cache: SchemaCache; decoder: RecordDecoder } {
-    const { apiTimeoutMs: _, ...timeouts } = patience;
+    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
     const connection: ConnectionConfig = {
       ...this.#connection,
       ...timeouts,

@@ -9,7 +9,7 @@ import { body, list, object, oneOf, refuse, text, type ValueOf } from "../input.
 import { ProblemError } from "../problem.ts";
 import type { Decoding } from "./decoding.ts";
 import { decoderFields } from "./filter.ts";
-import { Readings, Turns } from "./reading.ts";
+import { Readings, TimeSlice } from "./reading.ts";
 import { type Part, sizeOf } from "./rows.ts";
 import { placeFields, recordsAt, topic, topicId, wholeRecords } from "./whole-records.ts";
 
@@ -40,8 +40,8 @@ const repeatsMax = 10;
 export function fieldRoutes(context: ConsoleContext) {
   const readings = context.shared(Readings);
   const places = list(object(placeFields), 200);
-  const asked = body({ topic, topicId, places, fields: list(fieldShape, 20), ...decoderFields });
-  return new Hono().post("/read/records/fields", asked, async (c) => {
+  const requestBody = body({ topic, topicId, places, fields: list(fieldShape, 20), ...decoderFields });
+  return new Hono().post("/read/records/fields", requestBody, async (c) => {
     const given = c.req.valid("json");
     for (const { part, name } of given.fields)
       if (part !== "header" && stepsOf(name) === null) refuse(`The path "${name}"`, "like items[0].id");
@@ -49,7 +49,7 @@ export function fieldRoutes(context: ConsoleContext) {
     await readings.run(wholeRecords, c.req.raw, async (signal) => {
       const log = await readings.open(given, signal);
       const decoding = readings.decoding(signal, given);
-      const turns = new Turns(signal);
+      const slice = new TimeSlice(signal);
       for (const [partition, group] of Map.groupBy(given.places, (place) => place.partition)) {
         const left = [...new Map(group.map((one) => [one.offset, one])).values()].sort(
           (a, b) => a.offset - b.offset,
@@ -59,7 +59,7 @@ export function fieldRoutes(context: ConsoleContext) {
             for await (const record of recordsAt(log, partition, left)) {
               const cells = await cellsOf(record, given.fields, decoding);
               lines.push({ partition, offset: left.shift()!.offset, cells });
-              if (turns.isOverAfter(sizeOf(record))) await turns.giveWay();
+              if (slice.isOverAfter(sizeOf(record))) await slice.yield();
             }
           } catch (error) {
             if (!(error instanceof ProblemError) || error.kind !== "missing") throw error;

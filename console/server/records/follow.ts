@@ -5,13 +5,13 @@ import { pause } from "../../../base/real/pause.ts";
 import { hasClientCode } from "../../../client/core.ts";
 import { truncated } from "../../../operations/records/anchors.ts";
 import type { Marker } from "../../../operations/records/log-batches.ts";
-import type { LogAnswer, LogRecord, TopicLog } from "../../../operations/records/topic-log.ts";
+import type { LogFetchResult, LogRecord, TopicLog } from "../../../operations/records/topic-log.ts";
 import type { Filter } from "../../../registry/tools/filter.ts";
 import { flag, list, object, optional, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
 import { withoutSecrets } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
-import { type Offline, type Send, Turns } from "./reading.ts";
+import { type Offline, type Send, TimeSlice } from "./reading.ts";
 import { type Row, rowOf } from "./rows.ts";
 import { partitionsMax } from "./search-range.ts";
 
@@ -66,7 +66,7 @@ export class Follow {
   readonly #filter: Filter;
   readonly #decoding: Decoding;
   readonly #signal: AbortSignal;
-  readonly #turns: Turns;
+  readonly #slice: TimeSlice;
   readonly #offsets = new Map<number, number>();
   readonly #offline = new Map<number, string>();
   #waiting: Row[] = [];
@@ -83,7 +83,7 @@ export class Follow {
     this.#log = log;
     this.#filter = filter;
     this.#signal = signal;
-    this.#turns = new Turns(signal);
+    this.#slice = new TimeSlice(signal);
   }
 
   /** Ends only by rejecting. A partition that `resumed` lacks is new, and is read from its start. */
@@ -115,7 +115,7 @@ export class Follow {
         sentMs = performance.now();
       }
       if (isAtEnd) await pause(tickMs, this.#signal);
-      await this.#turns.giveWay();
+      await this.#slice.yield();
     }
   }
 
@@ -130,34 +130,34 @@ export class Follow {
   /** Resolves with true if little or nothing more can be read now. */
   async #read(retries: boolean): Promise<boolean> {
     const bytes = 1024 * 1024;
-    const asks = [...this.#offsets]
+    const requests = [...this.#offsets]
       .filter(([partition, offset]) => offset >= 0 && (retries || !this.#offline.has(partition)))
       .map(([partition, offset]) => ({ partition, offset, bytes }));
     // Brokers fill a response in the order of the request.
-    const first = this.#rotation++ % Math.max(1, asks.length);
-    const answers = await this.#log.fetch([...asks.slice(first), ...asks.slice(0, first)]);
+    const first = this.#rotation++ % Math.max(1, requests.length);
+    const results = await this.#log.fetch([...requests.slice(first), ...requests.slice(0, first)]);
     let isAtEnd = true;
-    for (const [partition, answer] of answers) {
+    for (const [partition, result] of results) {
       // Waiting until the log is long enough again would skip the records that take the lost offsets.
-      if (answer.kind === "failed" && hasClientCode(answer.error, "LOG_TRUNCATED"))
+      if (result.kind === "failed" && hasClientCode(result.error, "LOG_TRUNCATED"))
         throw truncated(partition);
-      if (answer.kind === "failed") this.#offline.set(partition, answer.error.message);
+      if (result.kind === "failed") this.#offline.set(partition, result.error.message);
       else this.#offline.delete(partition);
-      if (answer.kind === "deleted") {
-        this.#deleted += answer.start - this.#offsets.get(partition)!;
-        this.#offsets.set(partition, answer.start);
+      if (result.kind === "deleted") {
+        this.#deleted += result.start - this.#offsets.get(partition)!;
+        this.#offsets.set(partition, result.start);
         // The epoch of the last record that was read has ended before the new start.
-        this.#log.anchors.set({ partition, offset: answer.start, epoch: answer.leaderEpoch });
+        this.#log.anchors.set({ partition, offset: result.start, epoch: result.leaderEpoch });
       }
-      if (answer.kind === "crowded" || answer.kind === "deleted") isAtEnd = false;
-      if (answer.kind !== "batches") continue;
-      if (answer.batches.bytes > bytes / 16) isAtEnd = false;
-      await this.#examine(partition, answer);
+      if (result.kind === "crowded" || result.kind === "deleted") isAtEnd = false;
+      if (result.kind !== "batches") continue;
+      if (result.batches.bytes > bytes / 16) isAtEnd = false;
+      await this.#examine(partition, result);
     }
     return isAtEnd;
   }
 
-  async #examine(partition: number, { batches }: LogAnswer & { kind: "batches" }): Promise<void> {
+  async #examine(partition: number, { batches }: LogFetchResult & { kind: "batches" }): Promise<void> {
     let matches: LogRecord[] = [];
     while (batches.bytes > 0) {
       const offset = this.#offsets.get(partition)!;
@@ -166,7 +166,7 @@ export class Follow {
         const verdict = this.#filter(record);
         if (verdict === true || (verdict !== false && (await verdict))) matches.push(record);
         else this.#decoding.undecoded.passOver(record);
-        if (this.#turns.isOver) await this.#turns.giveWay();
+        if (this.#slice.isOver) await this.#slice.yield();
       }
       matches = this.#newest(matches);
       this.#offsets.set(partition, Math.max(offset, nextOffset));
@@ -178,7 +178,7 @@ export class Follow {
       this.#waiting.push(await rowOf(partition, record, this.#decoding));
       const { offset, transaction, producerId } = record;
       if (transaction === "open") this.#open.push({ partition, offset, producerId: producerId! });
-      if (this.#turns.isOver) await this.#turns.giveWay();
+      if (this.#slice.isOver) await this.#slice.yield();
     }
     this.#waiting = this.#newest(this.#waiting);
     this.#open = this.#open.slice(-openMax);

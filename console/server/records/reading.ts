@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { readConsumerOptions } from "../../../client/core.ts";
 import { TopicLog } from "../../../operations/records/topic-log.ts";
-import { type ConsoleContext, patience } from "../context.ts";
+import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Decoding, type TopicDecoders } from "./decoding.ts";
 
@@ -13,7 +13,7 @@ type Kind = keyof typeof atOnce;
 
 /** A browser that takes nothing for this long loses its place. */
 const unreadMsMax = 30_000;
-const turnMs = 8;
+const sliceMs = 8;
 const untimedBytesMax = 8_192;
 
 /** A string is JSON already. Resolves when the browser has room for more. Rejects when it is gone. */
@@ -107,7 +107,7 @@ export class Readings {
     signal.throwIfAborted();
     const settings = readConsumerOptions({
       ...this.#context.options.connection,
-      ...patience,
+      ...adminTimeouts,
       unknownTopicMs: 500,
       isolation: isCommittedOnly ? "readCommitted" : "readUncommitted",
     });
@@ -142,7 +142,7 @@ export class Readings {
 const gone = (): Error => new ProblemError("unavailable", "The request has ended.");
 
 /** Lets the server answer other requests during long work. */
-export class Turns {
+export class TimeSlice {
   readonly #signal: AbortSignal;
   #sinceMs = performance.now();
   #untimedBytes = 0;
@@ -152,7 +152,7 @@ export class Turns {
   }
 
   get isOver(): boolean {
-    return performance.now() - this.#sinceMs > turnMs;
+    return performance.now() - this.#sinceMs > sliceMs;
   }
 
   /** For a loop over records: reading the clock costs as much as examining a small one. */
@@ -164,7 +164,7 @@ export class Turns {
   }
 
   /** Rejects if the request has ended. */
-  async giveWay(): Promise<void> {
+  async yield(): Promise<void> {
     await nextTurn();
     this.#signal.throwIfAborted();
     this.#sinceMs = performance.now();

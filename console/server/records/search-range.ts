@@ -4,7 +4,7 @@
 import type { TopicLog } from "../../../operations/records/topic-log.ts";
 import { flag, list, object, optional, refuse, type Shape, text, type ValueOf, whole } from "../input.ts";
 import { offlineReason } from "../plain-message.ts";
-import type { Span } from "./lane.ts";
+import type { Span } from "./partition-cursor.ts";
 import type { Offline } from "./reading.ts";
 
 export const partitionsMax = 100_000;

@@ -2,15 +2,15 @@
 // lane's next match, and sends the matches merged by timestamp, until it reaches a limit.
 
 import { pause } from "../../../base/real/pause.ts";
-import type { LogAnswer, TopicLog } from "../../../operations/records/topic-log.ts";
+import type { LogFetchResult, TopicLog } from "../../../operations/records/topic-log.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import type { BatchFilter } from "../../../registry/tools/batch-filter.ts";
 import type { Filter } from "../../../registry/tools/filter.ts";
 import { offlineReason } from "../plain-message.ts";
 import { withoutSecrets } from "./config-records.ts";
 import type { Decoding } from "./decoding.ts";
-import { Lane, type Loaded, type Span } from "./lane.ts";
-import { type Offline, type Send, Turns } from "./reading.ts";
+import { type Loaded, PartitionCursor, type Span } from "./partition-cursor.ts";
+import { type Offline, type Send, TimeSlice } from "./reading.ts";
 import { type Row, rowOf, sizeOf } from "./rows.ts";
 import type { Cursor, Range } from "./search-range.ts";
 
@@ -57,16 +57,16 @@ export interface SearchPlan {
 const progressMs = 200;
 /** How long partitions that fail are retried, once nothing else is left. */
 const offlineMs = 2_500;
-const lanesPerFetch = 200;
+const partitionsPerFetch = 200;
 /** A highly compressed response is unpacked only this far. */
-const unpackedBytesPerLane = 16 * 1024 * 1024;
+const unpackedBytesPerPartition = 16 * 1024 * 1024;
 /** As for a consumer: one empty response does not prove a gap, since tiered storage may just be slow. */
-const emptyAnswersAtGap = 3;
+const emptyResponsesAtGap = 3;
 
 export class Search {
   readonly #plan: SearchPlan;
-  readonly #lanes: Lane[];
-  readonly #turns: Turns;
+  readonly #cursors: PartitionCursor[];
+  readonly #slice: TimeSlice;
   readonly #leftAtStart: number;
   readonly #timeIsUp = new AbortController();
   #rows: Row[] = [];
@@ -81,8 +81,8 @@ export class Search {
     const { spans, isBackward } = plan.cursor;
     const firstWindow = Math.ceil(plan.limits.matches / Math.max(1, spans.length)) + 1;
     this.#plan = plan;
-    this.#lanes = spans.map((span) => new Lane(span, isBackward, firstWindow));
-    this.#turns = new Turns(plan.signal);
+    this.#cursors = spans.map((span) => new PartitionCursor(span, isBackward, firstWindow));
+    this.#slice = new TimeSlice(plan.signal);
     this.#leftAtStart = this.#left();
   }
 
@@ -104,7 +104,7 @@ export class Search {
         await this.#merge(true);
         return this.#left() === 0 ? "end" : this.#matches === this.#plan.limits.matches ? "matches" : reason;
       }
-      await this.#breathe();
+      await this.#reportAndYield();
       await this.#load();
     }
   }
@@ -129,22 +129,22 @@ export class Search {
 
   #isFull(): boolean {
     if (this.#bytes < this.#plan.limits.bytes) return false;
-    return this.#hasMoved() || this.#lanes.some((lane) => lane.next !== undefined);
+    return this.#hasMoved() || this.#cursors.some((cursor) => cursor.next !== undefined);
   }
 
   #left(): number {
-    return this.#lanes.reduce((sum, { low, high }) => sum + high - low, 0);
+    return this.#cursors.reduce((sum, { low, high }) => sum + high - low, 0);
   }
 
   /** Takes matches in order, until a lane that has to load first could have the next one. */
   async #merge(isLast: boolean): Promise<void> {
-    for (const lane of this.#lanes) if (lane.next !== undefined) await this.#examine(lane);
+    for (const cursor of this.#cursors) if (cursor.next !== undefined) await this.#examine(cursor);
     while (this.#matches < this.#plan.limits.matches) {
-      let first: Lane | null = null;
-      for (const lane of this.#lanes) {
-        const isWaitedFor = !isLast && !lane.isFinished && lane.failure === null;
-        if ((lane.hasMatch || isWaitedFor) && (first === null || this.#rank(lane) < this.#rank(first)))
-          first = lane;
+      let first: PartitionCursor | null = null;
+      for (const cursor of this.#cursors) {
+        const isWaitedFor = !isLast && !cursor.isFinished && cursor.failure === null;
+        if ((cursor.hasMatch || isWaitedFor) && (first === null || this.#rank(cursor) < this.#rank(first)))
+          first = cursor;
       }
       if (first === null || !first.hasMatch) return;
       this.#rows.push(await rowOf(first.partition, first.next as ReadRecord, this.#plan.decoding));
@@ -155,33 +155,33 @@ export class Search {
     }
   }
 
-  #rank(lane: Lane): number {
-    const time = lane.hasMatch ? lane.next!.timestamp : lane.time;
+  #rank(cursor: PartitionCursor): number {
+    const time = cursor.hasMatch ? cursor.next!.timestamp : cursor.time;
     if (time === null) return Number.NEGATIVE_INFINITY;
     return this.#plan.cursor.isBackward ? -time : time;
   }
 
   /** Passes the lane's loaded records up to its next match. */
-  async #examine(lane: Lane): Promise<void> {
+  async #examine(cursor: PartitionCursor): Promise<void> {
     const { filter } = this.#plan;
     if (this.#isLate()) return;
-    for (let record = lane.next; record !== undefined && !lane.hasMatch; record = lane.next) {
+    for (let record = cursor.next; record !== undefined && !cursor.hasMatch; record = cursor.next) {
       if ("count" in record) {
-        lane.pass();
+        cursor.pass();
         this.#scanned += record.count;
         continue;
       }
       const verdict = filter(record);
       const isMatch = typeof verdict === "boolean" ? verdict : await this.#inTime(verdict);
       if (isMatch === null) return;
-      if (isMatch) lane.hasMatch = true;
+      if (isMatch) cursor.hasMatch = true;
       else {
         this.#plan.decoding.undecoded.passOver(record);
-        lane.pass();
+        cursor.pass();
         this.#scanned++;
       }
-      if (!this.#turns.isOverAfter(sizeOf(record))) continue;
-      await this.#breathe();
+      if (!this.#slice.isOverAfter(sizeOf(record))) continue;
+      await this.#reportAndYield();
       if (this.#isLate()) return;
     }
   }
@@ -200,63 +200,65 @@ export class Search {
 
   async #load(): Promise<void> {
     const { log, signal } = this.#plan;
-    const needy = this.#lanes.filter((lane) => !lane.isFinished && lane.next === undefined);
-    let lanes = needy.filter(({ failure }) => failure === null);
-    if (lanes.length > 0) this.#offlineSinceMs = null;
+    const drained = this.#cursors.filter((cursor) => !cursor.isFinished && cursor.next === undefined);
+    let cursors = drained.filter(({ failure }) => failure === null);
+    if (cursors.length > 0) this.#offlineSinceMs = null;
     else {
       // A silent broker delays every fetch that includes it, so failed lanes wait until the others are done.
       this.#offlineSinceMs ??= performance.now();
       await pause(100, signal);
       await log.refresh();
-      lanes = needy;
+      cursors = drained;
     }
-    lanes = lanes.sort((a, b) => this.#rank(a) - this.#rank(b) || 0).slice(0, lanesPerFetch);
-    const answers = await log.fetch(lanes.map(({ ask }) => ask));
-    for (const lane of lanes) if (!this.#isFull()) await this.#accept(lane, answers.get(lane.partition)!);
+    cursors = cursors.sort((a, b) => this.#rank(a) - this.#rank(b) || 0).slice(0, partitionsPerFetch);
+    const results = await log.fetch(cursors.map(({ request }) => request));
+    for (const cursor of cursors)
+      if (!this.#isFull()) await this.#accept(cursor, results.get(cursor.partition)!);
   }
 
-  async #accept(lane: Lane, answer: LogAnswer): Promise<void> {
-    lane.failure = answer.kind === "failed" ? answer.error : null;
-    if (lane.failure === null && answer.kind !== "empty") this.#offlineSinceMs = null;
-    if (answer.kind === "deleted") this.#deleted += lane.cutAt(answer.start);
-    else if (answer.kind === "crowded") lane.askForMore();
-    else if (answer.kind === "empty") {
-      if (answer.end < lane.high) lane.failure = new Error(`it can only be read up to offset ${answer.end}`);
-      else if (++lane.emptyAnswers >= emptyAnswersAtGap) lane.load([], lane.high, 0);
-    } else if (answer.kind === "batches") {
-      const { batches } = answer;
+  async #accept(cursor: PartitionCursor, result: LogFetchResult): Promise<void> {
+    cursor.failure = result.kind === "failed" ? result.error : null;
+    if (cursor.failure === null && result.kind !== "empty") this.#offlineSinceMs = null;
+    if (result.kind === "deleted") this.#deleted += cursor.cutAt(result.start);
+    else if (result.kind === "crowded") cursor.growFetch();
+    else if (result.kind === "empty") {
+      if (result.end < cursor.high)
+        cursor.failure = new Error(`it can only be read up to offset ${result.end}`);
+      else if (++cursor.emptyResponses >= emptyResponsesAtGap) cursor.load([], cursor.high, 0);
+    } else if (result.kind === "batches") {
+      const { batches } = result;
       const { rulesOut } = this.#plan;
-      const { offset } = lane.ask;
+      const { offset } = cursor.request;
       const storedBytes = batches.bytes;
-      const bytesMax = this.#bytes + unpackedBytesPerLane;
+      const bytesMax = this.#bytes + unpackedBytesPerPartition;
       const records: Loaded[] = [];
       let reached = offset;
-      while (reached < lane.high && batches.bytes > 0) {
-        const skipped = rulesOut && batches.skipIf(rulesOut, lane.low, lane.high);
-        const batch = skipped ?? batches.take(lane.low, lane.high)!;
+      while (reached < cursor.high && batches.bytes > 0) {
+        const skipped = rulesOut && batches.skipIf(rulesOut, cursor.low, cursor.high);
+        const batch = skipped ?? batches.take(cursor.low, cursor.high)!;
         if (batch.nextOffset <= offset) continue;
-        reached = Math.min(batch.nextOffset, lane.high);
+        reached = Math.min(batch.nextOffset, cursor.high);
         for (const record of "count" in batch ? [batch] : batch.records.map(withoutSecrets)) {
           records.push(record);
           this.#bytes += "count" in record ? record.bytes : sizeOf(record);
         }
         const isFull = !this.#plan.cursor.isBackward && this.#bytes >= this.#plan.limits.bytes;
         if (isFull || this.#bytes >= bytesMax) break;
-        if (this.#turns.isOver) await this.#breathe();
+        if (this.#slice.isOver) await this.#reportAndYield();
       }
-      lane.emptyAnswers = 0;
-      lane.load(records, reached, storedBytes - batches.bytes);
+      cursor.emptyResponses = 0;
+      cursor.load(records, reached, storedBytes - batches.bytes);
     }
   }
 
-  async #breathe(): Promise<void> {
+  async #reportAndYield(): Promise<void> {
     if (performance.now() - this.#sentMs > progressMs) await this.#report(null);
-    await this.#turns.giveWay();
+    await this.#slice.yield();
   }
 
   async #report(reason: SearchLine["reason"]): Promise<void> {
     const { cursor, range, send, decoding } = this.#plan;
-    const open = this.#lanes.filter((lane) => !lane.isFinished);
+    const open = this.#cursors.filter(({ isFinished }) => !isFinished);
     const rows = this.#rows;
     this.#rows = [];
     await send({

@@ -11,7 +11,7 @@ import type { SchemaKey, SchemaText } from "../../../proto/schemas/types.ts";
 import { dynamicFormats } from "../../../registry/formats/dynamic-formats.ts";
 import { schemaFormats } from "../../../registry/formats/formats.ts";
 import { RecordEncoder } from "../../../registry/tools/record-encoder.ts";
-import { type ConsoleContext, patience } from "../context.ts";
+import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { flag, object, optional, text, type ValueOf, whole } from "../input.ts";
 import { ProblemError, problemOf } from "../problem.ts";
 import { latestRecords } from "./whole-records.ts";
@@ -47,7 +47,7 @@ class Registry {
   readonly client: RegistryClient;
 
   constructor(context: ConsoleContext) {
-    const { apiTimeoutMs: _, ...timeouts } = patience;
+    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
     this.client = new RegistryClient(realClientEnv(), { ...context.options.connection, ...timeouts });
     context.onClose(() => this.client.close());
   }

@@ -4,7 +4,7 @@ import { pause } from "../../../base/real/pause.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/core.ts";
 import { BrokerError, Producer } from "../../../client/index.ts";
 import type { LogRecord, TopicLog } from "../../../operations/records/topic-log.ts";
-import { type ConsoleContext, patience } from "../context.ts";
+import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { optional, refuse, type Shape, text, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";
 import { withoutSecrets } from "./config-records.ts";
@@ -41,19 +41,19 @@ export async function* recordsAt(
   };
   for (let failures = 0, sinceMs = 0; wanted.length > 0; ) {
     if (failures === 0) sinceMs = performance.now();
-    const ask = { partition, offset: wanted.at(-1)!, bytes: wanted.length > 1 ? 256 * 1024 : 1 };
-    const answer = (await log.fetch([ask])).get(partition)!;
-    if (answer.kind === "failed") {
-      if (++failures === attemptsMax || performance.now() - sinceMs > patience.apiTimeoutMs)
-        throw hasClientCode(answer.error, "LOG_TRUNCATED") ? missing() : answer.error;
+    const request = { partition, offset: wanted.at(-1)!, bytes: wanted.length > 1 ? 256 * 1024 : 1 };
+    const result = (await log.fetch([request])).get(partition)!;
+    if (result.kind === "failed") {
+      if (++failures === attemptsMax || performance.now() - sinceMs > adminTimeouts.apiTimeoutMs)
+        throw hasClientCode(result.error, "LOG_TRUNCATED") ? missing() : result.error;
       await pause(200);
       await log.refresh();
       continue;
     }
-    if (answer.kind !== "batches") throw missing();
+    if (result.kind !== "batches") throw missing();
     failures = 0;
-    while (wanted.length > 0 && answer.batches.bytes > 0) {
-      const { records, nextOffset } = answer.batches.take(wanted.at(-1)!, null)!;
+    while (wanted.length > 0 && result.batches.bytes > 0) {
+      const { records, nextOffset } = result.batches.take(wanted.at(-1)!, null)!;
       for (const record of records) {
         if (record.offset !== wanted.at(-1)) continue;
         if ((epochs.get(record.offset) ?? record.leaderEpoch) !== record.leaderEpoch) {
@@ -82,18 +82,18 @@ export async function latestRecords(log: TopicLog): Promise<LogRecord[]> {
   const records: LogRecord[] = [];
   try {
     const [starts, ends] = await Promise.all([log.offsets(all, "start", 500), log.offsets(all, "end", 500)]);
-    const asks = all.flatMap((partition) => {
+    const requests = all.flatMap((partition) => {
       const start = starts.get(partition);
       const end = ends.get(partition);
       if (typeof start !== "number" || typeof end !== "number" || start >= end) return [];
       return { partition, offset: Math.max(start, end - 20), bytes: 256 * 1024 };
     });
-    const some = asks.slice(0, 8);
-    const answers = await log.fetch(some);
+    const some = requests.slice(0, 8);
+    const results = await log.fetch(some);
     for (const { partition, offset } of some) {
-      const answer = answers.get(partition)!;
-      while (answer.kind === "batches" && answer.batches.bytes > 0)
-        records.push(...answer.batches.take(offset, offset + 20)!.records);
+      const result = results.get(partition)!;
+      while (result.kind === "batches" && result.batches.bytes > 0)
+        records.push(...result.batches.take(offset, offset + 20)!.records);
     }
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
@@ -110,7 +110,7 @@ export async function writeRecord(
   { topic, partition }: { topic: string; partition?: number | undefined },
   { key, value, headers }: RecordContent,
 ): Promise<{ topic: string; partition: number; offset: number }> {
-  const { apiTimeoutMs, ...timeouts } = patience;
+  const { apiTimeoutMs, ...timeouts } = adminTimeouts;
   const send = async (compression: "none" | "gzip") => {
     await using producer = new Producer({
       ...options.connection,

@@ -5,7 +5,7 @@ import { hasClientCode, RegistryError } from "../../../client/core.ts";
 import { RegistryClient } from "../../../client/shells.ts";
 import type { SchemaType } from "../../../proto/schemas/types.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
-import { type ConsoleContext, patience } from "../context.ts";
+import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
 import { ProblemError, type ProblemKind, problemOf } from "../problem.ts";
 import { type Reading, Source, Sources } from "../source.ts";
@@ -55,7 +55,7 @@ const current = <T>(data: T): Reading<T> => ({ data, ageMs: 0, problem: null });
 
 export function schemasRoutes(context: ConsoleContext) {
   const { connection } = context.options;
-  const { apiTimeoutMs: _, ...timeouts } = patience;
+  const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
   const registry = new RegistryClient(realClientEnv(), { ...connection, ...timeouts });
   context.onClose(() => registry.close());
   const flagsOf = async (): Promise<string[]> =>

@@ -107,8 +107,8 @@ export class Applications {
 /** So that a coordinator that is down takes only its own groups with it. */
 async function perCoordinator<T>(
   groups: readonly GroupListing[],
-  ask: (ids: string[]) => Promise<T[]>,
+  request: (ids: string[]) => Promise<T[]>,
 ): Promise<T[]> {
   const shares = [...Map.groupBy(groups, ({ coordinatorId }) => coordinatorId).values()];
-  return (await Promise.all(shares.map((share) => ask(share.map(({ groupId }) => groupId))))).flat();
+  return (await Promise.all(shares.map((share) => request(share.map(({ groupId }) => groupId))))).flat();
 }

@@ -29,7 +29,7 @@ export class GlobalReaders {
   async refresh(groups: readonly SurveyedGroup[]): Promise<boolean> {
     const ids = new Set(groups.map(({ groupId }) => groupId));
     this.#known = new Map([...this.#known].filter(([id]) => ids.has(id)));
-    const asked = groups.map(async ({ groupId, description: group }) => {
+    const lookups = groups.map(async ({ groupId, description: group }) => {
       if (group instanceof Error || group.assignor !== assignorName || group.state !== "Stable") return;
       const members = JSON.stringify(group.members.map(({ memberId }) => memberId));
       if (this.#known.get(groupId)?.members === members) return;
@@ -39,6 +39,6 @@ export class GlobalReaders {
       );
       if (orders.length > 0) this.#known.set(groupId, { members, topics });
     });
-    return (await Promise.allSettled(asked)).every(({ status }) => status === "fulfilled");
+    return (await Promise.allSettled(lookups)).every(({ status }) => status === "fulfilled");
   }
 }

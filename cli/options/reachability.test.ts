@@ -2,8 +2,8 @@
 // or paused, a missing controller, and the choice of a default bootstrap server.
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
-import { askCluster } from "../../operations/status/ask-cluster.ts";
 import { problemsOf } from "../../operations/status/cluster-problems.ts";
+import { checkReachability } from "../../operations/status/reachability.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { findBootstrap, waitForController } from "./wait-for-cluster.ts";
@@ -30,7 +30,7 @@ function setUp() {
       },
     },
   });
-  const ask = () => cluster.world.run(askCluster(cluster.client, { bootstrap: cluster.bootstrap }));
+  const ask = () => cluster.world.run(checkReachability(cluster.client, { bootstrap: cluster.bootstrap }));
   const contact = async (waitMs?: number): Promise<{ said: string; tookMs: number }> => {
     const beganMs = cluster.client.clock.monotonicMs();
     const done = waitForController(cluster.client, { bootstrap: cluster.bootstrap }, waitMs).then(
@@ -101,7 +101,9 @@ describe("a cluster that is asked", () => {
 
   it("may be one that does not report its controller", async () => {
     const cluster = new FakeCluster({ brokers: 1 });
-    const asked = await cluster.world.run(askCluster(cluster.client, { bootstrap: cluster.bootstrap }));
+    const asked = await cluster.world.run(
+      checkReachability(cluster.client, { bootstrap: cluster.bootstrap }),
+    );
     expect(asked.controller).toBe("unknown");
     await cluster.world.run(waitForController(cluster.client, { bootstrap: cluster.bootstrap }));
   });

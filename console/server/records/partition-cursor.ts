@@ -16,7 +16,7 @@ export type Span = [partition: number, low: number, high: number];
 const fetchBytesMin = 16 * 1024;
 const fetchBytesMax = 2 * 1024 * 1024;
 
-export class Lane {
+export class PartitionCursor {
   readonly partition: number;
   readonly #isBackward: boolean;
   low: number;
@@ -28,7 +28,7 @@ export class Lane {
   /** Why the last fetch failed. */
   failure: Error | null = null;
   /** Consecutive responses that had room for records and contained none. */
-  emptyAnswers = 0;
+  emptyResponses = 0;
   /** The next record is the last. */
   #loaded: Loaded[] = [];
   /** The position once all loaded records have been passed. */
@@ -62,26 +62,26 @@ export class Lane {
     this.#moveTo(this.#loaded.length === 0 ? this.#loadedTo : this.#isBackward ? passed.offset : after);
   }
 
-  get ask(): { partition: number; offset: number; bytes: number } {
+  get request(): { partition: number; offset: number; bytes: number } {
     const back = this.#window?.next ?? Math.max(this.low, this.high - this.#windowOffsets);
     return { partition: this.partition, offset: this.#isBackward ? back : this.low, bytes: this.#fetchBytes };
   }
 
-  askForMore(): void {
+  growFetch(): void {
     this.#fetchBytes = Math.min(fetchBytesMax, this.#fetchBytes * 4);
   }
 
   /**
-   * Takes the answer to `ask`: all visible records before `reached`, which took `storedBytes` in the log. The
-   * first batch can begin before the offset that was asked for.
+   * Accepts the result of `request`: all visible records before `reached`, which took `storedBytes` in the
+   * log. The first batch can begin before the requested offset.
    */
   load(records: Loaded[], reached: number, storedBytes: number): void {
     if (!this.#isBackward) {
-      this.askForMore();
+      this.growFetch();
       this.#setLoaded(records.reverse(), reached);
       return;
     }
-    const { offset } = this.ask;
+    const { offset } = this.request;
     const first = Math.min(offset, records[0]?.offset ?? offset);
     const before = this.#window;
     const from = before?.from ?? first;

@@ -19,9 +19,9 @@ import { errorInfo } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import {
   type ActiveController,
-  type BrokerAnswer,
-  type ClusterAnswers,
-  whyNoAnswer,
+  type BrokerReachability,
+  type ClusterReachability,
+  connectFailureOf,
 } from "./cluster-problems.ts";
 
 export interface RegisteredBroker {
@@ -34,18 +34,21 @@ export interface RegisteredBroker {
   readonly isFenced: boolean;
 }
 
-const answerMs = 3_000;
+const responseTimeoutMs = 3_000;
 /** A broker looks for the controller for 5 seconds before it reports that there is none. */
 export const controllerMs = 5_500;
 
 /** Takes a few seconds at most. The list of brokers is empty if no bootstrap server answers. */
-export async function askCluster(env: ClientEnv, config: ConnectionConfig): Promise<ClusterAnswers> {
-  const inquiry = new Inquiry(env, config);
+export async function checkReachability(
+  env: ClientEnv,
+  config: ConnectionConfig,
+): Promise<ClusterReachability> {
+  const check = new ReachabilityCheck(env, config);
   try {
-    await Promise.all(parseBootstrap(config.bootstrap).map((address) => inquiry.begin(address)));
-    return await inquiry.result();
+    await Promise.all(parseBootstrap(config.bootstrap).map((address) => check.begin(address)));
+    return await check.result();
   } finally {
-    inquiry.close();
+    check.close();
   }
 }
 
@@ -60,7 +63,7 @@ export async function controllerKnownAt(
     parseBootstrap(config.bootstrap).map(async (address) => {
       const connection = await Connection.open(env, address, settings);
       try {
-        return await askForController(connection, timeoutMs);
+        return await controllerAt(connection, timeoutMs);
       } finally {
         connection.close();
       }
@@ -73,12 +76,12 @@ export function probeSettings(config: ConnectionConfig, timeoutMs: number): Conn
   return { ...readConnection("ottla", config), connectTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs };
 }
 
-class Inquiry {
+class ReachabilityCheck {
   readonly #env: ClientEnv;
   readonly #config: ConnectionConfig;
   readonly #connections = new Set<Connection>();
   readonly #registered = new Map<number, RegisteredBroker>();
-  readonly #asked = new Map<number, Promise<AddressFault | null>>();
+  readonly #checks = new Map<number, Promise<AddressFault | null>>();
   /** Connections to the bootstrap servers of this cluster. */
   readonly #servers: Connection[] = [];
   readonly #strangers: string[] = [];
@@ -93,23 +96,23 @@ class Inquiry {
   /** Asks a bootstrap server for the list of brokers, then asks each broker that was not asked yet. */
   async begin(address: Address): Promise<void> {
     const connection = await this.#open(address).catch(() => null);
-    const answer = connection === null ? null : await registeredBrokers(connection).catch(() => null);
-    if (connection === null || answer === null) return;
-    this.#clusterId ||= answer.clusterId;
-    if (answer.clusterId !== this.#clusterId) return void this.#strangers.push(addressText(address));
+    const listing = connection === null ? null : await registeredBrokers(connection).catch(() => null);
+    if (connection === null || listing === null) return;
+    this.#clusterId ||= listing.clusterId;
+    if (listing.clusterId !== this.#clusterId) return void this.#strangers.push(addressText(address));
     this.#servers.push(connection);
-    for (const broker of answer.brokers) {
+    for (const broker of listing.brokers) {
       const before = this.#registered.get(broker.brokerId);
       const isFenced = broker.isFenced || before?.isFenced === true;
       this.#registered.set(broker.brokerId, { ...broker, isFenced });
-      if (!this.#asked.has(broker.brokerId)) this.#asked.set(broker.brokerId, this.#ask(broker));
+      if (!this.#checks.has(broker.brokerId)) this.#checks.set(broker.brokerId, this.#check(broker));
     }
-    await Promise.all(this.#asked.values());
+    await Promise.all(this.#checks.values());
   }
 
-  async result(): Promise<ClusterAnswers> {
+  async result(): Promise<ClusterReachability> {
     const rows = [...this.#registered.values()].sort((one, other) => one.brokerId - other.brokerId);
-    const brokers = await Promise.all(rows.map((broker) => this.#answerOf(broker)));
+    const brokers = await Promise.all(rows.map((broker) => this.#reachabilityOf(broker)));
     // If no broker is at its advertised address, the controllers are not to blame.
     const controller = await (this.#controllers.length > 0
       ? firstKnown(this.#controllers)
@@ -122,20 +125,20 @@ class Inquiry {
   }
 
   /** Null if the broker answers at its address. */
-  async #ask({ brokerId, host, port, isFenced }: RegisteredBroker): Promise<AddressFault | null> {
+  async #check({ brokerId, host, port, isFenced }: RegisteredBroker): Promise<AddressFault | null> {
     try {
       const connection = await this.#open({ host, port });
       // A fenced broker may leave the request unanswered.
       const found = isFenced ? "unknown" : await identify(connection, this.#clusterId || null, brokerId);
       if (found !== "same" && found !== "unknown") return found;
-      this.#controllers.push(askForController(connection, controllerMs));
+      this.#controllers.push(controllerAt(connection, controllerMs));
       return null;
     } catch (error) {
       return { kind: "unreachable", error: asError(error), answersAt: null };
     }
   }
 
-  async #answerOf(registered: RegisteredBroker): Promise<BrokerAnswer> {
+  async #reachabilityOf(registered: RegisteredBroker): Promise<BrokerReachability> {
     const { brokerId: id, host, port, rack, isFenced, parentId = -1 } = registered;
     const endpoint = { host, port };
     const broker = {
@@ -146,7 +149,7 @@ class Inquiry {
       isFenced,
       ...(parentId < 0 ? {} : { parentId }),
     };
-    const fault = await this.#asked.get(id)!;
+    const fault = await this.#checks.get(id)!;
     if (fault === null) return { ...broker, fault, noAnswer: null };
     if (fault.kind === "otherBroker")
       return { ...broker, fault, noAnswer: `broker ${fault.id} answers there` };
@@ -154,12 +157,16 @@ class Inquiry {
     const servers = this.#servers.filter(({ address }) => addressText(address) !== broker.address);
     const found = await Promise.all(servers.map((server) => identify(server, null, id)));
     const answersAt = servers[found.indexOf("same")]?.address ?? null;
-    const noAnswer = whyNoAnswer(endpoint, fault.error, answerMs).reason;
+    const noAnswer = connectFailureOf(endpoint, fault.error, responseTimeoutMs).reason;
     return { ...broker, fault: { ...fault, answersAt }, noAnswer };
   }
 
   async #open(address: Address): Promise<Connection> {
-    const connection = await Connection.open(this.#env, address, probeSettings(this.#config, answerMs));
+    const connection = await Connection.open(
+      this.#env,
+      address,
+      probeSettings(this.#config, responseTimeoutMs),
+    );
     this.#connections.add(connection);
     return connection;
   }
@@ -178,11 +185,11 @@ export async function registeredBrokers(
   return { clusterId: clusterId ?? "", brokers: rows };
 }
 
-async function askForController(connection: Connection, timeoutMs: number): Promise<ActiveController> {
+async function controllerAt(connection: Connection, timeoutMs: number): Promise<ActiveController> {
   try {
-    const answer = await connection.request(apis.DescribeQuorum, quorumRequest, { timeoutMs });
-    const partition = answer.topics[0]?.partitions[0];
-    const code = answer.errorCode || partition?.errorCode || 0;
+    const listing = await connection.request(apis.DescribeQuorum, quorumRequest, { timeoutMs });
+    const partition = listing.topics[0]?.partitions[0];
+    const code = listing.errorCode || partition?.errorCode || 0;
     if (code !== 0) return errorInfo(code).retriable ? "none" : "unknown";
     return partition === undefined || partition.leaderId < 0 ? "none" : partition.leaderId;
   } catch (error) {

@@ -44,9 +44,9 @@ export async function minIsrOf(
   topics: readonly string[],
 ): Promise<Map<string, number>> {
   const found = new Map<string, number>();
-  const asked = { resourceType: resourceTypes.topic, configurationKeys: ["min.insync.replicas"] };
+  const resource = { resourceType: resourceTypes.topic, configurationKeys: ["min.insync.replicas"] };
   for (const names of inChunks(topics)) {
-    const resources = names.map((resourceName) => ({ ...asked, resourceName }));
+    const resources = names.map((resourceName) => ({ ...resource, resourceName }));
     for (const { resourceName, configs } of (await connection.request(apis.DescribeConfigs, { resources }))
       .results)
       if (configs[0]?.value) found.set(resourceName, Number(configs[0].value));

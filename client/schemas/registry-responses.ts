@@ -41,36 +41,36 @@ export interface RegistryConfig {
   readonly compatibilityPolicy?: string;
 }
 
-type Read<T> = (answer: unknown) => T | undefined;
+type Read<T> = (body: unknown) => T | undefined;
 
-export const fieldsOf = (answer: unknown): Record<string, unknown> => Object(answer);
+export const fieldsOf = (body: unknown): Record<string, unknown> => Object(body);
 const objectOrNull = (value: unknown): object | null => (typeof value === "object" ? value : null);
 
-export const readText: Read<string> = (answer) => (typeof answer === "string" ? answer : undefined);
+export const readText: Read<string> = (body) => (typeof body === "string" ? body : undefined);
 
-export const readNumber: Read<number> = (answer) =>
-  typeof answer === "number" && answer === (answer | 0) && answer >= 0 ? answer : undefined;
+export const readNumber: Read<number> = (body) =>
+  typeof body === "number" && body === (body | 0) && body >= 0 ? body : undefined;
 
 export function listOf<T>(read: Read<T>): Read<T[]> {
-  return (answer) => {
-    const items = Array.isArray(answer) ? answer.map(read) : [undefined];
+  return (body) => {
+    const items = Array.isArray(body) ? body.map(read) : [undefined];
     return items.includes(undefined) ? undefined : (items as T[]);
   };
 }
 
-export const readPlace: Read<{ subject: string; version: number }> = (answer) => {
-  const { subject, version } = fieldsOf(answer);
+export const readPlace: Read<{ subject: string; version: number }> = (body) => {
+  const { subject, version } = fieldsOf(body);
   return typeof subject === "string" && typeof version === "number" ? { subject, version } : undefined;
 };
 
-const readReferences = listOf<SchemaReference>((answer) => {
-  const { name } = fieldsOf(answer);
-  const place = readPlace(answer);
+const readReferences = listOf<SchemaReference>((body) => {
+  const { name } = fieldsOf(body);
+  const place = readPlace(body);
   return typeof name === "string" ? place && { name, ...place } : undefined;
 });
 
-export const readSchema: Read<StoredSchema> = (answer) => {
-  const { schema: text, schemaType, references: given, guid, metadata, ruleSet } = fieldsOf(answer);
+export const readSchema: Read<StoredSchema> = (body) => {
+  const { schema: text, schemaType, references: given, guid, metadata, ruleSet } = fieldsOf(body);
   const type = schemaType ?? "AVRO";
   const references = readReferences(given ?? []);
   if (typeof text !== "string" || references === undefined) return undefined;
@@ -79,23 +79,23 @@ export const readSchema: Read<StoredSchema> = (answer) => {
   return { type, text, references, guid: readText(guid) ?? null, ...extras };
 };
 
-export const readVersion: Read<SubjectVersion> = (answer) => {
-  const schema = readSchema(answer);
-  const place = readPlace(answer);
-  const id = readNumber(fieldsOf(answer).id);
+export const readVersion: Read<SubjectVersion> = (body) => {
+  const schema = readSchema(body);
+  const place = readPlace(body);
+  const id = readNumber(fieldsOf(body).id);
   return id === undefined ? undefined : schema && place && { ...place, id, ...schema };
 };
 
-export const readRegistration: Read<Registration> = (answer) => {
-  const fields = fieldsOf(answer);
+export const readRegistration: Read<Registration> = (body) => {
+  const fields = fieldsOf(body);
   const id = readNumber(fields.id);
   if (id === undefined) return undefined;
   return { id, version: readNumber(fields.version) || null, ruleSet: objectOrNull(fields.ruleSet) };
 };
 
-export const readConfig: Read<RegistryConfig> = (answer) => {
-  if (objectOrNull(answer) === null) return undefined;
-  const fields = fieldsOf(answer);
+export const readConfig: Read<RegistryConfig> = (body) => {
+  if (objectOrNull(body) === null) return undefined;
+  const fields = fieldsOf(body);
   const { normalize, compatibilityPolicy, compatibility = fields.compatibilityLevel } = fields;
   return {
     ...(typeof compatibility === "string" && { compatibility }),
@@ -107,15 +107,15 @@ export const readConfig: Read<RegistryConfig> = (answer) => {
 export type WholeConfig = Readonly<Record<string, unknown>>;
 
 /** The level gets the name that it has in a PUT. */
-export const readWholeConfig: Read<WholeConfig> = (answer) => {
-  if (objectOrNull(answer) === null || Array.isArray(answer)) return undefined;
-  const { compatibilityLevel, ...others } = fieldsOf(answer);
+export const readWholeConfig: Read<WholeConfig> = (body) => {
+  if (objectOrNull(body) === null || Array.isArray(body)) return undefined;
+  const { compatibilityLevel, ...others } = fieldsOf(body);
   const fields = Object.entries({ compatibility: compatibilityLevel, ...others });
   return Object.fromEntries(fields.filter(([, value]) => (value ?? null) !== null));
 };
 
-export const readCompatibility: Read<{ isCompatible: boolean; messages: string[] }> = (answer) => {
-  const { is_compatible: isCompatible, messages } = fieldsOf(answer);
+export const readCompatibility: Read<{ isCompatible: boolean; messages: string[] }> = (body) => {
+  const { is_compatible: isCompatible, messages } = fieldsOf(body);
   if (typeof isCompatible !== "boolean") return undefined;
   return { isCompatible, messages: listOf(readText)(messages) ?? [] };
 };
@@ -124,9 +124,9 @@ export function hasRules({ ruleSet }: { readonly ruleSet: object | null }): bool
   return Object.values(ruleSet ?? {}).some((rules) => Array.isArray(rules) && rules.length > 0);
 }
 
-export function readHighestIds(answer: unknown): Record<string, number> | undefined {
-  if (!isObject(answer)) return undefined;
+export function readHighestIds(body: unknown): Record<string, number> | undefined {
+  if (!isObject(body)) return undefined;
   const isId = (id: unknown): boolean =>
     typeof id === "number" && Number.isInteger(id) && id > 0 && id < 2 ** 31;
-  return Object.values(answer).every(isId) ? (answer as Record<string, number>) : undefined;
+  return Object.values(body).every(isId) ? (body as Record<string, number>) : undefined;
 }
