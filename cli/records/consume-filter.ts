@@ -9,7 +9,7 @@ import {
 import { type Decoders, decoderNames } from "../../base/formats/decoders.ts";
 import type { ConsumerRecord } from "../../client/index.ts";
 import type { Filter } from "../../registry/tools/filter.ts";
-import { FilterError } from "../../registry/tools/filter-error.ts";
+import { FilterError } from "../../registry/tools/text-tests.ts";
 import type { CommandConnection } from "../options/connection.ts";
 import type { Output } from "../output/print.ts";
 import { visible } from "../output/visible.ts";

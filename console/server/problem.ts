@@ -5,7 +5,7 @@ import { messageOf } from "../../base/message-of.ts";
 import { HttpAccessError } from "../../base/real/http-client.ts";
 import { HttpRefusal } from "../../base/real/http-server.ts";
 import { BrokerError, ClientError } from "../../client/index.ts";
-import { FilterError } from "../../registry/tools/filter-error.ts";
+import { FilterError } from "../../registry/tools/text-tests.ts";
 import { plainMessage } from "./plain-message.ts";
 
 export const problemStatus = {

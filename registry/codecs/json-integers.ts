@@ -1,10 +1,10 @@
-// core: JSON whose integers may lie beyond 2^53, where `JSON.parse` rounds them.
+// core: the values of jsonSchema(): JSON whose integers may lie beyond 2^53, where `JSON.parse` rounds them,
+// and the comparison of what a Standard Schema makes of it.
 import { asBuffer } from "../../base/as-buffer.ts";
 import { compareDecimal, parseDecimal } from "../../base/compare-decimal.ts";
-import { formatProblem, parseJson, stringifyJson } from "../../client/core.ts";
+import { FormatProblem, formatProblem, parseJson, stringifyJson } from "../../client/core.ts";
 import { type ValuePath, withoutUndeclared } from "../formats/json/closed-objects.ts";
 import { inPlace, type SchemaNode } from "../formats/json/nodes.ts";
-import { isSame, problemAt } from "./json-outputs.ts";
 
 /** It also finds digits inside a string, which costs only time. */
 const longInteger = /(?<![\d."])\d{16}/;
@@ -78,7 +78,8 @@ export function readExactly(
     });
   const output = validate(inputOf(true));
   if (!isInDoubt) return output;
-  // Such a number is written with the same digits again, but a transform of it would see other ones.
+  // These numbers are written back with the same digits, but a transform would compute with rounded ones.
+  // Validating again with bigints shows whether that changes the output.
   let other: unknown;
   try {
     other = validate(inputOf(false));
@@ -144,4 +145,28 @@ function withIntegers(
   };
   if (Array.isArray(value)) return value.map((part, index) => member(index, part));
   return Object.fromEntries(Object.entries(value as object).map(([key, part]) => [key, member(key, part)]));
+}
+
+export function problemAt(path: ValuePath, message: string): FormatProblem {
+  const parts = path.map((key, at) => (typeof key === "number" ? `[${key}]` : at === 0 ? key : `.${key}`));
+  return new FormatProblem([{ path: parts.join(""), message }]);
+}
+
+/** Compares two outputs of a schema, which transforms may have turned into more than JSON. */
+export function isSame(
+  a: unknown,
+  b: unknown,
+  isAlike = (_a: unknown, _b: unknown): boolean => false,
+  seen = new Set<unknown>(),
+): boolean {
+  if (Object.is(a, b) || isAlike(a, b) || seen.has(a)) return true;
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+  seen.add(a);
+  const partsOf = (value: object): unknown[] => {
+    if (value instanceof Date) return [value.getTime()];
+    return value instanceof Map || value instanceof Set ? [...value] : Object.entries(value).flat();
+  };
+  const own = partsOf(a);
+  const other = partsOf(b);
+  return own.length === other.length && own.every((part, at) => isSame(part, other[at], isAlike, seen));
 }

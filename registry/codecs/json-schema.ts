@@ -6,8 +6,7 @@ import type { SchemaText } from "../../proto/schemas/types.ts";
 import { closeObjects, type ValuePath, withoutUndeclared } from "../formats/json/closed-objects.ts";
 import { jsonFormat, type ParsedJsonSchema } from "../formats/json/json-format.ts";
 import { readJsonSchema } from "../formats/json/read-schema.ts";
-import { parseExactly, readExactly, stringifyExactly } from "./json-integers.ts";
-import { isSame, problemAt } from "./json-outputs.ts";
+import { isSame, parseExactly, problemAt, readExactly, stringifyExactly } from "./json-integers.ts";
 import { type SchemaCodecOptions, schemaCodec } from "./schema-codec.ts";
 
 /**

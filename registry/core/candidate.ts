@@ -63,7 +63,7 @@ export class Candidate {
     return this.#sent.type;
   }
 
-  /** With all that it refers to. Throws SchemaError. */
+  /** The schema with everything that it refers to. Throws SchemaError. */
   source(): SchemaText {
     const { state, call } = this.#route;
     return withImports(state, this.#sent, contextOf(call.subject));
@@ -120,7 +120,10 @@ export class Candidate {
     return rivals.length < 2 ? newest : ((yield* this.#search(rivals, "id")) ?? newest);
   }
 
-  /** The first of `schemas` that is `content` in the print of another registry or release. */
+  /**
+   * The first of `schemas` that equals `content`, although another registry or release printed it
+   * differently.
+   */
   *findTwin(schemas: readonly StoredSchema[], content: SchemaContent): Steps<StoredSchema | undefined> {
     const alike = schemas.filter((schema) => isSameContent(schema, { ...content, text: schema.text }));
     const holders = alike.map((schema) => ({ schema }));

@@ -29,7 +29,7 @@ function checkUnreferenced(state: RegistryState, targets: readonly Version[], is
   );
 }
 
-/** Those that deleting these versions could bring back after compaction. */
+/** The leftover records that could become valid again, after compaction, once these versions are deleted. */
 function leftoversOf(state: RegistryState, versions: readonly Version[]): Leftover[] {
   const subjects = new Set(versions.map(({ subject }) => subject));
   const ids = new Set(versions.map(({ schema }) => `${schema.id} ${schema.context}`));
@@ -38,7 +38,7 @@ function leftoversOf(state: RegistryState, versions: readonly Version[]): Leftov
     .filter(({ subject, id }) => subjects.has(subject) || ids.has(`${id} ${contextOf(subject)}`));
 }
 
-/** Must precede a record that replaces or removes those of `versions`. */
+/** Tombstones for those leftovers. They must precede any record that replaces or removes `versions`. */
 export function leftoverRecords(state: RegistryState, versions: readonly Version[]): NewRecord[] {
   const leftovers = versions.length === 0 ? [] : tombstones(leftoversOf(state, versions));
   return leftovers.length === 0 ? [] : [...highestIdsRecords(state), ...leftovers];

@@ -19,13 +19,13 @@ export interface RegistryResponse {
   /** Names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
-  /** The rest of a long list. Each piece is made when it is asked for, so the list is never in memory. */
+  /** The rest of a long list. Each piece is made on demand, so the list is never in memory. */
   readonly rest?: Iterable<string>;
 }
 
 export interface RequestClass {
   /**
-   * - `memory`: any node may answer from what it has, but only with a success. If the status is not 200, it
+   * - `memory`: any node may respond from what it has, but only with a success. If the status is not 200, it
    *   catches up and decides again.
    * - `fresh`: a read for which a node must catch up first.
    * - `write`: only the writer decides it, after it has replayed every earlier record.

@@ -1,6 +1,6 @@
 // test: which schemas the registry treats as the same, however they are written and whoever has stored them.
 import { describe, expect, it } from "vitest";
-import { md5 } from "../memory-source.ts";
+import { md5 } from "../../test/schemas/memory-source.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
 
 interface ResponseBody {

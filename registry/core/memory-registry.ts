@@ -1,4 +1,4 @@
-// core: a whole registry in memory, which answers synchronously.
+// core: a whole registry in memory, which responds synchronously.
 import type { RegistryDeps, RegistryRecord, RegistryRequest, RegistryResponse } from "./exchange.ts";
 import { RegistryCore } from "./registry-core.ts";
 import { replay } from "./replay.ts";
@@ -47,7 +47,7 @@ export class MemoryRegistry {
     return response;
   }
 
-  /** For routes that answer with JSON. */
+  /** For routes that respond with JSON. */
   call<ResponseBody = unknown>(
     method: string,
     target: string,

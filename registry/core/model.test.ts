@@ -1,7 +1,7 @@
 // test: generated sequences of requests against a simple model, with cut-off decisions and compaction.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { md5 } from "../memory-source.ts";
+import { md5 } from "../../test/schemas/memory-source.ts";
 import type { RegistryRecord, RegistryRequest } from "./exchange.ts";
 import { jsonRequest } from "./memory-registry.ts";
 import { RegistryCore } from "./registry-core.ts";

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
+import { md5, memorySource } from "../../test/schemas/memory-source.ts";
 import { registryCases, storeCase } from "../../test/schemas/rest-cases.ts";
-import { md5, memorySource } from "../memory-source.ts";
 import type { RegistryDecision, RegistryRecord } from "./exchange.ts";
 import { jsonRequest, MemoryRegistry } from "./memory-registry.ts";
 import { RegistryCore } from "./registry-core.ts";

@@ -3,9 +3,8 @@ import { schemaFormats } from "../formats/formats.ts";
 import { SchemaError } from "../formats/schema-error.ts";
 import { checkCompatibility } from "./compatibility.ts";
 import { deleteSubject, deleteVersion } from "./deletes.ts";
-import type { RegistryDecision, RegistryDeps, RegistryRequest } from "./exchange.ts";
+import type { RegistryDecision, RegistryDeps, RegistryRequest, RegistryResponse } from "./exchange.ts";
 import { jsonOf } from "./kept-json.ts";
-import { listResponse } from "./list-response.ts";
 import * as reads from "./reads.ts";
 import { takeOverRecords } from "./records.ts";
 import { lookUp, register } from "./register.ts";
@@ -108,4 +107,27 @@ export class RegistryCore {
       return { records: [], response: errorResponse(errorCodes.invalidSchema, message, request) };
     }
   }
+}
+
+const pieceLength = 256 * 1024;
+
+/** The text of a JSON array, in pieces. All but the last are longer than `pieceLength`. */
+function* piecesOf(items: Iterable<unknown>): Generator<string, undefined> {
+  let piece = "[";
+  let separator = "";
+  for (const item of items) {
+    piece += separator + jsonOf(item);
+    separator = ",";
+    if (piece.length <= pieceLength) continue;
+    yield piece;
+    piece = "";
+  }
+  yield `${piece}]`;
+}
+
+/** A response with a JSON array that may be too long to serialize at once. */
+function listResponse(items: Iterable<unknown>, request: RegistryRequest): RegistryResponse {
+  const rest = piecesOf(items);
+  const response = textResponse(200, rest.next().value!, request);
+  return response.body.length <= pieceLength ? response : { ...response, rest };
 }

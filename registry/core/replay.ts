@@ -113,7 +113,7 @@ function apply(draft: Draft, entry: Entry, md5: RegistryDeps["md5"]): boolean {
       else draft.contexts.add(key.context);
       return true;
     case "NOOP":
-      // With a subject it is another key, which does not replace the highest ids.
+      // Only the NOOP record without a subject holds the highest ids.
       if (subject !== "") return true;
       draft.recordedIds.clear();
       for (const [context, id] of Object.entries(isObject(value?.highestIds) ? value.highestIds : {})) {
@@ -137,7 +137,7 @@ function withSpelling(keys: Spellings | undefined, spelling: string): Spellings 
 
 function added<Item>(draft: Draft, given: readonly Item[] | undefined, item: Item, at?: number): Item[] {
   const list = given ?? [];
-  // Most lists have one item, and one that has grown in place has room for sixteen more.
+  // Short lists are copied: most have one item, and growing one in place reserves room for sixteen more.
   if (list.length < shortListMax) return list.toSpliced(at ?? list.length, 0, item);
   const own = changeable(draft, list);
   own.splice(at ?? own.length, 0, item);

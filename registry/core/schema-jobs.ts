@@ -50,8 +50,8 @@ interface Search {
 }
 
 /**
- * A job with `olds` has one result for each in turn. It stops at the first that settles the question, and
- * earlier if it has used up its time.
+ * A job with `olds` has one result for each of them, in order. It stops at the first that settles the
+ * question, and earlier if it has used up its time.
  */
 interface Jobs {
   read: {

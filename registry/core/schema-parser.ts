@@ -109,7 +109,7 @@ export class SchemaParser {
     return this.#cache.size;
   }
 
-  /** `isTimeUp` is asked between two old schemas. */
+  /** `isTimeUp` is checked between two old schemas. */
   run(job: SchemaJob, isTimeUp: () => boolean): JobOutcome {
     return orInvalid(() => ({ result: this.#resultOf(job, isTimeUp) }));
   }

@@ -4,7 +4,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import type { Threads } from "../../base/ports/threads.ts";
 import { realClock } from "../../base/real/clock.ts";
 import { realThreads } from "../../base/real/threads.ts";
-import { md5 } from "../../registry/memory-source.ts";
+import { md5 } from "../../test/schemas/memory-source.ts";
 import { silentLog as log } from "../../test/support/silent-log.ts";
 import type { SchemaJob } from "../core/schema-jobs.ts";
 import { SchemaParser } from "../core/schema-parser.ts";

@@ -1,5 +1,5 @@
-// shell: has the jobs of the registry done on another thread, which exists only while there are any. One
-// schema can take seconds to parse, and all the memory there is. That costs this thread, and not the node.
+// shell: runs the registry's parser jobs on another thread, which exists only while there are jobs. Parsing
+// one schema can take seconds and exhaust the heap, which then ends only that thread, not the node.
 import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Thread, Threads } from "../../base/ports/threads.ts";
@@ -48,7 +48,7 @@ export class ParserThread {
       if (this.#isStopped) unavailable("this node is stopping");
       log.warn({ job: job.kind, error: String(error) }, "the thread that parses schemas has failed");
       if ((error as { code?: unknown }).code !== "ERR_WORKER_OUT_OF_MEMORY") throw error;
-      // What earlier jobs left in its cache may have taken the room.
+      // The thread may have run out of memory because of what earlier jobs left in its cache.
       if (!isFresh) return await this.run(job);
       const remedy = "split it, or raise Node's --max-old-space-size";
       return { invalid: `parsing and comparing it needs more memory than this node has; ${remedy}` };

@@ -4,7 +4,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Threads } from "../../base/ports/threads.ts";
 import { realClock } from "../../base/real/clock.ts";
-import { md5 } from "../../registry/memory-source.ts";
+import { md5 } from "../../test/schemas/memory-source.ts";
 import { jsonRequest } from "../core/memory-registry.ts";
 import { RegistryCore } from "../core/registry-core.ts";
 import { replay } from "../core/replay.ts";

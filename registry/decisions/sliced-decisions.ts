@@ -1,5 +1,6 @@
-// shell: decides requests without keeping a node's main thread from its heartbeats. The steps of all
-// requests take turns on it, and share the time of a slice. Between steps, a request waits for the parser.
+// shell: decides requests without blocking a node's main thread long enough to delay its heartbeats. The
+// steps of all requests run one at a time, and yield to the event loop once they have used up a time slice.
+// Between two steps, a request waits for the parser.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { BrokerError } from "../../proto/errors.ts";
@@ -19,10 +20,13 @@ export class SlicedDecisions {
   /** Without threads, as in a test cluster, its jobs are steps like any other. */
   readonly #parser: ParserThread | SchemaParser;
   #lastStep: Promise<unknown> = Promise.resolve();
-  /** The oldest request comes first, or under overload all would be half decided at their deadlines. */
+  /**
+   * The requests that wait for the parser, oldest first. Otherwise, under overload, all of them would be half
+   * done at their deadlines.
+   */
   readonly #waiting: { readonly deadlineMs: number; start(): void }[] = [];
   #isParsing = false;
-  /** Since other work last had its turn. */
+  /** The time spent in steps since the last yield to the event loop. */
   #spentMs = 0;
 
   constructor(env: Pick<Env, "clock" | "log" | "threads">, deps: RegistryDeps) {
@@ -61,7 +65,9 @@ export class SlicedDecisions {
     return step.value;
   }
 
-  /** Runs other work of the registry as a step. If that has parts, it should stop once its time is up. */
+  /**
+   * Runs other work of the registry as a step. Work that can be split should return once `isTimeUp` is true.
+   */
   enqueue<Result>(work: (isTimeUp: () => boolean) => Result): Promise<Result> {
     const clock = this.#clock;
     let startMs = 0;

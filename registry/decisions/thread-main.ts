@@ -5,7 +5,7 @@ import { parentPort } from "node:worker_threads";
 import type { SchemaJob } from "../core/schema-jobs.ts";
 import { SchemaParser } from "../core/schema-parser.ts";
 
-/** After this, the jobs of other requests get their turn. */
+/** A job returns after this time, so that the jobs of other requests can run. */
 const jobMs = 50;
 /** A parsed schema can take 150 times the memory of its text, and the cache may have half the heap. */
 const heapPerCharacter = 300;

@@ -1,6 +1,6 @@
 // shell: one node of a registry that runs outside the brokers, against any Kafka cluster.
 //
-// Every node follows the topic (`SchemasTopic`) and answers reads itself. A group chooses one node to write
+// Every node follows the topic (`SchemasTopic`) and serves reads itself. A group chooses one node to write
 // (`Election`, `FencedWriter`), and the others forward to it. `serve.ts` puts HTTP in front.
 import type { Env } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";

@@ -126,7 +126,7 @@ export class SchemasTopic {
   }
 
   async #checkBrokersRegistry(id: number): Promise<void> {
-    // A login without the right to ask may still run a registry.
+    // A user who may not describe the broker's configuration can still run a registry.
     const [broker] = await this.#admin.describeConfigs([{ type: "broker", id }]).catch(() => []);
     const url = broker?.configs.find(({ name }) => name === "ottla.schemas.url")?.value;
     if (!url) return;

@@ -16,10 +16,10 @@ import {
 } from "../../base/formats/decoders.ts";
 import type { RecordContent } from "../../base/formats/record-line.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
-import { FilterError } from "./filter-error.ts";
 import { parsePath, someAtPath, stringAt } from "./json-path.ts";
 import {
   either,
+  FilterError,
   isHexText,
   isJson,
   needlesOf,
@@ -30,7 +30,6 @@ import {
   testOf,
   type Verdict,
 } from "./text-tests.ts";
-import type { Undecoded } from "./undecoded.ts";
 
 /** One call at a time. */
 export type Filter<R = RecordContent> = (record: R) => Verdict;
@@ -91,7 +90,7 @@ export function until<R>(decisive: boolean, filters: readonly Filter<R>[]): Filt
   return (record) => from(0, record);
 }
 
-/** A string that is copied from displayed JSON has quotes, which would decide its order. */
+/** Strips the quotes of a string that was copied from displayed JSON, which would distort a comparison. */
 function withoutQuotes(condition: Condition): Condition {
   const { field, operator, text = "" } = condition;
   const isOrder = field === "json" && (operator === "less" || operator === "greater");
@@ -150,7 +149,8 @@ function compile<R extends RecordContent>(
     return decoding.decode(record, part).then((decoded) => {
       if (decoded !== null && "json" in decoded) return onJson(Buffer.from(decoded.json));
       if (decoded === null || !("problem" in decoded)) return undecoded(record, noRegistry);
-      // A path has no use for binary data, so it is meant for a record whose schema is missing.
+      // A JSON path cannot match binary data, so such a condition assumes that the record's schema is
+      // missing.
       if (decoded.isBinary && field !== "json") return stored(record);
       if (decoded.reading !== undefined) return either(stored(record), onJson, Buffer.from(decoded.reading));
       if (!decoded.isSkipped) return undecoded(record, decoded.problem);
@@ -210,7 +210,7 @@ function pathTest(condition: Condition, test: Test): Test {
     throw new FilterError("invalid", `The path "${name}" should be like order.items[0].id or items[*].id.`);
   const number = operator === "equals" && !isHex ? parseDecimal(text) : null;
   const needles = number === null ? needlesOf(condition) : [];
-  // As bytes, null would come after every date.
+  // Such a comparison applies only to strings: compared as bytes, `null` would be greater than every date.
   const isForStrings = (operator === "less" || operator === "greater") && (isHex || !parseDecimal(text));
   // A text with escapes or quotes may have been copied from the displayed JSON.
   const isLiteral = operator === "contains" || operator === "equals";
@@ -234,4 +234,26 @@ function pathTest(condition: Condition, test: Test): Test {
       ? verdict && isJson(bytes)
       : verdict.then((is) => is && isJson(bytes));
   };
+}
+
+/** Counts the records that did not match a search, which could test only their stored bytes. */
+export class Undecoded {
+  count = 0;
+  /** Why the first one was not decoded. */
+  problem: string | null = null;
+  #last: { record: object; part: PartName; problem: string } | null = null;
+
+  /** For the filter. Other conditions may still make the record a match. */
+  note(record: object, part: PartName, problem: string): void {
+    this.#last = { record, part, problem };
+  }
+
+  /** Call it for each record that does not match, before the next is tested. True if it was counted. */
+  passOver(record: object): boolean {
+    if (this.#last?.record !== record) return false;
+    this.problem ??= `${this.#last.part}: ${this.#last.problem}`;
+    this.#last = null;
+    this.count++;
+    return true;
+  }
 }

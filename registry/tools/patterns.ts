@@ -3,7 +3,7 @@
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import { RE2JS } from "re2js";
-import { FilterError } from "./filter-error.ts";
+import { FilterError } from "./text-tests.ts";
 
 const instructionsMax = 5_000;
 /** Bytes times instructions that the main thread matches in one turn: some tens of milliseconds at worst. */
@@ -32,7 +32,8 @@ export class Patterns {
       const steps = (bytes.length + 1) * size;
       if (steps > inlineStepsMax) return this.#onThread(source, bytes);
       const isMatch = pattern.test(bytes.toString("utf8"));
-      // One record can have any number of values at a path, so its tests also have to give way.
+      // One record can have any number of values at a path, so its tests also have to yield to the event
+      // loop.
       this.#steps += steps;
       if (this.#steps < inlineStepsMax) return isMatch;
       this.#steps = 0;

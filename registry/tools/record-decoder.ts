@@ -13,8 +13,8 @@ import { hasClientCode } from "../../client/errors.ts";
 import { isDenial, type SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { readFrame, schemaIdHeader, schemaKeyOf } from "../../proto/schemas/framing.ts";
 import type { RegisteredSchema, SchemaKey } from "../../proto/schemas/types.ts";
-import type { DynamicSchema } from "../formats/dynamic-format.ts";
 import { dynamicFormats } from "../formats/dynamic-formats.ts";
+import type { DynamicSchema } from "../formats/format.ts";
 
 export type { Decoded };
 
@@ -100,7 +100,7 @@ export class RecordDecoder {
       if (this.#uses.size >= limits.schemasCachedMax) this.#uses.clear();
       this.#uses.add(use);
     }
-    // Chance hardly explains that 11 bytes or more fit completely.
+    // A payload of 11 bytes or more is unlikely to fit a schema completely by chance.
     if (isOwn || !isLong || this.#uses.has(use)) return decoded;
     if (await this.#isUnder(await this.#subjectsBySibling(record, part), schema)) return decoded;
     const problem = `it fits schema ${key} of another topic, but may be a binary number; ${remedy}`;

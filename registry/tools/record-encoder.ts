@@ -2,8 +2,8 @@
 import type { PartName } from "../../base/formats/decoders.ts";
 import { idBytes, readMessageIndexes } from "../../proto/schemas/framing.ts";
 import type { SchemaKey, SchemaText } from "../../proto/schemas/types.ts";
-import type { DynamicSchema } from "../formats/dynamic-format.ts";
 import { dynamicFormats } from "../formats/dynamic-formats.ts";
+import type { DynamicSchema } from "../formats/format.ts";
 import { hidesContent } from "./hidden-content.ts";
 
 /** The methods throw an error that names the field. */

@@ -4,7 +4,6 @@ import type { Condition } from "../../base/formats/conditions.ts";
 import { indentJson } from "../../base/indent-json.ts";
 import { isJson as isJsonText } from "../../base/json-text.ts";
 import { nanosecondsOf } from "../../base/times.ts";
-import { FilterError } from "./filter-error.ts";
 
 /** A promise only for a registered part, or a regular expression that is too costly for the main thread. */
 export type Verdict = boolean | Promise<boolean>;
@@ -138,4 +137,16 @@ const startsNumber = (byte = 0): boolean =>
 
 export function isJson(bytes: Buffer): boolean {
   return isJsonText(bytes.toString("utf8"));
+}
+
+/** Why a search cannot be made. */
+export class FilterError extends Error {
+  override readonly name = "FilterError";
+  /** "invalid": the conditions are at fault. "unavailable": the search could miss records. */
+  readonly kind: "invalid" | "unavailable";
+
+  constructor(kind: FilterError["kind"], message: string) {
+    super(message);
+    this.kind = kind;
+  }
 }

@@ -19,6 +19,7 @@ import type { AnyCodec, Operator } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import type { Graph, GroupNode, TableNode } from "./graph.ts";
 import { areCopartitioned, isPartitionedByCodec } from "./partitioning.ts";
+import { storedTable } from "./tables.ts";
 import { anyWindowed } from "./windowed-codecs.ts";
 
 export interface StreamGroupNode extends GroupNode {
@@ -130,14 +131,6 @@ export function aggregateTable(
   graph.topology.claimName(name, "the store");
   const { key } = group;
   const store: StoreSpec = { name, key, value, kind: "table", isResident: false, changelog: "own" };
-  return {
-    operator: graph.topology.add(groupAggregateOperator(group.operator, group.value, store, aggregator)),
-    key,
-    value,
-    view: storeView({ spec: store, historyMs: null }),
-    keyOf: (entry) => entry.key,
-    stores: [store],
-    isVersioned: false,
-    materialize: () => {},
-  };
+  const operator = graph.topology.add(groupAggregateOperator(group.operator, group.value, store, aggregator));
+  return storedTable(operator, store);
 }

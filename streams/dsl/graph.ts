@@ -152,10 +152,7 @@ export class Graph {
   /** Adds operators whose outputs form one stream or table, and returns the operator that emits it. */
   addAll(definitions: readonly OperatorDefinition[], label: string): Operator {
     const operators = definitions.map((definition) => this.topology.add(definition));
-    const [only] = operators;
-    return operators.length === 1
-      ? only!
-      : this.topology.add({ ...mergeOperator(operators, "merge"), label });
+    return operators.length === 1 ? operators[0]! : this.topology.add({ ...mergeOperator(operators), label });
   }
 
   /** Sends a stream through an internal topic, so that equal keys end up in the same partition. */

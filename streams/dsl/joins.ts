@@ -15,7 +15,6 @@ import { mergeOperator } from "../operators/stateless.ts";
 import { type StreamJoinSpec, streamJoinOperators, waitingCodec } from "../operators/stream-join.ts";
 import { type JoinKind, tableJoinOperators } from "../operators/table-join.ts";
 import { type LookupOptions, tableLookupOperator } from "../operators/table-lookup.ts";
-import { storeView } from "../operators/table-operators.ts";
 import type { Entry } from "../state/entry.ts";
 import { keyOrderCheck } from "../state/property-orders.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -30,9 +29,10 @@ import {
   keyFormat,
   setPartitionedLike,
 } from "./partitioning.ts";
+import { storedTable } from "./tables.ts";
 import { finalSidesOf, joinWindows } from "./window-joins.ts";
 
-type Combine = (left: never, right: never, key: never) => unknown;
+export type Combine = (left: never, right: never, key: never) => unknown;
 
 const moveTable = 'repartition the table with .toStream().codecs({ key }).repartition("...").toTable("...")';
 
@@ -311,14 +311,5 @@ export function joinByForeignKey(
   const operator = topology.add({ ...mergeOperator([subscribe, results]), label: name });
   // Responses are addressed to the partition of the left entry, whatever the bytes of its key.
   setPartitionedLike(operator, left.operator);
-  return {
-    operator,
-    key: leftSide.key,
-    value,
-    view: storeView({ spec: join.results, historyMs: null }),
-    keyOf: (entry) => entry.key,
-    stores: [join.results],
-    isVersioned: false,
-    materialize: () => {},
-  };
+  return storedTable(operator, join.results);
 }

@@ -11,7 +11,7 @@ const anyFunction: OptionRule<never> = {
   problem: (value) => (typeof value === "function" ? null : "a function"),
 };
 
-const nameOrNull: OptionRule<string | null> = {
+export const nameOrNull: OptionRule<string | null> = {
   defaultValue: null,
   problem: (value) => (value === null || typeof value === "string" ? null : "a string"),
 };
@@ -115,17 +115,13 @@ export type TableJoinArgument<Left, Right, Key, RightKey, Result, Then> =
   | (Joiner<Left, Right, Key, Result, Then> & SameKeys<Key, RightKey>)
   | (ForeignKeyOptions<Left, Right, Key, RightKey, Result, Then> & { readonly join: ReturnsJson<Result> });
 
-const functionRules = { join: anyFunction, key: anyFunction, foreignKey: anyFunction, name: requiredName };
-
 export function readGlobalJoin(given: object) {
-  const { key, join } = functionRules;
-  return readOptions<{ key: never; join: never }>("join", { key, join }, given);
+  return readOptions<{ key: never; join: never }>("join", { key: anyFunction, join: anyFunction }, given);
 }
 
 export function readForeignKeyJoin(given: object) {
-  const { name, foreignKey, join } = functionRules;
   type Read = { name: string; foreignKey: never; join: never };
-  return readOptions<Read>("join", { name, foreignKey, join }, given);
+  return readOptions<Read>("join", { name: requiredName, foreignKey: anyFunction, join: anyFunction }, given);
 }
 
 export interface AsyncCallOptions {

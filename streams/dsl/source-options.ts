@@ -2,6 +2,7 @@
 import { bytes, type Codec, type OptionRule, readOptions, whole } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec, RecordTime } from "../topology/operator.ts";
+import { nameOrNull } from "./operator-options.ts";
 
 export interface SourceOptions<Key, Value> {
   /**
@@ -80,12 +81,8 @@ export function readSourceOptions(call: string, given: object): SourceSettings {
 }
 
 export function readTableOptions(given: object): TableSettings {
-  const name: OptionRule<string | null> = {
-    defaultValue: null,
-    problem: (value) => (value === null || typeof value === "string" ? null : "a string"),
-  };
   const historyMs = whole(0, Number.MAX_SAFE_INTEGER, 0);
-  return readOptions<TableSettings>("table", { time, offsetReset, name, historyMs }, given);
+  return readOptions<TableSettings>("table", { time, offsetReset, name: nameOrNull, historyMs }, given);
 }
 
 interface PatternSettings {

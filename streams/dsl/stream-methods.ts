@@ -1,7 +1,7 @@
 // core: implements `Stream`. Each method adds operators downstream of the stream.
 import type { AnyTopic } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
-import { asyncOperator } from "../operators/async.ts";
+import { type AsyncKind, asyncOperator } from "../operators/async.ts";
 import { sinkOperator } from "../operators/sink.ts";
 import {
   branchOperator,
@@ -95,25 +95,16 @@ export class StreamMethods implements Methods {
   }
 
   mapAsync(map: OverRecord<Promise<KeyValue>>, options: AsyncCallOptions = {}): object {
-    const settings = readAsyncOptions("mapAsync", options);
-    const operator = asyncOperator(
-      "mapAsync",
-      this.#node.operator,
-      requireFunction("mapAsync", map),
-      settings,
-    );
-    return this.#follow(operator, { ...newKey, ...newValue });
+    return this.#follow(this.#async("mapAsync", map, options), { ...newKey, ...newValue });
   }
 
   mapValuesAsync(map: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): object {
-    const settings = readAsyncOptions("mapValuesAsync", options);
-    const operator = asyncOperator(
-      "mapValuesAsync",
-      this.#node.operator,
-      requireFunction("mapValuesAsync", map),
-      settings,
-    );
-    return this.#follow(operator, newValue);
+    return this.#follow(this.#async("mapValuesAsync", map, options), newValue);
+  }
+
+  #async(kind: AsyncKind, run: OverRecord<Promise<unknown>>, options: AsyncCallOptions): OperatorDefinition {
+    requireFunction(kind, run);
+    return asyncOperator(kind, this.#node.operator, run, readAsyncOptions(kind, options));
   }
 
   forEach(run: OverRecord<void>): void {
@@ -122,9 +113,7 @@ export class StreamMethods implements Methods {
   }
 
   forEachAsync(run: OverRecord<Promise<unknown>>, options: AsyncCallOptions = {}): void {
-    requireFunction("forEachAsync", run);
-    const settings = readAsyncOptions("forEachAsync", options);
-    this.#graph.topology.add(asyncOperator("forEachAsync", this.#node.operator, run, settings));
+    this.#graph.topology.add(this.#async("forEachAsync", run, options));
   }
 
   merge(...others: readonly unknown[]): object {

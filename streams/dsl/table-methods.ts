@@ -15,12 +15,11 @@ import type { AnyCodec } from "../topology/operator.ts";
 import { ownNodeOf, readCodec, requireFunction, requireTopic } from "./argument-checks.ts";
 import { codecFor, type NodeCodec } from "./codec-types.ts";
 import { type Graph, register, type TableNode } from "./graph.ts";
-import { joinByForeignKey, joinTables } from "./joins.ts";
+import { type Combine, joinByForeignKey, joinTables } from "./joins.ts";
 import { readForeignKeyJoin, readSuppressOptions, type SuppressOptions } from "./operator-options.ts";
 import type { Table } from "./streams-and-tables.ts";
 
 type Methods = { readonly [Name in keyof Table<unknown, unknown>]: unknown };
-type Combine = (left: never, right: never, key: never) => unknown;
 
 export class TableMethods implements Methods {
   readonly #graph: Graph;

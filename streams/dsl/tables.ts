@@ -3,7 +3,7 @@ import type { AnyTopic } from "../../client/core.ts";
 import { storeView, type TableEntries, tableOperator } from "../operators/table-operators.ts";
 import { versionsCodec } from "../operators/versions.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { RecordTime } from "../topology/operator.ts";
+import type { Operator, RecordTime } from "../topology/operator.ts";
 import { codecFor } from "./codec-types.ts";
 import type { GlobalTableSpec, Graph, StreamNode, TableNode } from "./graph.ts";
 
@@ -89,4 +89,12 @@ export function addGlobalTable(graph: Graph, topic: AnyTopic): GlobalTableSpec {
   const table = { topic, store };
   graph.globalTables.push(table);
   return table;
+}
+
+/** The table that an operator keeps in a store of its own, without windows or versions. */
+export function storedTable(operator: Operator, spec: StoreSpec): TableNode {
+  const { key, value } = spec;
+  const view = storeView({ spec, historyMs: null });
+  const keyOf: TableNode["keyOf"] = (entry) => entry.key;
+  return { operator, key, value, view, keyOf, stores: [spec], isVersioned: false, materialize: () => {} };
 }

@@ -21,7 +21,10 @@ export interface WindowOrigin {
   readonly isFinal: boolean;
 }
 
-/** A side that emits its updates delays nothing, so it follows the other only to bound that one's store. */
+/**
+ * The least distance at which a side that emits updates follows the other side's stream time. It delays no
+ * results, so it follows only to keep the other side's store from growing without bound.
+ */
 const behindMinMs = 86_400_000;
 
 /** Returns the origin of the joined table. */
@@ -66,7 +69,10 @@ function keepMsOf({ windows }: WindowedAggregation): number {
   return windows.kind === "time" ? windows.keepMs : 0;
 }
 
-/** A side with topics of its own may lag for as long as the other keeps its windows anyway. */
+/**
+ * How far `own` may stay behind the stream time of `leader`. If it reads topics that `leader` does not, it
+ * may lag for as long as `leader` keeps its windows anyway.
+ */
 function lagOf(
   operators: readonly Operator[],
   own: WindowedAggregation,

@@ -89,7 +89,7 @@ export async function planReport(access: ClusterAccess, app: StreamsDefinition):
   return { ...report, text: format(app, report) };
 }
 
-/** Unlike a start, it registers no schema, and gives up if the registry does not answer. */
+/** Unlike a start, it registers no schema, and gives up if the registry does not respond. */
 async function checkWithSchemas(access: ClusterAccess, app: StreamsDefinition): Promise<TopicCheck> {
   using opened = new DisposableStack();
   const outage = Promise.withResolvers<never>();

@@ -6,7 +6,7 @@ import type { AdminClient } from "../../client/shells.ts";
 import { isApplicationId } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import { type ManifestEntry, manifestName, resetKey, startKey, type TopicEnd } from "../plan/manifest.ts";
-import { internalName } from "../plan/plan.ts";
+import { changelogName } from "../plan/plan.ts";
 import { readPositions } from "../runtime/commit/position-log.ts";
 import {
   type ClusterAccess,
@@ -100,9 +100,7 @@ export async function planApplicationReset(
     traces.offsets.length > 0 && [...recorded.values()].every(({ isLeftover }) => isLeftover);
   const hasLeftovers = [...recorded.values()].some(({ isLeftover }) => isLeftover);
   const localStores = isIncomplete || hasLeftovers ? await readLocalStores() : [];
-  const localChangelogs = new Set(
-    localStores.map((store) => internalName(application, `${store}-changelog`)),
-  );
+  const localChangelogs = new Set(localStores.map((name) => changelogName(application, { name })));
   const topics: string[] = [];
   const kept: KeptTopic[] = [];
   const entries = new Map<string, ManifestEntry>();

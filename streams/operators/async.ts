@@ -6,6 +6,8 @@ import type { Operator } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { type Call, type OverRecord, pairOf } from "./stateless.ts";
 
+export type AsyncKind = "mapAsync" | "mapValuesAsync" | "forEachAsync";
+
 export interface AsyncOptions {
   readonly concurrency: number;
   readonly order: "partition" | "key";
@@ -13,7 +15,7 @@ export interface AsyncOptions {
 }
 
 export function asyncOperator(
-  kind: "mapAsync" | "mapValuesAsync" | "forEachAsync",
+  kind: AsyncKind,
   input: Operator,
   run: OverRecord<Promise<unknown>>,
   { concurrency, order, timeoutMs }: AsyncOptions,

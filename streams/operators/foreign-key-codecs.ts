@@ -12,7 +12,7 @@ export interface ForeignKeySubscription {
   readonly version: bigint | null;
 }
 
-/** The right entry, for a left entry of this version. */
+/** The right entry, sent to the left entry whose value has the hash `version`. */
 export interface ForeignKeyResponse {
   readonly version: bigint;
   readonly right: unknown;

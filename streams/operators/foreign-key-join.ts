@@ -1,7 +1,7 @@
 // core: joins two tables where the left value contains the key of the right entry. The two are usually in
-// different partitions, so each left entry subscribes to its right one, whose task answers at once and again
-// after each update. An answer carries a hash of the left value that it was meant for. If that value has
-// changed since, a newer answer is on its way, and this one is discarded.
+// different partitions, so each left entry subscribes to its right one, whose task responds at once and again
+// after each update. A response carries a hash of the left value that it was meant for. If that value has
+// changed since, a newer response is on its way, and this one is discarded.
 import { schemaCodecOf } from "../schemas/schema-codecs.ts";
 import { type Entry, textOf } from "../state/entry.ts";
 import type { EntryStore } from "../state/entry-store.ts";
@@ -59,7 +59,7 @@ function outputOf(spec: RepartitionSpec): OutputTopic {
 }
 
 /**
- * Returns the hash that ties an answer to a left value. With schemas it covers only the foreign key: stored
+ * Returns the hash that ties a response to a left value. With schemas it covers only the foreign key: stored
  * subscriptions outlive the program's schema, and a new one changes the bytes of every value.
  */
 function versionerOf(
@@ -98,7 +98,7 @@ function resultsOf(task: TaskContext, join: ForeignKeyJoin, next: Receive): SetR
         if (result !== null) results.set(entry, result, timestamp);
       });
     }
-    // Before a crash, answers and updates of the left table may have arrived in another order.
+    // Before a crash, responses and updates of the left table may have arrived in another order.
     if (entry.stored !== null || before !== null || task.isReplaying) updates.changed(entry, before);
   };
 }
@@ -141,7 +141,7 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
   };
 }
 
-/** Receives the answers of the right table. */
+/** Receives the responses of the right table. */
 export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): OperatorDefinition {
   const { left } = join;
   return {
@@ -162,7 +162,7 @@ export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): 
         if (task.tolerate("earlier", () => versionFor(entry.value, key)) === version)
           return setResult(key, entry.value, right, time);
         if (!task.isReplaying) return;
-        // The answer may have been in time before the crash, so the committed result is emitted again.
+        // The response may have been in time before the crash, so the committed result is emitted again.
         const result = results.find(key);
         results.setStored(result, result.stored, result.stored === null ? time : result.timestamp);
         updatesOf(task, join, next).changed(result, result.stored);

@@ -127,9 +127,9 @@ export function peekOperator(input: Operator, action: OverRecord<void>, kind = "
   });
 }
 
-export function mergeOperator(inputs: readonly Operator[], kind = "merge"): OperatorDefinition {
+export function mergeOperator(inputs: readonly Operator[]): OperatorDefinition {
   const origin = inputs.map((input) => input.origin).join(" and ");
-  return { kind, label: `${kind} of ${origin}`, origin, inputs, start: (_task, next) => next };
+  return { kind: "merge", label: `merge of ${origin}`, origin, inputs, start: (_task, next) => next };
 }
 
 /** Finds the first predicate that accepts a record. Only that branch's output forwards it. */

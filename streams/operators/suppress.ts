@@ -2,6 +2,7 @@
 
 import { asBuffer } from "../../base/as-buffer.ts";
 import { MinHeap } from "../../base/min-heap.ts";
+import { json } from "../../client/core.ts";
 import { asWrapper } from "../schemas/schema-codecs.ts";
 import { decodeStored, type Entry, type Stored, textOf } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -17,7 +18,6 @@ import {
   type TaskContext,
 } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
-import { BufferedTimes, bufferedTimesStore } from "./buffered-times.ts";
 import { type Change, changeCodec } from "./change-codec.ts";
 import { progressOf } from "./joined-windows.ts";
 import { propagate } from "./table-updates.ts";
@@ -131,7 +131,7 @@ export function suppressOperator(
   return { definition, view, keepTimes };
 }
 
-/** By key, the updates that have left the buffer but are still waiting for their turn or for a retry. */
+/** By key, the updates that have left the buffer but have not been emitted yet, or wait for a retry. */
 type Released = Map<Entry["keyId"], Updates>;
 type Updates = readonly { readonly stored: Stored; readonly times: EntryTimes }[];
 
@@ -262,5 +262,33 @@ class SuppressBuffer {
     const before = released.get(keyId) ?? [];
     set(change(before));
     this.#task.onRollback(() => set(before));
+  }
+}
+
+export function bufferedTimesStore(buffer: StoreSpec): StoreSpec {
+  return { ...buffer, name: `${buffer.name}.timestamps`, value: json(), isAuxiliary: true };
+}
+
+/**
+ * The timestamps of the two values that are buffered for a key. They are kept only if a function downstream
+ * reads them, and in a store of their own, because the format of the buffer has no room for them.
+ */
+class BufferedTimes {
+  readonly #store: TableStore | null;
+
+  constructor(task: TaskContext, spec: StoreSpec | undefined) {
+    this.#store = spec === undefined ? null : task.tableStore(spec);
+  }
+
+  /** Falls back on the timestamp of the update, if a program that did not keep them has buffered it. */
+  get(buffered: Entry): EntryTimes {
+    const { timestamp } = buffered;
+    const kept = this.#store?.find(buffered.key);
+    const times = kept?.timestamp === timestamp ? (kept.value as EntryTimes | null) : null;
+    return times ?? { value: timestamp, old: timestamp };
+  }
+
+  set(buffered: Entry, times: EntryTimes | null): void {
+    this.#store?.set(this.#store.find(buffered.key), times, buffered.timestamp);
   }
 }

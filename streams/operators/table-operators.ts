@@ -66,7 +66,7 @@ function startTable(task: TaskContext, next: Receive, { spec, historyMs, isNeede
     const entry = store.find(key);
     const before = entry.stored;
     const isAbsent = before === null && value === null;
-    // During a replay, the tombstone may come from a table upstream that has doubted its update.
+    // During a replay, the tombstone may come from a table upstream that has set `isDoubted` on its update.
     if (isAbsent && (!task.isReplaying || spec.sourceTopic !== undefined)) return true;
     if (value !== null && spec.holdsSourceBytes === true)
       store.setStored(entry, textOf(task.sourceBytes ?? new Uint8Array(0)), timestamp);

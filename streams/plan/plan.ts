@@ -4,10 +4,11 @@ import type { FailureChain } from "../../client/core.ts";
 import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { Flow } from "../topology/flow.ts";
+import { Flow, sourcesOf } from "../topology/flow.ts";
 import type { Operator, SourceSpec } from "../topology/operator.ts";
 import { type SubTopology, upstreamOf } from "../topology/topology.ts";
 import { lineageOf } from "./lineage.ts";
+import type { Feedback } from "./manifest.ts";
 import { isManifestName, layoutOf, type StoreLayout } from "./manifest.ts";
 import { type PartitionFacts, type Partitioning, planPartitions } from "./partitions.ts";
 import { isPositionsName } from "./positions.ts";
@@ -48,10 +49,13 @@ export function internalName(applicationId: string, name: string): string {
   return `${applicationId}-${name}`;
 }
 
-export function changelogName(applicationId: string, store: StoreSpec): string {
-  return store.changelog === "own"
-    ? internalName(applicationId, `${store.name}-changelog`)
-    : store.changelog.topic;
+export function changelogName(applicationId: string, store: Pick<StoreSpec, "name">): string {
+  return internalName(applicationId, `${store.name}-changelog`);
+}
+
+/** The topics that the tasks read, by their names in the cluster. */
+export function inputTopicsOf({ subTopologies }: Pick<Plan, "subTopologies">): PlannedSubTopology["topics"] {
+  return new Map(subTopologies.flatMap(({ topics }) => [...topics]));
 }
 
 /** True if the application could have an internal topic of this name. That does not make it the owner. */
@@ -230,7 +234,7 @@ function planInternalTopics(
   partitioning: Partitioning,
 ): InternalTopic[] {
   const topics = new Map<string, InternalTopic>();
-  const read = new Map(subTopologies.flatMap((subTopology) => [...subTopology.topics]));
+  const read = inputTopicsOf({ subTopologies });
   for (const { operators, partitions, stores } of subTopologies) {
     for (const { sink, label } of operators) {
       if (sink === null || sink.repartition === null) continue;
@@ -240,7 +244,6 @@ function planInternalTopics(
       topics.set(name, { name, kind: "repartition", partitions: count, reason, store: null, layout: null });
     }
     for (const store of stores) {
-      if (store.changelog !== "own") continue;
       const name = changelogName(id, store);
       const lineage = lineageOf(graph.topology.operators, store);
       const { aggregated } = lineage;
@@ -250,4 +253,31 @@ function planInternalTopics(
     }
   }
   return [...topics.values()];
+}
+
+/**
+ * The topics that an application both writes and reads as a stream. After a reset it writes their records
+ * again, so reading the old ones too would process everything twice. A table converges instead.
+ */
+export function feedbackOf({ subTopologies }: Plan): Feedback {
+  const operators = subTopologies.flatMap((each) => each.operators);
+  const feeding = ({ topics, isInternal }: SourceSpec): SourceSpec[] =>
+    sourcesOf(
+      operators.filter(({ sink, lateTopic }) =>
+        topics.some(
+          (topic) =>
+            (sink?.name === topic && (sink.repartition !== null) === isInternal) ||
+            (lateTopic === topic && !isInternal),
+        ),
+      ),
+    );
+  const intermediate: string[] = [];
+  const cyclic: string[] = [];
+  for (const [topic, { source }] of inputTopicsOf({ subTopologies })) {
+    if (source.isInternal || source.isTable || source.pattern !== undefined) continue;
+    const before = new Set(feeding({ ...source, topics: [topic] }));
+    for (const each of before) for (const earlier of feeding(each)) before.add(earlier);
+    if (before.size > 0) (before.has(source) ? cyclic : intermediate).push(topic);
+  }
+  return { intermediate: intermediate.sort(), cyclic: cyclic.sort() };
 }

@@ -2,7 +2,7 @@
 // topic, because the group's offsets expire, and anyone can move them.
 //
 //     key: "<topic> <partition>"    value: the other fields of a Position, as JSON
-//     key: "emitted:<topic> <partition>"    value: an offset; see runtime/replays.ts
+//     key: "emitted:<topic> <partition>"    value: an offset; see runtime/restore/replays.ts
 //     key: "times:<changelog id> <partition>"    value: the commit metadata from before a store changed tasks
 import type { TopicPartition } from "../../client/core.ts";
 import type { Operator, SourceSpec } from "../topology/operator.ts";
@@ -82,7 +82,7 @@ export function storesReachedBy(source: SourceSpec, operators: readonly Operator
     const converges = kind !== "toStream" && (getsUpdates || convergingKinds.has(kind));
     for (const store of stores) {
       // A lookup only reads the stores of its table.
-      if (store.changelog !== "own" || (table !== null && store.kind !== "records")) continue;
+      if (table !== null && store.kind !== "records") continue;
       all.add(store.name);
       if (!converges) cumulative.add(store.name);
     }

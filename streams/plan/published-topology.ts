@@ -6,7 +6,7 @@ import { passThroughKinds } from "./picture.ts";
 import { internalName } from "./plan.ts";
 
 /**
- * `kind` is that of an operator, or one of `topicKinds`. `inputs` are the positions of earlier steps of the
+ * `kind` is that of an operator, or one of `topicKinds`. `inputs` are the positions of earlier nodes of the
  * same sub-topology, so there are no cycles: a topic that is written and read appears twice.
  */
 export type PublishedNode = readonly [
@@ -80,7 +80,7 @@ export function readPublishedTopology(value: unknown): PublishedTopology | null 
   const { subTopologies, globals } = Object(value) as PublishedTopology;
   if (!isListOf(subTopologies, (nodes) => isListOf(nodes, isNode)) || !isListOf(globals, isName)) return null;
   const known = {
-    // Later releases may append fields to a step.
+    // Later releases may append fields to a node.
     subTopologies: subTopologies.map((nodes) =>
       nodes.map(([kind, name, inputs, stores, operator]): PublishedNode => {
         const node = [kind, name, [...new Set(inputs)], stores] as const;

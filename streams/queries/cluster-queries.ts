@@ -1,5 +1,6 @@
-// shell: queries over all instances. The group's assignment only suggests whom to ask: a task counts as read
-// when an instance reports that it has read it, and the query retries until that is true of every task.
+// shell: queries over all instances. The group's assignment only suggests which instance to query: a task
+// counts as read when an instance reports that it has read it, and the query retries until that is true of
+// every task.
 
 import type { Clock } from "../../base/ports/clock.ts";
 import { hasClientCode } from "../../client/core.ts";
@@ -111,8 +112,8 @@ export class ClusterQueries {
   }
 
   /**
-   * Asks an instance of version 0.1, which also reports a miss for tasks that it has not received yet or has
-   * just given up. So a miss counts only if it is repeated later, under the same assignment.
+   * Queries an instance of version 0.1, which also reports a miss for tasks that it has not received yet or
+   * has just given up. So a miss counts only if it is repeated later, under the same assignment.
    */
   async #lookUpLegacy(
     address: string,
@@ -207,7 +208,7 @@ export class ClusterQueries {
     return `${this.#deps.local.subTopologyOf(target).number}_${partition}`;
   }
 
-  /** Null if no other instance is known to answer for the task. */
+  /** Null if no other instance is known to serve the task. */
   #addressOf(target: QueryTarget, partition: number): string | null {
     const { instance, transport, ownAddress } = this.#deps;
     // The task names of another topology mean other tasks.
@@ -216,7 +217,7 @@ export class ClusterQueries {
     return transport === null || address === ownAddress ? null : address;
   }
 
-  /** Explains why no instance has answered for a task. */
+  /** Explains why no instance has responded for a task. */
   #unreachable(target: QueryTarget, partition: number): StreamsError {
     const { instance, local } = this.#deps;
     const task = this.#taskOf(target, partition);
@@ -250,7 +251,7 @@ interface Page {
 }
 
 function isTransient(error: unknown): error is Error {
-  // An instance of a newer version may answer with a schema that this one still has to fetch.
+  // An instance of a newer version may respond with a schema that this one still has to fetch.
   if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) return true;
   return error instanceof StreamsError && error.code === "STORE_UNAVAILABLE";
 }

@@ -1,4 +1,4 @@
-// shell: queries over the tasks of this instance. An answer says which tasks it covers, or it fails: a task
+// shell: queries over the tasks of this instance. A result says which tasks it covers, or it fails: a task
 // that is restoring, closed or not assigned yet never counts as one without the key.
 import type { Clock } from "../../base/ports/clock.ts";
 import { waitForChange } from "../../base/with-timeout.ts";
@@ -73,7 +73,7 @@ export class LocalQueries {
     return this.#instance;
   }
 
-  /** Why the instance cannot answer for all its tasks, or for those of a target. Null if it can. */
+  /** Why the instance cannot read all its tasks, or those of a target. Null if it can. */
   whyNotReady(target?: QueryTarget): string | null {
     if (this.isStarting) return "the instance is still starting";
     if (!this.#instance.isAssigned) return "the instance is waiting for its task assignment";

@@ -50,7 +50,7 @@ export interface LookupResponse {
 /** An encoded key, and the start and end of its window. */
 export type WirePosition = readonly [key: string, start: number, end: number];
 
-/** Asks for the next page of one task. The server keeps no cursor, so any later owner can continue. */
+/** Requests the next page of one task. The server keeps no cursor, so any later owner can continue. */
 export interface ScanRequest {
   readonly kind: "scan";
   readonly target: TargetId;

@@ -1,4 +1,5 @@
-// shell: answers the queries of other instances. Requests come from the network, so none of them is trusted.
+// shell: responds to the queries of other instances. Requests come from the network, so none of them is
+// trusted.
 
 import { messageOf } from "../../base/message-of.ts";
 import { hasClientCode } from "../../client/core.ts";

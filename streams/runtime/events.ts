@@ -24,7 +24,7 @@ export type StreamsEvent =
     }
   /** A request to the schema registry has failed `attempts` times. It is retried, and its records wait. */
   | { readonly kind: "registryUnavailable"; readonly attempts: number; readonly error: Error }
-  /** The schema registry has answered all requests that had failed. */
+  /** The schema registry has responded to all requests that had failed. */
   | { readonly kind: "registryAvailable"; readonly afterMs: number }
   /** All tasks of the instance restart from the last commit. */
   | { readonly kind: "restarted"; readonly error: Error }

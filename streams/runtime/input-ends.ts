@@ -27,7 +27,7 @@ export class InputEnds {
   readonly #deps: InputEndsDeps;
   readonly #lookups = new WeakMap<InputQueue, Lookup>();
   readonly #inFlight = new WeakSet<InputQueue>();
-  /** These hold for one turn of the tasks. */
+  /** Cached for one time slice. */
   readonly #times = new Map<InputQueue, number>();
   #unstable: ReadonlyMap<string, UnstableRange> | null = null;
 
@@ -60,7 +60,7 @@ export class InputEnds {
     return consumer.position(queue) >= lookup.end ? Math.max(fetchedMs, lookup.sentMs) : fetchedMs;
   }
 
-  /** Minus one if the group has taken the partition away. */
+  /** The consumer's position; -1 if the group has taken the partition away. */
   positionOf(queue: InputQueue): number {
     const { consumer } = this.#deps;
     const isSame = ({ topic, partition }: TopicPartition): boolean =>

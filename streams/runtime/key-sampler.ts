@@ -30,7 +30,7 @@ export class KeySampler {
       for (const { sources, operators } of groupsOf(subTopology)) {
         if (operators.length === 0) continue;
         const topics = [...subTopology.topics].filter(([, { source }]) => sources.has(source));
-        // The answers of a foreign-key join are sent to wherever their left entry is.
+        // The responses of a foreign-key join are sent to wherever their left entry is.
         const placed = topics.filter(([, { source }]) => source.carriesUpdates !== true);
         const { label } = operators[0]!;
         const shared = { label, isCopartitioned: placed.length > 1, orders: new PropertyOrders() };

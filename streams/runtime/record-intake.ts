@@ -84,7 +84,7 @@ export class RecordIntake {
     return bytes;
   }
 
-  /** Called after a turn of the tasks. */
+  /** Called after each time slice of the tasks. */
   afterSlice(hasWorked: boolean): void {
     if (this.#room.isAwaited) this.#makeRoom(hasWorked);
     for (const queue of this.#paused) {

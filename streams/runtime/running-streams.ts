@@ -237,7 +237,7 @@ export class RunningStreams implements AsyncDisposable {
    * Like `get`, but searches all instances, and waits for tasks that are moving or restoring. Resolves with
    * null only when every task has reported that it does not have the key.
    *
-   * Rejects with `StreamsError` STORE_UNAVAILABLE if a task that may have the key does not answer in time.
+   * Rejects with `StreamsError` STORE_UNAVAILABLE if a task that may have the key does not respond in time.
    *
    * @example
    * const count = await running.find(counts, "be", { timeoutMs: 2_000 });

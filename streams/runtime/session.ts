@@ -5,37 +5,28 @@
 // nothing more is committed, except the work before an input record at which `onError` says to stop.
 import { Backoff } from "../../base/backoff.ts";
 import type { Timer } from "../../base/ports/clock.ts";
-import type { ClientEnv } from "../../base/ports/env.ts";
-import {
-  asError,
-  ClientError,
-  type ConnectionConfig,
-  hasClientCode,
-  isRetriable,
-} from "../../client/core.ts";
+import { asError, ClientError, hasClientCode, isRetriable } from "../../client/core.ts";
 import { WakeSignal } from "../../client/shells.ts";
-import type { StreamsDefinition } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
 import type { Plan } from "../plan/plan.ts";
 import { Committer } from "./commit/committer.ts";
 import { FencedWrites } from "./commit/fenced-writes.ts";
 import { Outbox } from "./commit/outbox.ts";
-import type { TopicLimits } from "./commit/output-buffer.ts";
 import type { PositionLog } from "./commit/position-log.ts";
 import { PlainWrites, TransactionalWrites, type Writes } from "./commit/writes.ts";
 import type { DropLog } from "./drop-log.ts";
 import { ActiveTasks } from "./group/active-tasks.ts";
+import type { MemberDeps } from "./group/group-member.ts";
 import { Membership } from "./group/membership.ts";
 import type { Reporter } from "./reporter.ts";
 import type { ReaderDeps } from "./restore/changelog-reader.ts";
 import type { GlobalTables } from "./restore/global-tables.ts";
 import { Replays } from "./restore/replays.ts";
 import type { StateFolder } from "./restore/state-folder.ts";
-import type { StreamsSettings } from "./run-options.ts";
 import type { StallWatch } from "./stall-watch.ts";
 import { isUnknownTopic, RefusedOutputError, UnknownOutputError } from "./topics/dynamic-topics.ts";
+import type { TopicLimits } from "./topics/record-limits.ts";
 import { TopicCleaner } from "./topics/topic-cleaner.ts";
-import type { TopicListings } from "./topics/topic-owners.ts";
 
 const waitMaxMs = 1_000;
 /** How long closing waits for retries. With the default policy they end well within it. */
@@ -50,22 +41,14 @@ const transientCodes = [
   "BUFFER_FULL",
 ] as const;
 
-export interface SessionDeps {
-  readonly env: ClientEnv;
-  readonly app: StreamsDefinition;
-  readonly settings: StreamsSettings;
-  readonly connection: ConnectionConfig;
+export interface SessionDeps extends MemberDeps {
   readonly reader: ReaderDeps;
   readonly reporter: Reporter;
   readonly stalls: StallWatch;
   readonly drops: DropLog;
-  readonly folder: StateFolder;
   readonly globals: GlobalTables;
-  readonly plan: Plan;
-  readonly topics: TopicListings;
   readonly positions: PositionLog;
-  /** Topics that have appeared or gained partitions since the instance started. */
-  readonly newTopics: ReadonlySet<string>;
+
   /** Of the output topics that the topology names, and of the internal topics. */
   readonly limits: ReadonlyMap<string, TopicLimits>;
 }
@@ -106,17 +89,14 @@ export class Session {
     const tasks = new ActiveTasks({ ...deps, consumer, outbox, writes, replays, wake, fail });
     const cleaner = new TopicCleaner(env.clock, reader.admin, plan);
     this.#committer = new Committer({
+      ...deps,
       clock: env.clock,
-      settings,
       disk: folder.disk,
       consumer,
       tasks,
       outbox,
       writes,
-      positions: deps.positions,
       replays,
-      drops: deps.drops,
-      reporter: deps.reporter,
       check: () => this.#check(),
       waitForTasks: () => this.#waitForTasks(),
       onCommitted: (round) => {
@@ -219,7 +199,7 @@ export class Session {
     }
     if (shouldYield) return await this.#wait(waitMaxMs);
     if (scheduler.restMs > 0) await this.#rest();
-    await this.#committer.afterProcessing(hasWorked ? 1 : 0);
+    await this.#committer.afterProcessing(hasWorked);
     const { clock } = this.#deps.env;
     if (hasWorked) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     else await this.#wait(Math.min(this.#committer.dueInMs, this.#outbox.isFull ? waitMaxMs : this.#dueInMs));
@@ -262,7 +242,9 @@ export class Session {
     membership.takeOverWarmTasks((task) => tasks.isWarm(task));
   }
 
-  /** Discards the work since the last commit. The next turn opens the tasks again from the state on disk. */
+  /**
+   * Discards the work since the last commit. The next iteration opens the tasks again from the state on disk.
+   */
   async #restart(error: Error): Promise<void> {
     const explained = this.tasks.scheduler.explain(error);
     this.#deps.reporter.restarted(explained);

@@ -64,7 +64,7 @@ export class StallWatch {
     this.#timer?.cancel();
   }
 
-  /** A broker has answered a request. */
+  /** A broker has responded to a request. */
   responded(): void {
     this.#respondedMs = this.#clock.monotonicMs();
   }
@@ -78,7 +78,10 @@ export class StallWatch {
     this.#restarts = { count: (this.#restarts?.count ?? 0) + 1, last };
   }
 
-  /** Commits without progress succeed between the restarts of a loop too, so they count only when idle. */
+  /**
+   * Records a commit. One that advances no offset also succeeds between the restarts of a failing task, so
+   * after a restart it counts as progress only if the instance is idle.
+   */
   committed(session: Session, offsets: readonly OffsetCommit[]): void {
     let hasAdvanced = false;
     for (const each of offsets) {
@@ -99,7 +102,8 @@ export class StallWatch {
     const stuck = session.tasks.all
       .map((slot) => ({ slot, sinceMs: this.#advancedMs(slot, nowMs) }))
       .filter(({ sinceMs }) => isLongAgo(sinceMs));
-    // It may have input without knowing it. A request can take a while to fail, hence the half.
+    // An instance that cannot reach the brokers may have input without knowing it. Half the time suffices
+    // here, because a request can take a while to fail.
     const isCutOff = nowMs - this.#respondedMs >= this.#stallMs / 2;
     const isLooping = (this.#restarts?.count ?? 0) > 1;
     const hasStopped = isLongAgo(this.#committedMs) && (isLooping || isLongAgo(this.#restoredMs));

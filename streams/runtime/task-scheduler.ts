@@ -1,19 +1,17 @@
-// shell: gives the running tasks their turns, each a slice of time, and keeps the work that a commit has to
-// flush short enough for a rebalance.
+// shell: runs the tasks in time slices, and keeps the work that a commit has to flush short enough for a
+// rebalance.
 import type { Clock } from "../../base/ports/clock.ts";
 import { ClientError } from "../../client/core.ts";
 import type { Task } from "../task/task.ts";
 import { FlushCost, TimeSlice } from "../task/time-slice.ts";
-import type { TaskSlot } from "./group/task-slot.ts";
+import type { RunningSlot } from "./group/task-slot.ts";
 import type { Reporter } from "./reporter.ts";
 import type { StreamsSettings } from "./run-options.ts";
 
-type RunningSlot = TaskSlot & { readonly task: Task };
-
-/** How many records a task processes per turn, at most. */
+/** How many records a task processes per slice, at most. */
 const recordsPerSlice = 1_000;
 /**
- * The first turns are shorter, and double in length. Code that is not compiled yet is ten times slower, and
+ * The first slices are shorter, and double in length. Code that is not compiled yet is ten times slower, and
  * the first results need several turns of the event loop to reach the broker.
  */
 const firstRecordsPerSlice = 16;
@@ -28,7 +26,7 @@ export class TaskScheduler {
   readonly #costs = new Map<number, FlushCost>();
   /** The tasks that take no input until they have emitted their cached updates. */
   readonly #flushing = new WeakSet<RunningSlot>();
-  /** The tasks whose input has used up their last turn, so that their timers come first in the next. */
+  /** The tasks whose input has used up their last slice, so that their timers come first in the next. */
   readonly #owedTicks = new WeakSet<RunningSlot>();
   #recordsPerSlice = firstRecordsPerSlice;
   #elapsedMs = 0;
@@ -45,8 +43,8 @@ export class TaskScheduler {
   }
 
   /**
-   * How long to leave the event loop alone after the last turn. A request takes several turns of the loop, so
-   * it would time out if each of them had to wait for a slow function. Zero after an ordinary turn.
+   * How long to leave the event loop alone after the last slice. A request takes several turns of the loop,
+   * so it would time out if each of them had to wait for a slow function. Zero after an ordinary slice.
    */
   get restMs(): number {
     return this.#elapsedMs < Math.max(50, this.#timeoutMs / 50) ? 0 : Math.min(100, this.#elapsedMs / 50);
@@ -72,7 +70,9 @@ export class TaskScheduler {
     return task;
   }
 
-  /** Returns how many records were processed. `onScheduled` is called for each task that gets its turn. */
+  /**
+   * Returns how many records were processed. `onScheduled` is called for each task that runs in this slice.
+   */
   process(slots: readonly RunningSlot[], onScheduled: (slot: RunningSlot) => void): number {
     const budgetMs = this.#settings.sessionTimeoutMs / 10 / slots.length;
     let count = 0;
@@ -102,7 +102,7 @@ export class TaskScheduler {
     return count;
   }
 
-  /** Emits cached updates and continues pending work for one turn. True if no task has any left. */
+  /** Emits cached updates and continues pending work for one slice. True if no task has any left. */
   flush(slots: readonly RunningSlot[]): boolean {
     let isDone = true;
     this.#begin();

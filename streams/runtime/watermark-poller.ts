@@ -4,6 +4,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { asError, topicPartitionKey } from "../../client/core.ts";
 import { type AdminClient, WakeSignal } from "../../client/shells.ts";
 import type { Plan, PlannedSubTopology } from "../plan/plan.ts";
+import { inputTopicsOf } from "../plan/plan.ts";
 import { type IdleSettings, type LinkProgress, silenceMsOf } from "../task/input-choice.ts";
 import type { InputQueue } from "../task/input-queue.ts";
 import type { Task } from "../task/task.ts";
@@ -275,7 +276,7 @@ export class WatermarkPoller {
   /** New partitions may hold older records, and have no task until the instances have made a new plan. */
   async #hasGrown(topics: ReadonlySet<string>): Promise<boolean> {
     const { admin, plan } = this.#deps;
-    const inputs = new Map(plan.subTopologies.flatMap((subTopology) => [...subTopology.topics]));
+    const inputs = inputTopicsOf(plan);
     const sources = [...topics].filter((topic) => !inputs.get(topic)!.source.isInternal);
     // `#listEnds` reports the failure.
     const described = sources.length === 0 ? [] : await admin.describeTopics(sources).catch(() => []);
@@ -290,7 +291,8 @@ export class WatermarkPoller {
   }
 
   /**
-   * A producer's batches reach its partitions at slightly different moments, so `highest` counts only later.
+   * The highest timestamp as of a short while ago. A producer's batches reach their partitions at slightly
+   * different moments, so a partition that seems idle may be about to get records older than `highest`.
    */
   #arrivedEarlier({ arrivals }: Capped, highest: number): number {
     const nowMs = this.#deps.env.clock.monotonicMs();

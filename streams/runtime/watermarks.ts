@@ -168,14 +168,14 @@ export class Watermarks {
     }
   }
 
-  /** No record that the partition's task has yet to commit is older. */
+  /** The partition's watermark: no record that its task has yet to commit is older. */
   of(partition: TopicPartition, lagMs = 0): number {
     const reached = this.#reached.get(topicPartitionKey(partition)) ?? -1;
     if (this.#writers.has(partition.topic)) return reached;
     return Math.max(reached, this.#positions.timesOf(partition).time - lagMs);
   }
 
-  /** No record of the link from this offset on is older. */
+  /** The link's watermark at an offset: no record from there on is older. */
   at(link: TopicPartition, offset: number): number {
     const marks = this.#marks.get(topicPartitionKey(link));
     return marks?.findLast((mark) => mark.offset <= offset)?.time ?? this.of(link);

@@ -47,7 +47,7 @@ interface InternalBinding extends Binding {
 export interface RegistryAccess {
   /** Called once, when the first codec is bound. */
   source(): SchemaSource;
-  /** "test": the registry answers synchronously. "plan": nothing is registered. */
+  /** "test": the registry responds synchronously. "plan": nothing is registered. */
   readonly mode: "run" | "test" | "plan";
 }
 
@@ -169,7 +169,7 @@ export class AppSchemas implements TaskCodecs {
     const known = this.#internal.get(codec);
     if (known !== undefined) return known;
     const home = this.#uses.homes.get(codec);
-    // A codec without a place in the topology's topics writes only the answers to queries.
+    // A codec without a place in the topology's topics writes only the responses to queries.
     const own = this.#uses.writers.get(codec) ?? {
       topic: internalName(
         this.#applicationId,

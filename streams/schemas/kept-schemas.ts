@@ -34,7 +34,7 @@ export class KeptSchemas implements SchemaSource {
     return this.#source.problem;
   }
 
-  /** Null until the codec has asked for a schema to write with. */
+  /** Null until the codec has requested a schema to write with. */
   get writerId(): number | null {
     return this.#writer?.id ?? null;
   }

@@ -1,6 +1,6 @@
 // core: lets synchronous code use codecs whose schemas may be missing. A codec that lacks one notes it here
-// and throws. Whoever runs the work asks afterwards, because a user function or `tolerate` may have caught
-// the error; it then rolls the work back and repeats it when the schema has arrived.
+// and throws. Whoever runs the work checks the gate afterwards, because a user function or `tolerate` may
+// have caught the error; it then rolls the work back and repeats it when the schema has arrived.
 import { asError, ClientError } from "../../client/core.ts";
 
 /** How often work that waits for a schema checks whether it has arrived. */

@@ -1,8 +1,9 @@
 // core: what holds back the stream times of a task: operators with pending results, and sources whose records
 // can still be older. See topology/flow.ts.
 //
-// A hold drops as soon as an operator keeps a result back, but rises only while the task has no pending work.
-// So the results that one window emits together cannot make each other late.
+// A hold is the lowest timestamp that such a result or record can have. It falls as soon as an operator keeps
+// a result back, but rises only while the task has no pending work. So the results that one window emits
+// together cannot make each other late.
 import { allUpstream, type Flow, isCaching, reorderingBefore, sourcesOf } from "../topology/flow.ts";
 import type { Operator, ResultHold, SourceSpec } from "../topology/operator.ts";
 import type { InputChoice } from "./input-choice.ts";
@@ -11,14 +12,17 @@ import { highestMark, type StreamTime, type TimeLimit, taskTime } from "./stream
 
 const none = Number.POSITIVE_INFINITY;
 
-/** Names among the committed times. Unlike the others they can fall, so the latest version counts. */
+/**
+ * Names under which `publish` commits values along with the stream times. Unlike stream times, these can
+ * fall, so readers take those with the highest version rather than the highest values.
+ */
 export const versionName = `${highestMark}:version`;
 export const lagName = `${highestMark}:lag`;
 export const timelessName = (topic: string): string => `${highestMark}:timeless:${topic}`;
 export const holdName = ({ sink }: Operator): string => `${highestMark}:${sink!.name}`;
 
 export class Hold implements ResultHold {
-  /** Nothing older is pending. */
+  /** No pending result has a lower timestamp. */
   value = none;
   /** The stream time whose advance releases the results, if they wait for one. */
   time: StreamTime | null = null;
@@ -73,7 +77,7 @@ export class Holds {
   readonly #operators: readonly Operator[];
   readonly #flow: Flow;
   readonly #deps: HoldsDeps;
-  /** Only those that limit something. */
+  /** The holds of those operators and sources that limit a stream time. */
   readonly #holds = new Map<Operator | SourceSpec, Hold>();
   readonly #limits = new Map<string, readonly HeldLimit[]>();
   /** By the operator that writes a link, the holds in front of it. */
@@ -184,7 +188,7 @@ export class Holds {
     const upstream = [...allUpstream(users.flatMap(({ inputs }) => inputs))];
     const delaying = upstream.filter((each) => each.delays !== null || isCaching(each));
     const holds = delaying.map((operator) => this.#ofOperator(operator));
-    // It may never get a record of its own.
+    // The operator may never get a record of its own, so its time counts as started.
     time.highest = Math.max(0, time.highest);
     this.#followers.push({
       hold: { value: -1, time, sources: sourcesOf(users), earlier: holds },
@@ -192,7 +196,7 @@ export class Holds {
     });
   }
 
-  /** True if a hold can change with any record. Watermarks change only between two turns. */
+  /** True if a hold can change with any record. Watermarks change only between two time slices. */
   get dependsOnRecords(): boolean {
     const { capped, inOrder } = this.#flow;
     return [...this.#holds.keys()].some((each) => "kind" in each || !capped.has(each) || inOrder.has(each));
@@ -216,7 +220,7 @@ export class Holds {
     if (advance === null) return null;
     const { time, timestamp } = advance;
     const allowed = time.allowed(timestamp);
-    // It has failed, and `onError` has given up on it.
+    // The same advance as last time means that it has failed, and that `onError` has given up on it.
     if (this.#last?.time === time && this.#last.timestamp === timestamp && this.#last.allowed === allowed)
       return null;
     this.#last = { time, timestamp, allowed };
@@ -251,8 +255,9 @@ export class Holds {
   }
 
   /**
-   * An operator that gets no more records would hold back the others for ever with its last window. So its
-   * time follows theirs, as far as its own sources have got.
+   * An operator that gets no more records would never close its last window, and so would hold back the
+   * others for ever. Its stream time therefore advances towards `wanted`, as far as its own sources have been
+   * read.
    */
   #release({ value, time, sources, earlier }: Releasable, wanted: number): Advance | null {
     if (time === null || value >= wanted || time.highest >= wanted) return null;
@@ -261,7 +266,10 @@ export class Holds {
     return timestamp > time.highest ? { time, timestamp } : null;
   }
 
-  /** The lag is the highest of the last commit in which a processor forwarded anything. */
+  /**
+   * A processor has forwarded a record with a timestamp `lagMs` before that of its input. The published lag
+   * is the highest in the last commit interval in which a processor forwarded anything.
+   */
   retimed(lagMs: number): void {
     this.lagMs = this.#isLagPublished ? lagMs : Math.max(this.lagMs, lagMs);
     this.#isLagPublished = false;

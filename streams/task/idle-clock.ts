@@ -5,7 +5,7 @@ import type { InputQueue } from "./input-queue.ts";
 
 /** How often stream time advances. */
 const stepMs = 500;
-/** How often a step that is due looks for a fetch that confirms it. */
+/** When a step is due, how often to poll for a fetch that confirms that the inputs are still empty. */
 const pollMs = 50;
 const never = Number.POSITIVE_INFINITY;
 
@@ -39,7 +39,7 @@ export class IdleClock {
 
   isDue(nowMs: number): boolean {
     const dueMs = this.#stepDueMs;
-    // Only the first step is worth a request of its own.
+    // Only the first step triggers a request for the partitions' ends. Later ones rely on regular fetches.
     const wantedMs = this.#followedMs > this.#sinceMs ? undefined : dueMs;
     return nowMs >= dueMs && this.#inputs.idleUntilMs(wantedMs) >= dueMs;
   }

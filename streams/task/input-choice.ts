@@ -47,7 +47,10 @@ export interface InputDeps {
   warn(text: string): void;
 }
 
-/** The records that were queued when transactions were seen, and the offset at which those have all ended. */
+/**
+ * A wait for the transactions that were open on a partition at some moment. They have all ended at the offset
+ * `to`, and only the records that were queued at that moment (`addedCounts`) wait for them.
+ */
 interface TransactionWait {
   readonly to: number;
   readonly addedCounts: ReadonlyMap<InputQueue, number>;
@@ -124,7 +127,10 @@ export class InputChoice {
     return this.#queues.some((table) => sources.includes(table.source) && isAwaited(table));
   }
 
-  /** Once the task has loaded its input, an update of another key is no reason to run ahead of a record. */
+  /**
+   * True if the table's queue has an update that must be applied before the stream's first record. While the
+   * task loads its initial input, any update that is not newer counts; afterwards, only one of the same key.
+   */
   #holdsOlder(table: InputQueue, stream: InputQueue): boolean {
     const { timestamp } = stream.head!;
     return table.oldest <= timestamp && (stream.isLoading || table.oldestFor(stream) <= timestamp);
@@ -161,8 +167,9 @@ export class InputChoice {
   }
 
   /**
-   * Newer records go first only as far as a stream's wait needs them to. If they meet that stream, it stops
-   * waiting instead. `waiting` are the streams that hold each other up, and the last one decides.
+   * Chooses a queue while a stream waits for its table. Newer records may overtake the stream only if the
+   * table needs them to advance. If they would meet the stream in an operator, it stops waiting instead.
+   * `waiting` are the streams that block each other; the last one is the stream in question.
    */
   #neededBy(waiting: readonly InputQueue[]): InputQueue | null {
     const stream = waiting.at(-1)!;
@@ -222,7 +229,9 @@ export class InputChoice {
     return first;
   }
 
-  /** A record goes behind the older ones that had been written to other partitions when it arrived. */
+  /**
+   * True if `next` has to wait because `empty` may have older records that were written before it arrived.
+   */
   #waitsForEmpty(next: InputQueue, empty: InputQueue): boolean {
     if (empty.source.isInternal || empty.time > next.head!.timestamp) return false;
     const { headArrivedMs } = next;
@@ -252,7 +261,7 @@ export class InputChoice {
   /** True if nothing has arrived for `forMs`, and nothing is known to be on its way. */
   #isIdle(queue: InputQueue, forMs: number): boolean {
     const nowMs = this.#deps.monotonicMs();
-    // A leader that does not answer may have records.
+    // A leader that does not respond may have records.
     if (!this.#isDrained(queue, nowMs, forMs) || nowMs - this.#deps.caughtUpMs(queue) > silenceMinMs)
       return false;
     return queue.source.isInternal || this.#deps.unstableRange(queue) === null;

@@ -289,7 +289,7 @@ export class Task implements TaskContext {
     this.#executor.emit(result);
   }
 
-  /** A join asks before each match, which therefore counts as a step. */
+  /** A join reads this before each match, so each match counts as a unit of the time slice. */
   get hasBacklog(): boolean {
     this.#deps.timeSlice.step();
     return this.#executor.hasBacklog;

@@ -1,4 +1,4 @@
-// core: slices the work of an instance's tasks by time, so that heartbeats and commits get their turn.
+// core: slices the work of an instance's tasks by time, so that heartbeats and commits can run in between.
 //
 // A slice ends between two units of work. Reading the clock costs a few percent of a fast unit, so it is read
 // after every unit only while units are slow.
@@ -27,7 +27,7 @@ export class TimeSlice {
     this.#overdueMs = Math.max(sliceMs, timeoutMs / 10);
   }
 
-  /** A pace whose slice never ends. */
+  /** A slice that never ends. */
   static unlimited(): TimeSlice {
     return new TimeSlice(() => 0, 0);
   }
@@ -53,7 +53,8 @@ export class TimeSlice {
   #read(): number {
     const nowMs = this.#nowMs();
     const gapMs = nowMs - this.#readMs;
-    // Units that turn this slow without warning could do so again at the same record after each restart.
+    // Units can suddenly become this slow, and would again at the same record after each restart. So from
+    // here on, the clock is read after every unit.
     if (this.#stride > 1 && gapMs >= 2 * this.#overdueMs) this.#strideMax = 1;
     this.#left = this.#stride = gapMs < fastMs ? Math.min(2 * this.#stride, this.#strideMax) : 1;
     this.#readMs = nowMs;

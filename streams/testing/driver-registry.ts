@@ -1,4 +1,4 @@
-// core: the schema registry of the test driver. It gives out ids and answers synchronously. It parses no
+// core: the schema registry of the test driver. It gives out ids and responds synchronously. It parses no
 // schema and so checks no compatibility: that would load every format into each Streams application.
 import { ClientError, type SchemaSource, type WriterRequest } from "../../client/core.ts";
 import type { RegisteredSchema, SchemaKey, SchemaText } from "../../proto/schemas/types.ts";

@@ -71,8 +71,9 @@ export class Flow {
   }
 
   /**
-   * The source, and those whose records must stay in order with its own, because they meet. With `isLoading`,
-   * it may pass the streams of a table that also needs a link, since that table would otherwise be empty.
+   * The source, and those whose records must stay in order with its own because they meet in an operator.
+   * With `isLoading`, a table's source may overtake the streams that look it up if the table is also fed by a
+   * link, since the table would otherwise be empty for them.
    */
   groupOf(source: SourceSpec, isLoading = false): ReadonlySet<SourceSpec> {
     const groups = this.#groups[Number(isLoading)]!;
@@ -83,7 +84,7 @@ export class Flow {
       for (const operator of this.#operators) {
         const streams = sourcesOf(operator.table === null ? this.#partnersOf(operator) : [operator]);
         const tables = operator.table === null ? [] : sourcesOf([operator.table]);
-        // The streams of a table behind a link look after their order themselves.
+        // Streams that look up a table behind a link wait for it anyway (`awaited`), so they need no group.
         const isLinked = (isLoading ? tables : [member]).some((each) => this.#sinks.has(each));
         if (streams.includes(member) || (tables.includes(member) && !isLinked))
           for (const other of [...streams, ...tables]) group.add(other);
@@ -125,7 +126,10 @@ export class Flow {
     return this.before(sourcesOf(sources.flatMap((source) => this.sinksOf(source))));
   }
 
-  /** A lookup that lacks history, and in which a link or a wait can put `source` ahead of `stream`. */
+  /**
+   * A lookup of `stream` that can see updates of `source` that are newer than its record: a link or a wait
+   * can put them ahead, and the table keeps no earlier versions.
+   */
   racingLookup(stream: SourceSpec, source: SourceSpec): Operator | undefined {
     const isOvertaken = this.awaited.has(stream) && this.overtaking.has(source);
     if (stream === source || !(isOvertaken || this.#sinks.has(stream) || this.#sinks.has(source)))
@@ -179,7 +183,10 @@ export class Flow {
     return [...links].some((link) => this.sinksOf(link).some((sink) => operators.includes(sink)));
   }
 
-  /** One of the program's topics is no link if it closes a cycle, or is read with other timestamps. */
+  /**
+   * Records the source as a link if the application writes its topic. One of the program's topics is no link
+   * if it closes a cycle, or is read with other timestamps.
+   */
   #addIfLink(source: SourceSpec, operators: readonly Operator[]): void {
     const { topics, isInternal, time } = source;
     if (topics.length !== 1) return;
@@ -281,4 +288,25 @@ function isBypassed({ label, kind }: Operator, targets: readonly Operator[]): bo
     for (const input of operator.inputs) found.add(input);
   }
   return false;
+}
+
+function neverDeletes(operator: Operator): boolean {
+  return operator.kind === "merge" ? operator.inputs.every(neverDeletes) : operator.neverDeletes === true;
+}
+
+/** True if the updates that it emits depend on when commits happen, or on the order of its inputs. */
+function dependsOnTiming(operator: Operator): boolean {
+  const isTableJoin = operator.kind.endsWith(" join") && operator.tableFunctions !== undefined;
+  return isCaching(operator) || isTableJoin || operator.kind === "suppress";
+}
+
+/**
+ * True if the operator receives, as a stream, the updates of a table for which reprocessing after a crash may
+ * not produce the tombstone of an entry that was already emitted. See runtime/restore/replays.ts.
+ */
+export function canMissTombstones(operator: Operator): boolean {
+  return [...allUpstream([operator])].some(
+    ({ kind, inputs }) =>
+      kind === "toStream" && !inputs.every(neverDeletes) && [...allUpstream(inputs)].some(dependsOnTiming),
+  );
 }

@@ -30,7 +30,10 @@ export type Receive = (
 export interface EntryTimes {
   readonly value: number;
   readonly old: number;
-  /** True if a row may have been emitted for the key even if `old` is null, and so needs a tombstone. */
+  /**
+   * True if it is uncertain what was emitted for the key before a crash. An entry may have been sent even if
+   * `old` is null, so a deletion must emit a tombstone. `suppress` stores this field under its name.
+   */
   readonly isDoubted?: boolean;
 }
 
@@ -68,7 +71,8 @@ export interface TaskContext {
   readonly cachesUpdates: boolean;
   /**
    * True while it processes records whose results were sent before a crash. Tables then emit every update, so
-   * that each row that was sent gets its tombstone. Where the order of inputs matters, updates are doubted.
+   * that each entry that was sent gets its tombstone. Where the order of inputs matters, they set
+   * `EntryTimes.isDoubted`.
    */
   readonly isReplaying: boolean;
   /** True if results that the wall clock released may have been sent without a commit. */

@@ -3,7 +3,7 @@
 import { limits } from "../../base/limits.ts";
 import type { Route } from "../../registry/core/routes.ts";
 import { guidOf, readContent } from "../../registry/core/schema-content.ts";
-import { md5 } from "../../registry/memory-source.ts";
+import { md5 } from "../schemas/memory-source.ts";
 import {
   large,
   manyCount,

@@ -6,7 +6,7 @@ import type { ProducerOptions } from "../../client/producer/producer-options.ts"
 import { nullable } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import { avro } from "../../registry/codecs/avro.ts";
-import { snapshotOf } from "../../registry/codecs/snapshot.ts";
+import { snapshotOf } from "../../registry/codecs/schema-codec.ts";
 import { sessionWindowed } from "../../streams/dsl/windowed-codecs.ts";
 import { answer, framed, SchemaFixture, textCodec } from "../support/fakes/schema-fixture.ts";
 

@@ -6,9 +6,9 @@ import { avroWriter } from "../../connect/data/registry/avro-mapping.ts";
 import { type Data, Decimal, type Schema } from "../../connect/data/schema.ts";
 import { ConfigError } from "../../connect/errors.ts";
 import type { Config } from "../../connect/options.ts";
-import { memorySource } from "../../registry/memory-source.ts";
 import { optionalStruct } from "../connect/struct.ts";
 import { converterOn, ListedSchemas, readPayload } from "./converter-cases.ts";
+import { memorySource } from "./memory-source.ts";
 import { protoText } from "./proto-files.ts";
 
 const text: Schema = { type: "string", optional: true };

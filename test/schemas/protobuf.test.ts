@@ -12,9 +12,9 @@ import { builtInPaths } from "../../registry/formats/protobuf/built-in-files.ts"
 import { protobufProblems } from "../../registry/formats/protobuf/compatibility.ts";
 import { dynamicProtobuf } from "../../registry/formats/protobuf/dynamic.ts";
 import { ProtobufSchema } from "../../registry/formats/protobuf/protobuf-schema.ts";
-import { memorySource } from "../../registry/memory-source.ts";
 import { casesNamed } from "./cases.ts";
 import { converterCases, converterOn, ListedSchemas } from "./converter-cases.ts";
+import { memorySource } from "./memory-source.ts";
 import { everyProto2Feature, protoText } from "./proto-files.ts";
 import { awkwardTypes } from "./proto-records.ts";
 import { protobufProperties } from "./protobuf-properties.ts";

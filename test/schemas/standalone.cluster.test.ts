@@ -11,7 +11,6 @@ import { jsonRequest } from "../../registry/core/memory-registry.ts";
 import { RegistryCore } from "../../registry/core/registry-core.ts";
 import type { RegistryState } from "../../registry/core/state.ts";
 import { listenRegistry, refusalResponse } from "../../registry/http/registry-server.ts";
-import { md5 } from "../../registry/memory-source.ts";
 import { Election } from "../../registry/standalone/election.ts";
 import { FencedWriter } from "../../registry/standalone/fenced-writer.ts";
 import { SchemasTopic } from "../../registry/standalone/schemas-topic.ts";
@@ -23,6 +22,7 @@ import {
 import { Cluster } from "../../testing/index.ts";
 import { PemFiles } from "../security/pem-files.ts";
 import { runMain } from "../support/commands/run-main.ts";
+import { md5 } from "./memory-source.ts";
 import { overHttp, registryCases, storeCase } from "./rest-cases.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 });

@@ -12,8 +12,8 @@ import type { Streams, StreamsEvent, StreamsOptions } from "../../streams/index.
 import { planReport } from "../../streams/inspect/plan-report.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { Fixture, pollOptions } from "../streams/cluster/runtime-fixture.ts";
+import { memoryDisks } from "../support/memory-state-disks.ts";
 
 export class StreamsFixture implements AsyncDisposable {
   readonly registry = new MemoryRegistry((data) => realHashes.hash("md5", data));

@@ -10,8 +10,8 @@ import { Streams, type StreamsOptions, type Table } from "../../streams/index.ts
 import { queryDeps } from "../../streams/runtime/query-deps.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { Fixture, pollOptions } from "../streams/cluster/runtime-fixture.ts";
+import { memoryDisks } from "../support/memory-state-disks.ts";
 import { protoText } from "./proto-files.ts";
 
 const text = { key: string(), value: string() };

@@ -5,8 +5,8 @@ import { describe, expect, it, vi } from "vitest";
 import { type Codec, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
-import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { guarantees, pollOptions } from "../streams/cluster/runtime-fixture.ts";
+import { memoryDisks } from "../support/memory-state-disks.ts";
 import { StreamsFixture } from "./streams-fixture.ts";
 
 const name = { name: "name", type: "string" } as const;

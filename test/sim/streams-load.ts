@@ -9,7 +9,7 @@ import { ProducerClient } from "../../client/producer/producer.ts";
 import { StreamsDefinition } from "../../streams/dsl/definition.ts";
 import { StreamsInstance } from "../../streams/runtime/instance.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
-import { memoryDisks } from "../../streams/state/memory-disk.ts";
+import { memoryDisks } from "../support/memory-state-disks.ts";
 import type { GroupCheck } from "./checks/group-check.ts";
 import { CommittedReader } from "./committed-reader.ts";
 import type { CheckCounts } from "./invariants.ts";

@@ -5,8 +5,8 @@ import { json, string, topic } from "../../client/index.ts";
 import { Streams, store } from "../../streams/index.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { Cluster } from "../../testing/index.ts";
+import { memoryDisks } from "../support/memory-state-disks.ts";
 
 const codecs = { key: string(), value: string() };
 const idle = topic("archive", codecs);

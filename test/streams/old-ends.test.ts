@@ -7,9 +7,9 @@ import { json, string, topic } from "../../client/index.ts";
 import { Streams, type StreamsOptions, store } from "../../streams/index.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../streams/state/memory-disk.ts";
 import { Cluster } from "../../testing/index.ts";
 import { DeposedLeaders } from "../support/fakes/deposed-leaders.ts";
+import { memoryDisks } from "../support/memory-state-disks.ts";
 
 const clicks = topic("clicks", { key: string(), value: string() });
 const counts = topic("counts", { key: string(), value: json<number>() });

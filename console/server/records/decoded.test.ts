@@ -5,10 +5,9 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClientError } from "../../../client/core.ts";
 import { RegistryClient } from "../../../client/shells.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
-import { compileFilter } from "../../../registry/tools/filter.ts";
+import { compileFilter, Undecoded } from "../../../registry/tools/filter.ts";
 import { Patterns } from "../../../registry/tools/patterns.ts";
 import type { Decoded } from "../../../registry/tools/record-decoder.ts";
-import { Undecoded } from "../../../registry/tools/undecoded.ts";
 import { Decoding } from "./decoding.ts";
 import { type Row, rowOf } from "./rows.ts";
 

@@ -11,8 +11,8 @@ import { realClientEnv } from "../../../base/real/client-env.ts";
 import { type ConnectionConfig, hasClientCode } from "../../../client/core.ts";
 import { openSchemaCache, type SchemaCache } from "../../../client/shells.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
+import { Undecoded } from "../../../registry/tools/filter.ts";
 import { type Decoded, RecordDecoder } from "../../../registry/tools/record-decoder.ts";
-import { Undecoded } from "../../../registry/tools/undecoded.ts";
 import { adminTimeouts } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 

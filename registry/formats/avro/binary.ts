@@ -5,11 +5,17 @@ import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import { AvroValueError } from "./messages.ts";
 
-/** A record may take no bytes, and so may a record of such records. This bounds them. */
+/**
+ * The budget of work for one value, in steps; each byte of the value adds four. The size alone is no bound,
+ * because a record can take no bytes, and so can a record of such records.
+ */
 const stepsMax = 4 * limits.schemaItemsMax;
 /** How many items, and how many empty records, a key or value of this size may have. */
 const countForSize = (size: number): number => Math.min(10_000 + 16 * size, 2 ** 30 - 1);
-/** A writer counts the bytes of the id, and a reader may not. */
+/**
+ * Added to the size that a reader sees, because a writer's size includes the schema id and a reader's may
+ * not.
+ */
 const idSlack = 20;
 /** Payloads up to this size become one string, of which their ASCII strings are slices. */
 const slicedMax = 2048;

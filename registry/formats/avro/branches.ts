@@ -10,7 +10,7 @@ import { type AvroRecord, type AvroType, type AvroUnion, decimalOf, isDate } fro
 
 export type Fields = Record<string, unknown>;
 
-/** With more rivals, a value is always marked, because asking each would take too long. */
+/** If more branches than this could hold a value, it is always marked: testing each would take too long. */
 const testedRivalsMax = 32;
 
 export function isInt(value: unknown): value is number {

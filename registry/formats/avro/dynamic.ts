@@ -1,5 +1,5 @@
 // core: Avro records whose schema is known only at run time, as plain values and as JSON.
-import type { DynamicFormat } from "../dynamic-format.ts";
+import type { DynamicFormat } from "../format.ts";
 import { parseJson } from "../json-text.ts";
 import { AvroOutput } from "./binary.ts";
 import { payloadDecoder } from "./decoder.ts";

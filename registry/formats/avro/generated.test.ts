@@ -14,7 +14,7 @@ import {
   scalars,
   textOf,
 } from "../../../test/schemas/avro-generated.ts";
-import { snapshotOf } from "../../codecs/snapshot.ts";
+import { snapshotOf } from "../../codecs/schema-codec.ts";
 import { parseJson, plainJson, printJson } from "../json-text.ts";
 import { SchemaError } from "../schema-error.ts";
 import { avroProblems } from "./compatibility.ts";

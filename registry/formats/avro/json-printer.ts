@@ -18,7 +18,7 @@ import {
 
 /** Names and the zeros of decimals are not in the payload, so a few bytes can stand for a lot of text. */
 const jsonLengthMax = 64 << 20;
-/** In a wider union, a scalar always names its branch, because asking each branch would take too long. */
+/** In a wider union, a scalar always names its branch, because testing each branch would take too long. */
 const testedBranchesMax = 32;
 
 const reader = new JsonEncoder(new AvroOutput(), "plain");

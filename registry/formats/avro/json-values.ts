@@ -135,7 +135,7 @@ export class JsonEncoder {
 
   write(type: AvroType, json: Json, depth: number): void {
     const { output } = this;
-    // One default can be used many times by others, so its text costs steps, and its bytes earn none.
+    // Other defaults can include this one many times, so its text is charged to the budget of steps.
     const length = typeof json === "string" ? json.length : json instanceof JsonNumber ? json.text.length : 0;
     output.spend(this.isPlain ? 0 : 1 + length * (type.kind === "union" ? type.branches.length : 1));
     if (!this.accepts(type, json)) throw mismatch(this.expected(type), json);

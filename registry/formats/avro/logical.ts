@@ -111,7 +111,7 @@ export function writeDecimal(output: AvroOutput, type: AvroType, logical: Decima
   output.fixed(bytes);
 }
 
-/** A schema may declare any size, so each byte costs more steps than writing it earns. */
+/** A schema may declare any size, so each byte is charged five steps, one more than it adds to the budget. */
 export function pad(output: AvroOutput, length: number, byte: number): void {
   output.spend(5 * length);
   for (let i = 0; i < length; i++) output.byte(byte);

@@ -93,7 +93,7 @@ function declare(found: Declarations, json: Json | undefined, outer: string): vo
   if (kind === "array" || kind === "map") declare(found, json.get(innerKeys[kind]), outer);
   if (typeof given !== "string" || !namedKinds.includes(kind)) return;
   const { name, namespace } = namesOf(given, json, outer);
-  // The parser refuses it, and its types would each repeat it.
+  // The parser will refuse such a namespace. Collecting its types would repeat it in each full name.
   if (namespace.length > nameLengthMax) return;
   if (!found.has(name)) found.set(name, []);
   found.get(name)!.push({ json, namespace: outer });

@@ -29,7 +29,7 @@ function sorted(json: Json): Json {
 }
 
 class Printer {
-  /** Says whether the name is enough, and is asked once for each use of a type. */
+  /** Whether a type is printed as its name alone. Called once for each use of the type. */
   private readonly isKnown: (type: AvroNamed) => boolean;
   private readonly sorts: boolean;
   /** The full names that a parser of the text knows so far. */

@@ -1,6 +1,6 @@
 // core: reads and writes records of any JSON Schema. Reading does not validate; writing does.
 import { limits } from "../../../base/limits.ts";
-import type { DynamicFormat } from "../dynamic-format.ts";
+import type { DynamicFormat } from "../format.ts";
 import { type Json, parseJson, printJson } from "../json-text.ts";
 import { ValueChecker, violationText } from "./check-value.ts";
 import { exactValue } from "./nodes.ts";

@@ -73,7 +73,7 @@ export interface OpaqueNode {
   readonly kind: "opaque";
   readonly source: JsonObject;
   readonly keyword: string;
-  /** The schema object and all that it refers to, as text. `spend` is told how much was read. */
+  /** The schema object and all that it refers to, as text. `spend` is called with the amount read. */
   fingerprint(spend: (steps: number) => void): string;
 }
 

@@ -30,7 +30,7 @@ export interface JsonSchemaDocument {
   readonly root: SchemaNode;
 }
 
-/** All imports are read with each schema, while the registry answers nobody else. */
+/** Each schema is read together with all its imports, and other requests wait for the parser meanwhile. */
 const importedBytesMax = 4 * limits.schemaBytesMax;
 const objectsMax = 100_000;
 

@@ -1,6 +1,6 @@
 // core: reads and writes Protobuf records whose schema is known only at run time.
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
-import type { DynamicFormat, DynamicSchema } from "../dynamic-format.ts";
+import type { DynamicFormat, DynamicSchema } from "../format.ts";
 import { protobufFromJson } from "./from-json.ts";
 import { ProtobufSchema } from "./protobuf-schema.ts";
 import { protobufToJson } from "./to-json.ts";

@@ -20,7 +20,7 @@ import {
 /** Every type carries its full name, so long names would multiply the memory that a schema needs. */
 const fullNameMax = 1_000;
 
-/** Of a file and its imports together. Descriptors are built while the registry answers nobody else. */
+/** Of a file and its imports together. Other requests wait for the parser while descriptors are built. */
 const partsMax = 50_000;
 /** A descriptor spells out the full name of a type at each use. */
 const usedNamesLengthMax = 4 * limits.schemaBytesMax;
@@ -98,7 +98,7 @@ export class Names {
     return found;
   }
 
-  /** Gives the same answer for both ways to write a map. */
+  /** Returns the same result for both ways to write a map. */
   typeOf(field: ProtoField, scope: Definition): FieldType {
     const type = this.declaredType(field, scope);
     if (typeof type === "string" || field.label !== "repeated") return { mapKey: field.mapKey, type };

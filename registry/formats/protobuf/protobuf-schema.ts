@@ -23,7 +23,7 @@ import { checkPayload, ProtobufDataError } from "./wire.ts";
 /** The text of a schema has no file name. This is the one that Confluent's registry gives it. */
 const ownPath = "default";
 
-/** All imports are parsed with each schema, while the registry answers nobody else. */
+/** Each schema is parsed together with all its imports, and other requests wait for the parser meanwhile. */
 const importedBytesMax = 4 * limits.schemaBytesMax;
 
 /** Throws SchemaError for the library's errors too. */
@@ -80,7 +80,7 @@ export class ProtobufSchema implements ParsedSchema {
     this.text = printProto(this.file);
     const first = this.file.messages[0];
     this.name = first === undefined ? null : this.names.scopeOf(first).fullName;
-    // What is accepted once must be readable in both forms for ever.
+    // A schema that is accepted must stay readable both as text and as a descriptor.
     if (isStrict) this.formatted("serialized");
   }
 

@@ -87,40 +87,40 @@ export interface OffsetWithMetadata {
 
 /** Ties Streams' metadata to an offset. That of another program stays as it is. */
 export function withOffset(text: string, offset: number): string {
-  const fields = parse(text);
+  const fields = fieldsOf(text);
   return typeof fields.t === "number" ? JSON.stringify({ ...fields, o: offset }) : text;
 }
 
 /** The offset that Streams committed with the metadata. Earlier releases do not record it. */
 export function committedOffsetOf(text: string): number | null {
-  const { t, o } = parse(text);
+  const { t, o } = fieldsOf(text);
   return typeof t === "number" && typeof o === "number" ? o : null;
 }
 
 /** True if any release of Streams has committed the offset, as far as its metadata shows. */
 export function isOwnOffset({ offset, metadata }: OffsetWithMetadata): boolean {
-  const { t, o = offset } = parse(metadata);
+  const { t, o = offset } = fieldsOf(metadata);
   return typeof t === "number" && o === offset;
 }
 
 export function mentionsChangelog(text: string, changelogId: string): boolean {
-  return Object.hasOwn(Object(parse(text).c), changelogId);
+  return Object.hasOwn(Object(fieldsOf(text).c), changelogId);
 }
 
 /** True if there may have been no room for the ends of the changelogs. */
 export function omitsChangelogs(text: string): boolean {
-  const { c, h } = parse(text);
+  const { c, h } = fieldsOf(text);
   return c === undefined && h !== undefined;
 }
 
 /** Returns 0 if the metadata does not mention the changelog. */
 export function decodeChangelogEnd(text: string, changelogId: string): number {
-  return new Map(numbersOf(parse(text).c)).get(changelogId) ?? 0;
+  return new Map(numbersOf(fieldsOf(text).c)).get(changelogId) ?? 0;
 }
 
 /** Metadata that another program has committed has no times. */
 export function decodeTimes(text: string): CommittedTimes {
-  const { t, s, h } = parse(text);
+  const { t, s, h } = fieldsOf(text);
   if (typeof t !== "number") return { time: -1, operators: new Map() };
   const plain = new Map(numbersOf(s));
   if (h === undefined) return { time: t, operators: plain };
@@ -129,7 +129,8 @@ export function decodeTimes(text: string): CommittedTimes {
   return { time: t, operators: new HashedTimes([[ownTime, own], ...hashed]) };
 }
 
-function parse(text: string): Readonly<Record<string, unknown>> {
+/** Empty unless the metadata is a JSON object: other programs may commit anything. */
+export function fieldsOf(text: string): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(text));
   } catch {

@@ -12,7 +12,7 @@ import type { ConsumerClient } from "../../../client/shells.ts";
 import { StreamsError } from "../../errors.ts";
 import type { StateDisk } from "../../state/state-disk.ts";
 import type { InputQueue } from "../../task/input-queue.ts";
-import type { RunningSlot } from "../group/active-tasks.ts";
+import type { RunningSlot } from "../group/task-slot.ts";
 import type { StoreCommit, StoreReplica } from "../restore/task-state.ts";
 import { type ChangelogEnds, type CommittedTimes, encodeMetadata, withOffset } from "./commit-metadata.ts";
 import type { PositionLog } from "./position-log.ts";
@@ -73,7 +73,7 @@ export class CommitRound {
     this.#stores = slots.flatMap(({ state }) => state.stores.flatMap((store) => store.take() ?? []));
     const assigned = topicPartitionKeys(consumer.assignment());
     const changed = new Set(
-      this.#stores.flatMap(({ entries, changes }) => (changes.length > 0 ? [entries] : [])),
+      this.#stores.flatMap(({ replica, changes }) => (changes.length > 0 ? [replica] : [])),
     );
     for (const slot of slots) {
       const hasChanges = slot.state.stores.some((store) => changed.has(store));
@@ -88,7 +88,7 @@ export class CommitRound {
   #addOffsets(slot: RunningSlot, assigned: ReadonlySet<string>, isNeeded: boolean): void {
     const { task, state } = slot;
     const { queues, times } = task;
-    const stores = state.stores.filter(({ spec }) => spec.changelog === "own");
+    const { stores } = state;
     const drops = task.dropped.all.map(({ step, reason, count }) => [step, reason, count] as const);
     const note = { task: slot.name, member: this.#member, sinceMs: slot.startedMs, drops };
     const count = this.offsets.length;
@@ -133,7 +133,7 @@ export class CommitRound {
     onEndsOmitted: () => void,
   ): Promise<void> {
     const findOffsets = (): OffsetCommit[] => {
-      const written = new Map(this.#stores.map(({ entries, nextOffset }) => [entries, nextOffset]));
+      const written = new Map(this.#stores.map(({ replica, nextOffset }) => [replica, nextOffset]));
       return this.offsets.map(({ times, stores, note, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
@@ -159,18 +159,12 @@ export class CommitRound {
 
   /** Writes the committed changes to the state folder. */
   async save(disk: StateDisk): Promise<void> {
-    for (const store of this.#stores) {
-      if (store.entries.spec.changelog === "own") continue;
-      const { changelog, partition } = store.entries;
-      const source = this.offsets.find((each) => each.topic === changelog && each.partition === partition);
-      store.nextOffset = source?.offset ?? -1;
-    }
-    const changes = this.#stores.flatMap((store) => store.entries.changesFor(store));
+    const changes = this.#stores.flatMap((store) => store.replica.changesFor(store));
     if (changes.length === 0) return;
     try {
       await disk.write(changes);
-      for (const { entries, expiredBefore } of this.#stores)
-        if (expiredBefore !== null) await entries.deleteExpired(expiredBefore);
+      for (const { replica, expiredBefore } of this.#stores)
+        if (expiredBefore !== null) await replica.deleteExpired(expiredBefore);
     } catch (error) {
       const text = `the state folder cannot be written: ${(error as Error).message}`;
       throw new StreamsError("STATE_UNUSABLE", `${text}; the state is safe in the changelogs`, error);
@@ -179,10 +173,10 @@ export class CommitRound {
 
   /** Returns the prefixes of changelogs that contain only expired entries. */
   takeExpired(): ObsoleteRecords[] {
-    return this.#stores.flatMap(({ entries }) => {
-      const { spec, changelog, changelogId: topicId, partition } = entries;
-      const before = spec.changelog === "own" ? entries.takeDeletable() : null;
-      return before === null ? [] : [{ topic: changelog!, topicId, partition, before }];
+    return this.#stores.flatMap(({ replica }) => {
+      const { changelog, changelogId: topicId, partition } = replica;
+      const before = replica.takeDeletable();
+      return before === null ? [] : [{ topic: changelog, topicId, partition, before }];
     });
   }
 }
@@ -195,19 +189,19 @@ function isTooLarge(error: unknown): boolean {
 }
 
 function changelogOutputOf(store: StoreCommit): ChangelogOutput[] {
-  const { spec, changelog, partition } = store.entries;
-  if (spec.changelog !== "own" || store.changes.length === 0) return [];
+  const { changelog, partition } = store.replica;
+  if (store.changes.length === 0) return [];
   const records = store.changes.map(({ key, value, timestamp }) => ({
     key,
     value,
     timestamp: Math.max(0, timestamp),
     partition,
   }));
-  store.entries.announceExpiry(records);
+  store.replica.announceExpiry(records);
   const onWritten = (nextOffset: number): void => {
     store.nextOffset = nextOffset;
   };
-  return [{ topic: changelog!, records, onWritten }];
+  return [{ topic: changelog, records, onWritten }];
 }
 
 function areEqual(one: ReadonlyMap<string, number>, other: ReadonlyMap<string, number>): boolean {

@@ -75,12 +75,12 @@ export class Committer {
     return this.#takenAtMs + waitMs - clock.monotonicMs();
   }
 
-  /** Ends a turn of the loop in which `count` records were processed: starts a commit if one is due. */
-  async afterProcessing(count: number): Promise<void> {
+  /** Call it after each time slice. Starts a commit if one is due, and otherwise sends the early results. */
+  async afterProcessing(hasWorked: boolean): Promise<void> {
     const { outbox, writes, tasks, replays, check } = this.#deps;
     await outbox.prepare();
-    this.#hasWork ||= count > 0 || !outbox.isEmpty || tasks.changedEntries > 0;
-    if (this.#isDue(count)) return await this.#begin();
+    this.#hasWork ||= hasWorked || !outbox.isEmpty || tasks.changedEntries > 0;
+    if (this.#isDue(hasWorked)) return await this.#begin();
     if (!outbox.isReady) return;
     const outputs = outbox.takeEarly();
     if (outputs.length === 0) return;
@@ -89,11 +89,11 @@ export class Committer {
     await writes.write(outputs);
   }
 
-  #isDue(count: number): boolean {
+  #isDue(hasWorked: boolean): boolean {
     const { clock, settings, outbox, tasks } = this.#deps;
     if (this.#inFlight !== null) return false;
     if (clock.monotonicMs() - this.#takenAtMs >= commitIntervalOf(settings)) return true;
-    if (count === 0 && this.dueInMs <= 0) return true;
+    if (!hasWorked && this.dueInMs <= 0) return true;
     return outbox.isFull || tasks.changedEntries >= changedEntriesMax;
   }
 

@@ -16,8 +16,7 @@ import type { FailedRecord } from "../../task/task.ts";
 import type { OutputRecord } from "../../topology/operator.ts";
 import type { StreamsSettings } from "../run-options.ts";
 import { findTopicLimits } from "../topics/cluster-topics.ts";
-import { producerRecordBytesMax, refusalOf } from "../topics/record-limits.ts";
-import type { TopicLimits } from "./output-buffer.ts";
+import { producerRecordBytesMax, refusalOf, type TopicLimits } from "../topics/record-limits.ts";
 import type { TopicOutput } from "./writes.ts";
 
 interface DeadLettersDeps {

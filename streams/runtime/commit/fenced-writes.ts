@@ -197,7 +197,8 @@ export class FencedWrites implements Writes {
     }
     const isTimedOut = tookMs >= this.#transactional.timeoutMs && causes.some(isEndedByBroker);
     this.#timeouts = isTimedOut ? this.#timeouts + 1 : 0;
-    // One can be due to a pause. If commits are always this slow, as under a quota, none would ever succeed.
+    // A single timeout can be due to a pause. If commits are always this slow, as under a quota, none would
+    // ever succeed.
     if (this.#timeouts >= 2) {
       const { env, application } = this.#deps;
       const transactionTimeoutMs = Math.ceil(2 * tookMs);
@@ -205,7 +206,7 @@ export class FencedWrites implements Writes {
       this.#transactional.timeoutMs = transactionTimeoutMs;
       this.#timeouts = 0;
     }
-    // What ends the application is the refusal of a record, with or without a transaction.
+    // If a refused record has aborted the transaction, report the refusal, as happens without transactions.
     return hasClientCode(error, "TRANSACTION_ABORTED") && !error.retriable ? (causes[1] ?? error) : error;
   }
 

@@ -9,9 +9,9 @@ import type { FailedRecord } from "../../task/task.ts";
 import type { OutputRecord, OutputTopic } from "../../topology/operator.ts";
 import type { StreamsSettings } from "../run-options.ts";
 import { DynamicTopics } from "../topics/dynamic-topics.ts";
-import { payloadBytesMax } from "../topics/record-limits.ts";
+import { payloadBytesMax, type TopicLimits } from "../topics/record-limits.ts";
 import { DeadLetters } from "./dead-letters.ts";
-import { OutputBuffer, type TopicLimits } from "./output-buffer.ts";
+import { OutputBuffer } from "./output-buffer.ts";
 import type { TopicOutput } from "./writes.ts";
 
 /** Tasks pause when the buffer exceeds this size. */

@@ -4,8 +4,6 @@ import type { UndoLog } from "../../state/undo-log.ts";
 import type { OutputRecord, OutputTopic } from "../../topology/operator.ts";
 import { refusalOf, type TopicLimits, timestampRefusalOf } from "../topics/record-limits.ts";
 
-export type { TopicLimits };
-
 interface TopicOutput {
   readonly topic: string;
   readonly records: OutputRecord[];
@@ -27,7 +25,7 @@ export class OutputBuffer {
   }
 
   /** The writer throws StepError for a record that the topic would reject. `undo` rolls its records back. */
-  writer(to: OutputTopic, undo?: UndoLog): (record: OutputRecord) => void {
+  writer(to: OutputTopic, undo: UndoLog): (record: OutputRecord) => void {
     const { topic, records, limits } = this.#outputFor(this.#deps.nameOf(to));
     const hasLowerLimit = Number.isFinite(limits.beforeMaxMs);
     // Most timestamps are in the past, and can be checked without reading the clock again.
@@ -39,8 +37,7 @@ export class OutputBuffer {
         refusal = timestampRefusalOf(limits, record.timestamp, nowMs);
       }
       if (refusal !== null) throw new StepError(`write to ${topic}`, new Error(refusal));
-      if (undo === undefined) records.push(record);
-      else undo.append(records, record);
+      undo.append(records, record);
     };
   }
 
@@ -51,12 +48,6 @@ export class OutputBuffer {
       this.#topics.set(topic, output);
     }
     return output;
-  }
-
-  get size(): number {
-    let size = 0;
-    for (const { records } of this.#topics.values()) size += records.length;
-    return size;
   }
 
   /** Removes and returns the records, by topic. */

@@ -1,12 +1,12 @@
 // shell: compares all offsets of an application with its state before an instance joins the group, and for
 // `plan`. A single task cannot see that the position of another task's state is unknown.
 import { hasBrokerCode, type TopicPartition, topicPartitionKey } from "../../../client/core.ts";
-import { ConsumerClient, type GroupOffset } from "../../../client/shells.ts";
+import type { GroupOffset } from "../../../client/shells.ts";
 import { StreamsError } from "../../errors.ts";
-import { internalName, type Plan } from "../../plan/plan.ts";
+import { changelogName, inputTopicsOf, type Plan } from "../../plan/plan.ts";
 import type { StreamsSettings } from "../run-options.ts";
 import type { TopicCheck } from "../topics/topic-checks.ts";
-import { type ClusterAccess, readManifest, type TopicListings } from "../topics/topic-owners.ts";
+import { type ClusterAccess, openReader, readManifest, type TopicListings } from "../topics/topic-owners.ts";
 import { committedOffsetOf, decodeChangelogEnd, isOwnOffset, mentionsChangelog } from "./commit-metadata.ts";
 import { PositionLog, type Positions, readPositions } from "./position-log.ts";
 
@@ -47,12 +47,10 @@ export const nothingFound: PositionCheck = {
   backfilled: [],
 };
 
-function inputPartitionsOf({ subTopologies }: Plan): TopicPartition[] {
-  return subTopologies
-    .flatMap(({ topics }) => [...topics])
-    .flatMap(([topic, { partitions }]) =>
-      Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
-    );
+function inputPartitionsOf(plan: Plan): TopicPartition[] {
+  return [...inputTopicsOf(plan)].flatMap(([topic, { partitions }]) =>
+    Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
+  );
 }
 
 /** True if Streams has committed an offset for every input, and nobody has changed it since. */
@@ -105,18 +103,23 @@ export async function checkPositions(
   }
   const backfilled = starts
     .flatMap((start) => (start.status === "fulfilled" ? (start.value?.backfilled ?? []) : []))
-    .map((store) => changelogOf(plan, store));
+    .map((name) => changelogName(plan.applicationId, { name }));
   const leftover = backfilled.length === 0 ? null : await findLeftover(evidence, backfilled);
   if (leftover !== null) problems.push(leftover);
   return { problems, notices, warnings, isOutdated, backfilled };
 }
 
-/** Other instances may be running. In this order, the state never seems to be ahead of what describes it. */
+/**
+ * Other instances may be committing. The changelog ends are read first, so that the state never seems to be
+ * ahead of the positions and offsets that describe it.
+ */
 async function collect(access: ClusterAccess, plan: Plan, topics: TopicListings): Promise<Evidence> {
   const { admin } = access;
   const { inputs } = new PositionLog(access, { plan, topics, isOutdated: false });
   const stores = new Set([...inputs.values()].flatMap((input) => input.stores.map(({ name }) => name)));
-  const existing = [...stores].map((name) => changelogOf(plan, name)).filter((name) => topics.has(name));
+  const existing = [...stores]
+    .map((name) => changelogName(plan.applicationId, { name }))
+    .filter((name) => topics.has(name));
   const ends = await Promise.all(
     existing.map((topic) => admin.listOffsets({ topic, at: "latest", isolation: "readCommitted" })),
   );
@@ -124,10 +127,6 @@ async function collect(access: ClusterAccess, plan: Plan, topics: TopicListings)
   const listed = await admin.listGroupOffsets(plan.applicationId);
   const offsets = new Map(listed.map((offset) => [topicPartitionKey(offset), offset]));
   return { access, plan, topics, inputs, ends: ends.flat(), positions, offsets };
-}
-
-function changelogOf({ applicationId }: Plan, store: string): string {
-  return internalName(applicationId, `${store}-changelog`);
 }
 
 /** True if something that writes no positions has committed since they were written. */
@@ -169,7 +168,7 @@ async function findUnknownStart(
   for (const place of partitions) {
     const { source, stores } = inputs.get(place.topic)!;
     const position = positions.get(topicPartitionKey(place));
-    const store = stores.find(({ name }) => filled.has(changelogOf(plan, name)));
+    const store = stores.find((each) => filled.has(changelogName(plan.applicationId, each)));
     if (store === undefined || (areCommitsKnown && position === undefined && offsets.size > 0)) continue;
     if (position === undefined && !source.isInternal && (source.offsetReset ?? offsetReset) === "latest")
       continue;
@@ -190,7 +189,7 @@ async function findLeftover(
   const application = plan.applicationId;
   for (const place of inputPartitionsOf(plan).filter(({ topic }) => topics.has(topic))) {
     const { source, stores } = inputs.get(place.topic)!;
-    const store = stores.find(({ name }) => backfilled.includes(changelogOf(plan, name)));
+    const store = stores.find((each) => backfilled.includes(changelogName(application, each)));
     if (!source.isInternal || store === undefined) continue;
     const key = topicPartitionKey(place);
     const first = (positions.get(key) ?? offsets.get(key))?.offset ?? 0;
@@ -198,7 +197,7 @@ async function findLeftover(
     if (!(await hasCommitted(access, place, first, end!.offset))) continue;
     // Another instance may have begun to fill the store.
     const manifest = await readManifest(access, application, topics);
-    if (manifest.topics.get(changelogOf(plan, store.name))?.isBackfilled === true) continue;
+    if (manifest.topics.get(changelogName(application, store))?.isBackfilled === true) continue;
     const text = `a rewind fills the store ${store.name}, but ${place.topic} has unprocessed records`;
     const reset = `reprocess the input from scratch with: ottla streams reset ${application} --execute`;
     const advice = `rename the repartition too, or ${reset}`;
@@ -216,16 +215,16 @@ function unknownStartError(application: string, { topic, partition, text }: Unkn
 
 /** True if a committed record lies between the offsets. `end` must be stable. */
 async function hasCommitted(
-  { env, admin, connection, signal }: ClusterAccess,
+  access: ClusterAccess,
   { topic, partition }: TopicPartition,
   first: number,
   end: number,
 ): Promise<boolean> {
   if (first >= end) return false;
+  const { admin, signal } = access;
   const offset = Math.max(first, (await admin.listOffsets({ topic, partition, at: "earliest" }))[0]!.offset);
   if (offset >= end) return false;
-  const options = { isolation: "readCommitted", offsetReset: "earliest", ...(signal && { signal }) } as const;
-  await using consumer = new ConsumerClient(env, { ...connection, ...options });
+  await using consumer = openReader(access, "readCommitted");
   await consumer.assign([{ topic, partition, from: { offset }, to: { offset: end } }]);
   for await (const _ of consumer) return true;
   signal?.throwIfAborted();

@@ -1,5 +1,5 @@
 // shell: an application's topic of positions: what a commit writes there, and where a task starts in view of
-// it. The topic is not read for a partition whose offset is beyond doubt.
+// it. The topic is not read for a partition whose committed offset is known to match the state.
 import { zeroUuid } from "../../../base/uuid.ts";
 import {
   asError,
@@ -10,9 +10,9 @@ import {
   type TopicPartition,
   topicPartitionKey,
 } from "../../../client/core.ts";
-import { type AdminClient, ConsumerClient, type GroupOffset, readTable } from "../../../client/shells.ts";
+import { type AdminClient, type GroupOffset, readTable } from "../../../client/shells.ts";
 import type { ResetStart } from "../../plan/manifest.ts";
-import { changelogName, internalName, type Plan, type PlannedSubTopology } from "../../plan/plan.ts";
+import { changelogName, type Plan, type PlannedSubTopology } from "../../plan/plan.ts";
 import {
   decodePosition,
   emittedKey,
@@ -26,7 +26,7 @@ import {
 } from "../../plan/positions.ts";
 import type { SourceSpec } from "../../topology/operator.ts";
 import { decideStart, type InputFacts, type InputStart } from "../restore/input-start.ts";
-import { type ClusterAccess, isRefusal, type TopicListings } from "../topics/topic-owners.ts";
+import { type ClusterAccess, isRefusal, openReader, type TopicListings } from "../topics/topic-owners.ts";
 import {
   decodeChangelogEnd,
   isOwnOffset,
@@ -156,26 +156,25 @@ export class PositionLog {
 
   recordsOf(offsets: readonly (OffsetCommit & Pick<Position, "topicId">)[]): TopicOutput[] {
     if (!this.#isWritable || offsets.length === 0) return [];
-    const timestamp = this.#access.env.clock.wallMs();
-    const records = offsets.map((offset) => {
+    const positions = offsets.map((offset): [string, string] => {
       const { state } = this.inputs.get(offset.topic)!;
-      const value = encodePosition({ ...offset, state, metadata: withoutNote(offset.metadata ?? "") });
-      return {
-        key: Buffer.from(topicPartitionKey(offset)),
-        value: Buffer.from(value),
-        timestamp,
-        partition: 0,
-      };
+      const metadata = withoutNote(offset.metadata ?? "");
+      return [topicPartitionKey(offset), encodePosition({ ...offset, state, metadata })];
     });
-    const handovers = [...this.#handovers].map(([key, value]) => ({
-      key: Buffer.from(key),
-      value: Buffer.from(value),
-      timestamp,
-      partition: 0,
-    }));
+    const output = this.#outputOf([...this.#handovers, ...positions]);
     // If the commit fails, the tasks restart and find them again.
     this.#handovers.clear();
-    return [{ topic: this.#topic, records: [...handovers, ...records] }];
+    return [output];
+  }
+
+  #outputOf(entries: readonly (readonly [key: string, value: string])[]): TopicOutput {
+    const shared = { timestamp: this.#access.env.clock.wallMs(), partition: 0 };
+    const records = entries.map(([key, text]) => ({
+      ...shared,
+      key: Buffer.from(key),
+      value: Buffer.from(text),
+    }));
+    return { topic: this.#topic, records };
   }
 
   /** Preserves the times in a task's last commits for its stores that now belong to other tasks. */
@@ -193,9 +192,9 @@ export class PositionLog {
   /** The changelog ids by store; none if the sub-topology does not depend on stream time. */
   #timedChangelogs({ operators, stores }: PlannedSubTopology): Map<string, string> {
     const { plan, topics } = this.#settings;
-    const own = operators.some(dependsOnTime) ? stores.filter(({ changelog }) => changelog === "own") : [];
+    const timed = operators.some(dependsOnTime) ? stores : [];
     return new Map(
-      own.map((store) => {
+      timed.map((store) => {
         const { name, topicId } = topics.get(changelogName(plan.applicationId, store))!;
         return [store.name, topicId === zeroUuid ? name : topicId];
       }),
@@ -205,14 +204,7 @@ export class PositionLog {
   /** The records that `emittedUpTo` reads; null if there are none. */
   emittedRecordsOf(offsets: readonly OffsetCommit[]): TopicOutput | null {
     if (!this.#isWritable || offsets.length === 0) return null;
-    const timestamp = this.#access.env.clock.wallMs();
-    const records = offsets.map((each) => ({
-      key: Buffer.from(emittedKey(each)),
-      value: Buffer.from(String(each.offset)),
-      timestamp,
-      partition: 0,
-    }));
-    return { topic: this.#topic, records };
+    return this.#outputOf(offsets.map((each) => [emittedKey(each), String(each.offset)]));
   }
 
   /** If a write has failed because the topic is unusable, writes no more, and returns a transient error. */
@@ -239,7 +231,7 @@ export class PositionLog {
     const describe = async (topic: string): Promise<string> =>
       (await this.#access.admin.describeTopics([topic]))[0]!.topicId;
     const listings = new Map<boolean, Promise<readonly GroupOffset[]>>();
-    // The other search may have begun too early.
+    // A search of its own, because the other one may have begun before the handover was written.
     const handovers = new PositionSearch(this.#access, this.#topic);
     return {
       handedOver: (key) => handovers.find(key),
@@ -295,8 +287,8 @@ export class PositionLog {
   ): Promise<StoreHistory> {
     const { plan, backfilled: names = [] } = this.#settings;
     const changelogIds = this.#timedChangelogs(subTopology);
-    const backfilled = [...changelogIds].flatMap(([store, id]) =>
-      names.includes(internalName(plan.applicationId, `${store}-changelog`)) ? [id] : [],
+    const backfilled = [...changelogIds].flatMap(([name, id]) =>
+      names.includes(changelogName(plan.applicationId, { name })) ? [id] : [],
     );
     if (changelogIds.size === 0) return { changelogIds, backfilled, formerCommits: [] };
     const isFormer = (commit: TopicPartition & OffsetWithMetadata): boolean =>
@@ -333,7 +325,7 @@ export class PositionLog {
       if (isOwn && isRetriable(error)) return { logStart: 0, logEnd: Number.POSITIVE_INFINITY };
       throw error;
     });
-    // Offsets from a backup look like any others.
+    // Offsets that were restored from a backup look like Streams' own, but can be behind the state.
     const couldRepeat = isOwn && committed.offset < bounds.logEnd && (source.isInternal || stores.length > 0);
     if (couldRepeat && (await reads.lastWritten(place)) > committed.offset) position = await find();
     const isRecreated = position !== null && isOfEarlierTopic(position, topicId, bounds.logEnd);
@@ -404,8 +396,8 @@ function isOfEarlierTopic({ topicId, offset }: Position, currentId: string, logE
 
 function inputsOf({ plan, topics }: PositionSettings): Map<string, Input> {
   const operators = plan.subTopologies.flatMap((subTopology) => subTopology.operators);
-  const idOf = (store: string): string | undefined =>
-    topics.get(internalName(plan.applicationId, `${store}-changelog`))?.topicId;
+  const idOf = (name: string): string | undefined =>
+    topics.get(changelogName(plan.applicationId, { name }))?.topicId;
   const otherIds = plan.internalTopics.slice(0, otherStateMax).map(({ name }) => topics.get(name)?.topicId);
   const inputs = new Map<string, Input>();
   for (const subTopology of plan.subTopologies) {
@@ -452,18 +444,13 @@ class PositionSearch {
   }
 
   async #readMore(): Promise<void> {
-    const { env, admin, connection, signal } = this.#access;
+    const { admin, signal } = this.#access;
     const topic = this.#topic;
     const end = this.#first ?? (await endOf(admin, topic));
     const first = Math.max(0, end - this.#offsets);
     const found = new Map<string, Uint8Array | null>();
     if (first < end) {
-      const options = {
-        isolation: "readUncommitted",
-        offsetReset: "earliest",
-        ...(signal && { signal }),
-      } as const;
-      await using consumer = new ConsumerClient(env, { ...connection, ...options });
+      await using consumer = openReader(this.#access, "readUncommitted");
       await consumer.assign([{ topic, partition: 0, from: { offset: first }, to: { offset: end } }]);
       for await (const { records } of consumer.batches())
         for (const { key, value } of records) found.set(Buffer.from(key ?? []).toString(), value);

@@ -1,7 +1,7 @@
-// core: what a task tells outside observers, in the field `d` of the metadata that it commits anyway. No
+// core: what a task reports to outside observers, in the field `d` of the metadata that it commits anyway. No
 // instance reads it, and it is added only where there is room, so it never displaces what a restore needs.
 import { hashOf } from "../../plan/picture.ts";
-import { metadataBytesMax } from "./commit-metadata.ts";
+import { fieldsOf, metadataBytesMax } from "./commit-metadata.ts";
 
 export type DropCount = readonly [step: string, reason: string, count: number];
 
@@ -48,12 +48,9 @@ function isDropCount(value: unknown): boolean {
 
 /** Null if an earlier release or another program has committed the metadata. */
 export function noteOf(metadata: string): TaskNote | null {
-  try {
-    const [task, member, sinceMs, drops] = JSON.parse(metadata).d;
-    if (typeof task !== "string" || !/^\d{1,6}_\d{1,9}$/.test(task)) return null;
-    if (typeof member !== "string" || !Number.isFinite(sinceMs)) return null;
-    return { task, member, sinceMs, drops: Array.isArray(drops) && drops.every(isDropCount) ? drops : null };
-  } catch {
-    return null;
-  }
+  const { d } = fieldsOf(metadata);
+  const [task, member, sinceMs, drops] = Array.isArray(d) ? d : [];
+  if (typeof task !== "string" || !/^\d{1,6}_\d{1,9}$/.test(task)) return null;
+  if (typeof member !== "string" || !Number.isFinite(sinceMs)) return null;
+  return { task, member, sinceMs, drops: Array.isArray(drops) && drops.every(isDropCount) ? drops : null };
 }

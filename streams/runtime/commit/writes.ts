@@ -35,7 +35,7 @@ export interface Writes {
    * longer than it takes to write it, however long the tasks took.
    */
   waitsForCommit(topic: string): boolean;
-  /** Whether internal topics are written in transactions. Rejects if the cluster cannot be asked. */
+  /** Whether internal topics are written in transactions. Rejects if the cluster cannot be reached. */
   hasTransactions(): Promise<boolean>;
   /** Aborts what an earlier process with the same state folder has left open. */
   begin(): Promise<void>;
@@ -81,7 +81,7 @@ export class PlainWrites implements Writes {
 
   /**
    * The producer connects to the leaders of `topics` while the instance joins its group. Once the tasks are
-   * busy, each step of a handshake would have to wait for their turn to end.
+   * busy, each step of a handshake would have to wait for the end of their time slice.
    */
   constructor(env: ClientEnv, options: ProducerOptions, member: GroupMember, topics: readonly string[]) {
     this.#producer = new ProducerClient(env, { ...options, ...producerOptions }, topics);
@@ -93,7 +93,7 @@ export class PlainWrites implements Writes {
     try {
       this.#member.checkOwnership();
     } catch (error) {
-      // The producer is in the middle of its work.
+      // The producer is calling this, so its records can only be discarded afterwards.
       void Promise.resolve().then(() => this.#producer.discard(asError(error)));
       return false;
     }

@@ -24,7 +24,7 @@ import type { StallWatch } from "../stall-watch.ts";
 import { TaskScheduler } from "../task-scheduler.ts";
 import { WatermarkPoller } from "../watermark-poller.ts";
 import { StandbyReplicas } from "./standby-replicas.ts";
-import { openTasks, TaskSlot } from "./task-slot.ts";
+import { openTasks, type RunningSlot, TaskSlot } from "./task-slot.ts";
 
 /** An empty fetch does not wake the loop, so a task that waits for an input to catch up is polled. */
 const blockedPollMs = 50;
@@ -48,9 +48,6 @@ interface ActiveTasksDeps {
   fail(error: unknown): void;
 }
 
-/** A slot whose state is restored. */
-export type RunningSlot = TaskSlot & { readonly task: Task };
-
 export class ActiveTasks {
   readonly scheduler: TaskScheduler;
   readonly ends: InputEnds;
@@ -58,7 +55,7 @@ export class ActiveTasks {
   readonly #intake: RecordIntake;
   readonly #standbys: StandbyReplicas;
   readonly #watermarks: WatermarkPoller;
-  /** In the order of their next turn. */
+  /** In the order in which they run in the next time slice. */
   readonly #slots = new Map<string, TaskSlot>();
   /** The partitions for which the slots were created. */
   #partitions: ReadonlySet<string> | null = null;
@@ -121,7 +118,7 @@ export class ActiveTasks {
         if (this.#slots.has(`${subTopology.number}_${partition}`)) continue;
         if (!topics.some((topic) => partitions.has(topicPartitionKey({ topic, partition })))) continue;
         const stores = subTopology.stores.map((spec) =>
-          folder.entriesOf(plan, spec, partition, reader.schemas),
+          folder.replicaOf(plan, spec, partition, reader.schemas),
         );
         const slot = new TaskSlot(subTopology, partition, stores);
         this.#slots.set(slot.name, slot);
@@ -183,7 +180,7 @@ export class ActiveTasks {
         tableStore: (spec, undo) => slot.state.tableStore(spec, undo),
         entryStore: (spec, undo) => slot.state.entryStore(spec, undo),
         globalStore: (spec) => globals.storeOf(spec),
-        changelogBytesMax: (spec) => outbox.payloadBytesMax(changelogName(plan.applicationId, spec)!),
+        changelogBytesMax: (spec) => outbox.payloadBytesMax(changelogName(plan.applicationId, spec)),
         writer: (to, undo) => outbox.writer(to, undo),
         onDropped: (step, reason, record) => drops.warn(step, reason, record),
         warn: (text) => drops.warnOnce(text),
@@ -262,18 +259,19 @@ export class ActiveTasks {
     const { plan, folder, reader } = this.#deps;
     const [number, partition] = task.split("_").map(Number);
     const stores = plan.subTopologies[number!]?.stores ?? [];
-    return stores.flatMap((spec) =>
-      spec.changelog === "own" ? [folder.entriesOf(plan, spec, partition!, reader.schemas)] : [],
-    );
+    return stores.map((spec) => folder.replicaOf(plan, spec, partition!, reader.schemas));
   }
 
   // ---- Processing ----
 
-  /** Gives the tasks a turn, and returns false if they had nothing to do. Throws what `Task.process` does. */
+  /**
+   * Runs the tasks for one time slice, and returns false if they had nothing to do. Throws what
+   * `Task.process` does.
+   */
   process(): boolean {
     this.ends.beginSlice();
     const count = this.scheduler.process(this.running, (slot) => {
-      // Tasks that miss this turn go first in the next one.
+      // Tasks that miss this slice go first in the next one.
       this.#slots.delete(slot.name);
       this.#slots.set(slot.name, slot);
     });
@@ -287,7 +285,7 @@ export class ActiveTasks {
     this.#intake.afterSlice(false);
   }
 
-  /** Emits cached updates and continues pending work for one turn. True if no task has any left. */
+  /** Emits cached updates and continues pending work for one time slice. True if no task has any left. */
   flush(): boolean {
     const isDone = this.scheduler.flush(this.running);
     this.#intake.afterSlice(true);

@@ -5,9 +5,11 @@ import { ConsumerClient } from "../../../client/shells.ts";
 import type { StreamsDefinition } from "../../dsl/definition.ts";
 import { describeOperators } from "../../plan/picture.ts";
 import type { Plan } from "../../plan/plan.ts";
+import { inputTopicsOf } from "../../plan/plan.ts";
 import { publishedTopology } from "../../plan/published-topology.ts";
 import type { StateFolder } from "../restore/state-folder.ts";
 import type { StreamsSettings } from "../run-options.ts";
+import { isolationOf } from "../run-options.ts";
 import type { TopicListings } from "../topics/topic-owners.ts";
 import { type AssignmentInfo, otherVersionText, viewOf } from "./member-data.ts";
 import { tasksAssignor } from "./tasks-assignor.ts";
@@ -17,10 +19,10 @@ export type GroupChange =
   | { readonly kind: "assigned" | "lost"; readonly partitions: readonly TopicPartition[] }
   | { readonly kind: "revoked"; readonly partitions: readonly TopicPartition[]; done(): void };
 
-interface MemberDeps {
+export interface MemberDeps {
   readonly env: ClientEnv;
   readonly connection: ConnectionConfig;
-  readonly isolation: "readCommitted" | "readUncommitted";
+
   readonly app: StreamsDefinition;
   readonly plan: Plan;
   readonly topics: TopicListings;
@@ -28,6 +30,9 @@ interface MemberDeps {
   readonly newTopics: ReadonlySet<string>;
   readonly folder: StateFolder;
   readonly settings: StreamsSettings;
+}
+
+interface MemberCallbacks {
   /** A rebalance begins. */
   onJoin(): void;
   onAssignmentInfo(
@@ -39,11 +44,12 @@ interface MemberDeps {
   onChange(change: GroupChange): void;
 }
 
-export function createMember(deps: MemberDeps): ConsumerClient {
-  const { env, connection, isolation, app, plan, folder, settings, onChange } = deps;
+export function createMember(deps: MemberDeps & MemberCallbacks): ConsumerClient {
+  const { env, connection, app, plan, folder, settings, onChange } = deps;
+  const isolation = isolationOf(settings);
   const { standbyReplicas, sessionTimeoutMs, offsetReset, queryAddress } = settings;
   const { hash, text } = describeOperators(app);
-  const inputs = new Map(plan.subTopologies.flatMap(({ topics }) => [...topics]));
+  const inputs = inputTopicsOf(plan);
   const view = {
     topology: hash,
     parts: plan.subTopologies.map(({ topics }) => [...topics.keys()]),
@@ -65,7 +71,7 @@ export function createMember(deps: MemberDeps): ConsumerClient {
       deps.onJoin();
     },
     onAssignmentInfo: (assignmentInfo, partitions) => {
-      // The leader of an earlier release sends a member of another topology no orders at all.
+      // The leader of an earlier release sends a member of another topology no assignment data at all.
       const isOtherVersion = assignmentInfo.topology !== hash && partitions.length === 0;
       deps.onAssignmentInfo(assignmentInfo, partitions, isOtherVersion);
       // A static member that restarts gets its previous assignment back, without a rebalance.
@@ -107,8 +113,11 @@ export function createMember(deps: MemberDeps): ConsumerClient {
     return source?.isInternal === true ? "earliest" : (source?.offsetReset ?? offsetReset);
   };
   // The aborted records of a repartition topic are written again, and would be counted twice.
-  const isolationOf = (topic: string): MemberDeps["isolation"] =>
+  const isolationFor = (topic: string): typeof isolation =>
     inputs.get(topic)?.source.isInternal === true ? "readCommitted" : isolation;
-  const consumer: ConsumerClient = new ConsumerClient(env, options, { offsetResetOf, isolationOf });
+  const consumer: ConsumerClient = new ConsumerClient(env, options, {
+    offsetResetOf,
+    isolationOf: isolationFor,
+  });
   return consumer;
 }

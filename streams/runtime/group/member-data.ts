@@ -39,8 +39,8 @@ export interface AssignmentInfo {
   /** True if it has to revoke tasks and then rejoin, so that their new owners get them. */
   readonly handsOver: boolean;
   /**
-   * The leader's topology as data, for the console. Check it with `readPublishedTopology`. Only one member gets it,
-   * because the coordinator stores the data of all members in one record.
+   * The leader's topology as data, for the console. Check it with `readPublishedTopology`. Only one member
+   * gets it, because the coordinator stores the data of all members in one record.
    */
   readonly steps: PublishedTopology | null;
 }

@@ -1,33 +1,13 @@
 // shell: the instance as a member of its application's group. The group's changes arrive at any time, and
 // wait here until the session's loop applies them. Meanwhile this decides whether the instance may commit.
 import type { ClientEnv } from "../../../base/ports/env.ts";
-import {
-  ClientError,
-  type ConnectionConfig,
-  topicPartitionKey,
-  topicPartitionKeys,
-} from "../../../client/core.ts";
+import { ClientError, topicPartitionKey, topicPartitionKeys } from "../../../client/core.ts";
 import type { CloseOptions, ConsumerClient } from "../../../client/shells.ts";
-import type { StreamsDefinition } from "../../dsl/definition.ts";
-import type { Plan } from "../../plan/plan.ts";
-import type { StateFolder } from "../restore/state-folder.ts";
-import { isolationOf, type StreamsSettings } from "../run-options.ts";
-import type { TopicListings } from "../topics/topic-owners.ts";
-import { createMember, type GroupChange } from "./group-member.ts";
+import { inputTopicsOf } from "../../plan/plan.ts";
+import { createMember, type GroupChange, type MemberDeps } from "./group-member.ts";
 import type { AssignmentInfo } from "./member-data.ts";
 
-interface MembershipDeps {
-  readonly env: ClientEnv;
-  readonly app: StreamsDefinition;
-  readonly settings: StreamsSettings;
-  readonly connection: ConnectionConfig;
-  readonly folder: StateFolder;
-  readonly plan: Plan;
-  readonly topics: TopicListings;
-  readonly newTopics: ReadonlySet<string>;
-}
-
-/** The leader may disagree that a warm-up replica has caught up. Asking at once would loop. */
+/** The leader may disagree that a warm-up replica has caught up. Rejoining again at once would loop. */
 const rejoinIntervalMs = 10_000;
 
 export class Membership {
@@ -47,14 +27,14 @@ export class Membership {
   #isOtherVersionActive = false;
   #isClosed = false;
 
-  constructor(deps: MembershipDeps, wake: () => void) {
-    const { env, settings, plan } = deps;
+  constructor(deps: MemberDeps, wake: () => void) {
+    const { env, plan } = deps;
     this.#clock = env.clock;
-    this.#topics = plan.subTopologies.flatMap(({ topics }) => [...topics.keys()]);
+    this.#topics = [...inputTopicsOf(plan).keys()];
     this.#wake = wake;
     this.consumer = createMember({
       ...deps,
-      isolation: isolationOf(settings),
+
       onJoin: () => {
         this.#target = null;
       },
@@ -134,7 +114,7 @@ export class Membership {
     return this.assignmentInfo === null ? [] : [...this.assignmentInfo.copies, ...this.assignmentInfo.moves];
   }
 
-  /** Asks for a rebalance once a warm-up replica has caught up, so that its task moves here. */
+  /** Requests a rebalance once a warm-up replica has caught up, so that its task moves here. */
   takeOverWarmTasks(isWarm: (task: string) => boolean): void {
     if (this.assignmentInfo === null || this.assignmentInfo.moves.length === 0) return;
     const nowMs = this.#clock.monotonicMs();

@@ -45,6 +45,9 @@ export class TaskSlot {
   }
 }
 
+/** A slot whose state is restored. */
+export type RunningSlot = TaskSlot & { readonly task: Task };
+
 interface OpenerDeps {
   readonly reader: ReaderDeps;
   readonly consumer: ConsumerClient;
@@ -195,7 +198,7 @@ async function startTask(deps: OpenerDeps, opening: Opening, signal: AbortSignal
   deps.onStarted(slot);
 }
 
-/** The partitions that a consumer was moved in, away from the group's offsets. */
+/** For each consumer, the partitions in which it was moved away from the group's offsets. */
 const moved = new WeakMap<ConsumerClient, Set<string>>();
 
 /** The consumer is paused at the group's offsets, unless an earlier start of the task has moved it. */

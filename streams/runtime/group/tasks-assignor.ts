@@ -68,7 +68,7 @@ export function tasksAssignor(plan: Plan, deps: AssignorDeps): Assignor {
       const { active, assignment } = assignKnownTasks(candidates, deps.standbyReplicas);
       last = assignment;
       endpoints = {};
-      // A member that is left out would get no orders, which tell it why it has no tasks.
+      // A member that is left out would get no assignment data, from which it learns why it has no tasks.
       const assigned = new Map<string, readonly TopicPartition[]>([...infos.keys()].map((id) => [id, []]));
       for (const [{ id, info }, tasks] of active) {
         if (info.endpoint !== null) for (const task of tasks) endpoints[task.name] = info.endpoint;

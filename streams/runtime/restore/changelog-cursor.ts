@@ -66,11 +66,11 @@ export class ChangelogCursor {
   async #advance(nextOffset: number, highWatermark: number): Promise<void> {
     const { replica } = this.lease;
     const nowMs = this.#deps.env.clock.wallMs();
-    // An idle replica is confirmed from outside.
+    // state-upkeep.ts may have confirmed that an idle replica is caught up.
     this.#caughtUpMs = Math.max(this.#caughtUpMs, Math.min(nowMs, replica.caughtUpMs));
     const behindMs = nowMs - this.#caughtUpMs;
     if (behindMs >= tombstoneLifeMinMs && !replica.mayLackTombstones) {
-      // The last quarter is left for clock differences.
+      // The last quarter of the retention is a margin for clock differences.
       if (behindMs >= 0.75 * (await this.range.tombstoneRetentionMs()))
         replica.markMayLackTombstones(this.lease);
     }

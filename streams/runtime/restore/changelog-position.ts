@@ -5,9 +5,10 @@ import type { ClientEnv } from "../../../base/ports/env.ts";
 import { zeroUuid } from "../../../base/uuid.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { type ConnectionConfig, hasBrokerCode } from "../../../client/core.ts";
-import { type AdminClient, ConsumerClient } from "../../../client/shells.ts";
+import type { AdminClient } from "../../../client/shells.ts";
 import { StreamsError } from "../../errors.ts";
 import type { AppSchemas } from "../../schemas/app-schemas.ts";
+import { openReader } from "../topics/topic-owners.ts";
 import type { Lease, StoreReplica } from "./task-state.ts";
 
 /** How long a changelog may appear shorter than at the last commit, and how often it is checked. */
@@ -66,7 +67,7 @@ export async function findMissingRanges(
     const { id, ends } = await listEnds(deps, replicas, committedEndOf, signal);
     let retention: Promise<number> | undefined;
     const tombstoneRetentionMs = (): Promise<number> => {
-      retention ??= readTombstoneRetention(admin, topic);
+      retention ??= readTombstoneRetention(admin, topic).then(({ retentionMs }) => retentionMs);
       return retention;
     };
     const ranges: MissingRange[] = [];
@@ -142,8 +143,7 @@ async function matchesChangelog(
 ): Promise<boolean> {
   const { changelog: topic, partition, offset } = replica;
   if (offset < end - 1 || offset > end || offset <= start) return false;
-  const options = { ...connection, isolation: "readCommitted", offsetReset: "earliest", signal } as const;
-  await using consumer = new ConsumerClient(env, options);
+  await using consumer = openReader({ env, connection, signal }, "readCommitted");
   const from = { offset: Math.max(start, offset - verifiedOffsets) };
   await consumer.assign([{ topic, partition, from, to: { offset } }]);
   const verdicts = new Map<string, boolean>();
@@ -154,18 +154,21 @@ async function matchesChangelog(
   return !signal.aborted && verdicts.size > 0 && [...verdicts.values()].every(Boolean);
 }
 
-export function tombstoneRetentionIn(configs: readonly { name: string; value: string | null }[]): number {
-  const setting = configs.find(({ name }) => name === "delete.retention.ms");
-  return Number(setting?.value ?? defaultTombstoneRetentionMs);
-}
-
-async function readTombstoneRetention(admin: AdminClient, topic: string): Promise<number> {
+/** A topic's `delete.retention.ms`, and whether compaction removes its tombstones after that time. */
+export async function readTombstoneRetention(
+  admin: AdminClient,
+  topic: string,
+): Promise<{ readonly retentionMs: number; readonly isCompacted: boolean }> {
   try {
     const [described] = await admin.describeConfigs([{ type: "topic", name: topic }]);
-    return tombstoneRetentionIn(described?.configs ?? []);
+    const setting = (wanted: string) => described?.configs.find(({ name }) => name === wanted)?.value;
+    return {
+      retentionMs: Number(setting("delete.retention.ms") ?? defaultTombstoneRetentionMs),
+      isCompacted: (setting("cleanup.policy") ?? "compact").includes("compact"),
+    };
   } catch (error) {
     // It may be shorter than the default, and a missed tombstone would bring a deleted entry back.
-    if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return 0;
+    if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return { retentionMs: 0, isCompacted: true };
     throw error;
   }
 }

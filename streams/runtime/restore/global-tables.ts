@@ -14,6 +14,7 @@ import { TableStore } from "../../state/table-store.ts";
 import { UndoLog } from "../../state/undo-log.ts";
 import type { RawRecord } from "../../task/input-queue.ts";
 import { TimeSlice } from "../../task/time-slice.ts";
+import { openReader } from "../topics/topic-owners.ts";
 import { isPositionLost, type ReaderDeps } from "./changelog-reader.ts";
 import { fetchSchemas } from "./stored-schemas.ts";
 import { checkMinMs, TombstoneWatch, type TopicEnd } from "./tombstone-watch.ts";
@@ -134,12 +135,7 @@ class GlobalTable {
     const { env, connection, isolation } = this.#deps;
     const { signal } = this.#closed;
     const missing = new Map(Array.from(this.store.inMemory(), (entry) => [entry.keyId, entry]));
-    await using consumer = new ConsumerClient(env, {
-      ...connection,
-      isolation,
-      offsetReset: "error",
-      signal,
-    });
+    await using consumer = openReader({ env, connection, signal }, isolation, "error");
     await consumer.assign([{ topic: this.#topic }]);
     await this.#readAll(consumer.readToEnd({ stableOnly: true }), ({ key }) => {
       try {

@@ -66,7 +66,7 @@ function compare(facts: InputFacts): InputStart | null {
   return startAt(state, `${text}; continuing at offset ${state.offset}`);
 }
 
-/** Metadata that was moved along with the offset tells where it came from. */
+/** Metadata that was moved along with the offset shows where it came from. */
 function statePositionOf(
   { position, isRecreated }: InputFacts,
   committed: OffsetWithMetadata,
@@ -86,7 +86,7 @@ function affectedStores({ stores }: InputFacts, { state }: StatePosition): strin
 function afterMove(facts: InputFacts, { offset }: OffsetWithMetadata, state: StatePosition): InputStart {
   const { application, topic, partition, isInternal, isOutdated, logEnd } = facts;
   const affected = affectedStores(facts, state);
-  // To new stores that are filled from old records, the stream times would make those late.
+  // New stores that are filled from old records start without stream times, or those records would be late.
   const metadata = facts.stores.length > 0 && affected.length === 0 ? "" : state.metadata;
   const moved = `the offset of ${topic}-${partition} was moved from ${state.offset} to ${offset}`;
   if (offset === state.offset || (isOutdated && offset > state.offset)) return startAt({ offset, metadata });

@@ -1,5 +1,5 @@
-// shell: lets a task retract the rows that were emitted under at least once, but never committed.
-// If such a row is deleted before the next commit, the table's cache would emit neither it nor a tombstone.
+// shell: lets a task retract the table entries that were emitted under at least once, but never committed. If
+// such an entry is deleted before the next commit, the table's cache would emit neither it nor a tombstone.
 //
 // So before a task's results are sent, it writes to the topic of positions how far it has read. A task that
 // starts before those offsets *replays* until it has reached them: see `TaskContext.isReplaying`.
@@ -7,7 +7,7 @@ import type { TopicPartition } from "../../../client/core.ts";
 import type { Plan, PlannedSubTopology } from "../../plan/plan.ts";
 import type { InputQueue } from "../../task/input-queue.ts";
 import type { Task } from "../../task/task.ts";
-import { canMissTombstones } from "../../topology/deletions.ts";
+import { canMissTombstones } from "../../topology/flow.ts";
 import type { PositionLog, PositionReads } from "../commit/position-log.ts";
 import type { TopicOutput, Writes } from "../commit/writes.ts";
 

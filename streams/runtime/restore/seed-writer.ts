@@ -14,6 +14,7 @@ import { type ConsumerClient, ProducerClient } from "../../../client/shells.ts";
 import { StreamsError } from "../../errors.ts";
 import type { StoreChange } from "../../state/store.ts";
 import type { OffsetWithMetadata } from "../commit/commit-metadata.ts";
+import { fieldsOf } from "../commit/commit-metadata.ts";
 import { type SeedInput, TableSeed } from "./table-seed.ts";
 import type { StoreReplica } from "./task-state.ts";
 
@@ -40,12 +41,8 @@ interface Metadata {
 
 /** Null if the offset was committed by something other than Streams, such as an offset reset. */
 function parseMetadata(text: string): Metadata | null {
-  try {
-    const metadata = JSON.parse(text) as Metadata;
-    return typeof metadata.v === "number" ? metadata : null;
-  } catch {
-    return null;
-  }
+  const fields = fieldsOf(text);
+  return typeof fields.v === "number" ? { ...fields, v: fields.v } : null;
 }
 
 /** `replica` must be caught up with its changelog. */

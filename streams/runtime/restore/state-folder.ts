@@ -22,7 +22,7 @@ import {
 } from "../../state/state-keys.ts";
 import type { StoreSpec } from "../../state/store-spec.ts";
 import type { TopicListings } from "../topics/topic-owners.ts";
-import { StoreReplica } from "./task-state.ts";
+import { noProgress, StoreReplica } from "./task-state.ts";
 
 /** Version of the on-disk layout; see docs/reference/formats.md. */
 const format = 1;
@@ -39,7 +39,7 @@ type Checkpoint = Pick<StoreProgress, "offset" | "changelogId">;
 export class StateFolder {
   readonly path: string;
   readonly instance: string;
-  readonly #disk: StateDisk;
+  readonly disk: StateDisk;
   readonly #wallMs: () => number;
   readonly #replicas = new Map<string, StoreReplica>();
   /** The checkpoints when the folder was opened, by disk name and partition. */
@@ -53,7 +53,7 @@ export class StateFolder {
   ) {
     this.path = path;
     this.instance = instance;
-    this.#disk = deps.disk;
+    this.disk = deps.disk;
     this.#wallMs = () => deps.wallMs();
     this.#checkpoints = checkpoints;
   }
@@ -85,12 +85,8 @@ export class StateFolder {
     );
   }
 
-  get disk(): StateDisk {
-    return this.#disk;
-  }
-
   /** The local replica of a store partition. Tasks and standby replicas share one object. */
-  entriesOf(
+  replicaOf(
     { applicationId }: Plan,
     spec: StoreSpec,
     partition: number,
@@ -99,8 +95,8 @@ export class StateFolder {
     const key = `${spec.name} ${partition}`;
     const known = this.#replicas.get(key);
     if (known !== undefined) return known;
-    const deps = { disk: this.#disk, wallMs: this.#wallMs, schemas };
-    const replica = new StoreReplica(deps, spec, partition, changelogName(applicationId, spec)!);
+    const deps = { disk: this.disk, wallMs: this.#wallMs, schemas };
+    const replica = new StoreReplica(deps, spec, partition, changelogName(applicationId, spec));
     this.#replicas.set(key, replica);
     return replica;
   }
@@ -110,15 +106,15 @@ export class StateFolder {
     return plan.subTopologies.flatMap(({ stores, partitions }) =>
       stores.flatMap((spec) =>
         Array.from({ length: partitions }, (_, partition) => partition)
-          .filter((partition) => this.#disk.get(progressKey(spec, partition)) !== null)
-          .map((partition) => this.entriesOf(plan, spec, partition, schemas)),
+          .filter((partition) => this.disk.get(progressKey(spec, partition)) !== null)
+          .map((partition) => this.replicaOf(plan, spec, partition, schemas)),
       ),
     );
   }
 
   /** Deletes the stores that an earlier topology has left here. Their changelogs stay. */
   async discardRemovedStores({ subTopologies }: Plan): Promise<void> {
-    const disk = this.#disk;
+    const { disk } = this;
     const specs = subTopologies.flatMap(({ stores }) => stores);
     const names = new Set(specs.flatMap((spec) => [spec.name, diskNameOf(spec)]));
     for (const place of this.#checkpoints.keys()) {
@@ -128,10 +124,10 @@ export class StateFolder {
       if (names.has(store.name)) continue;
       const checkpoint = progressKey(store, partition);
       const prefix = entriesPrefix(store, partition);
-      // A checkpoint that names no changelog is never trusted, and leads back here after a crash.
-      const emptied: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
+      // The empty checkpoint is deleted last. It names no changelog, so after a crash the remaining entries
+      // are not trusted, and this deletion is repeated.
       await Promise.all([
-        disk.write([{ key: checkpoint, value: encodeJson(emptied) }]),
+        disk.write([{ key: checkpoint, value: encodeJson(noProgress) }]),
         disk.deleteRange(prefix, endOf(prefix)),
         disk.write([checkpoint, schemasKey(store, partition)].map((key) => ({ key, value: null }))),
       ]);
@@ -147,7 +143,7 @@ export class StateFolder {
         let sum = 0;
         for (const spec of subTopology.stores) {
           const { offset, changelogId = "" } = this.#checkpointOf(spec, partition);
-          const changelog = changelogName(plan.applicationId, spec)!;
+          const changelog = changelogName(plan.applicationId, spec);
           // The state of a deleted changelog would make every other replica look far behind.
           if (["", changelog, topics.get(changelog)?.topicId].includes(changelogId)) sum += offset;
         }
@@ -165,7 +161,7 @@ export class StateFolder {
   }
 
   async close(): Promise<void> {
-    await this.#disk.close();
+    await this.disk.close();
   }
 }
 

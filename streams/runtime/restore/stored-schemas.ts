@@ -30,7 +30,7 @@ export async function fetchSchemas(
     if (value !== null) schemas.request("value", value, pending);
   };
   for (const entry of entries) {
-    // The second pass takes the schemas that have arrived into those that are kept.
+    // Once the schemas have arrived, requesting them again adds them to those that the store keeps.
     for (request(entry); pending.size > 0; request(entry)) {
       await untilAborted(signal, Promise.all(pending), () => signal?.throwIfAborted());
       pending.clear();

@@ -8,7 +8,6 @@
 
 import { untilAborted } from "../../../base/with-timeout.ts";
 import type { CommittedOffset } from "../../../client/core.ts";
-import { ConsumerClient } from "../../../client/shells.ts";
 import type { SchemaInput } from "../../schemas/schema-input.ts";
 import { withTimestamp } from "../../state/entry.ts";
 import type { DiskChange } from "../../state/state-disk.ts";
@@ -24,6 +23,7 @@ import {
 import type { StoreChange } from "../../state/store.ts";
 import { InputQueue, type RawRecord } from "../../task/input-queue.ts";
 import type { AnyCodec, SourceSpec } from "../../topology/operator.ts";
+import { openReader } from "../topics/topic-owners.ts";
 import type { ReaderDeps } from "./changelog-reader.ts";
 import type { StoreReplica } from "./task-state.ts";
 
@@ -114,19 +114,14 @@ export class TableSeed {
 
   async #readSource(start: number): Promise<void> {
     const { reader, replica, committed, signal, isCancelled, onProgress } = this.#input;
-    const { env, connection, isolation, admin } = reader;
+    const { isolation, admin } = reader;
     const { topic, partition } = committed;
     const [latest] = await admin.listOffsets({ topic, partition, at: "latest", isolation });
     this.#isComplete ||= start === 0;
     // Later records are read only to distinguish a key that was overwritten and compacted from a deleted one.
     const end = replica.offset > 0 ? Math.max(committed.offset, latest!.offset) : committed.offset;
     if (start >= end) return;
-    await using consumer = new ConsumerClient(env, {
-      ...connection,
-      isolation,
-      offsetReset: "earliest",
-      signal,
-    });
+    await using consumer = openReader({ ...reader, signal }, isolation);
     await consumer.assign([{ topic, partition, from: { offset: start }, to: { offset: end } }]);
     const schemas = reader.schemas?.input(this.#input.source, topic, this.#input.isPartitioned) ?? null;
     const queue = this.#createQueue(schemas);

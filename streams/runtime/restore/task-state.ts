@@ -38,7 +38,7 @@ const expiryHeaderBytesMax = 64;
 /** How many keys a repair collects for one write. */
 const repairKeysAtATime = 10_000;
 
-const noProgress: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
+export const noProgress: StoreProgress = { offset: 0, expiredBefore: null, savedMs: 0, stretches: [] };
 
 export interface StoreDeps {
   readonly disk: StateDisk;
@@ -288,7 +288,8 @@ export class StoreReplica {
     const changes = store.takeChanges();
     const hasExpired = expiredBefore > Math.max(0, this.#progress.expiredBefore ?? 0);
     if (changes.length === 0 && !hasExpired) return null;
-    return new StoreCommit(this.#lease!, changes, hasExpired ? expiredBefore : null);
+    const commit = { lease: this.#lease!, replica: this, changes, nextOffset: -1 };
+    return { ...commit, expiredBefore: hasExpired ? expiredBefore : null };
   }
 
   /** Adds the expiry header to the last of these changelog records that has room for it. */
@@ -375,20 +376,13 @@ function withStretch(stretches: readonly Stretch[], added: Stretch): readonly St
 }
 
 /** The changes of one store in one commit. */
-export class StoreCommit {
+export interface StoreCommit {
   readonly lease: Lease;
-  readonly entries: StoreReplica;
+  readonly replica: StoreReplica;
   readonly changes: readonly StoreChange[];
   readonly expiredBefore: number | null;
   /** The changelog offset after the changes, or -1 until they are written. */
-  nextOffset = -1;
-
-  constructor(lease: Lease, changes: readonly StoreChange[], expiredBefore: number | null) {
-    this.lease = lease;
-    this.entries = lease.replica;
-    this.changes = changes;
-    this.expiredBefore = expiredBefore;
-  }
+  nextOffset: number;
 }
 
 /** The replicas of all stores of a task. */

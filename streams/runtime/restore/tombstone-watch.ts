@@ -1,6 +1,6 @@
 // shell: detects a reader of a compacted topic that has lagged long enough to miss tombstones.
-import { hasBrokerCode, type TopicPartition } from "../../../client/core.ts";
-import { type ReaderDeps, tombstoneRetentionIn } from "./changelog-position.ts";
+import type { TopicPartition } from "../../../client/core.ts";
+import { type ReaderDeps, readTombstoneRetention } from "./changelog-position.ts";
 
 export const checkMinMs = 1_000;
 const checkMaxMs = 60_000;
@@ -17,7 +17,7 @@ export class TombstoneWatch {
   readonly #hasRead: (ends: readonly TopicEnd[]) => boolean;
   /** The reader has everything that was written before this time. */
   #caughtUpMs: number;
-  /** Once it has read up to `ends`, that is true of `atMs`. */
+  /** Once the reader has reached `ends`, it has everything that was written before `atMs`. */
   #goal: { readonly ends: readonly TopicEnd[]; readonly atMs: number } | null = null;
 
   /** The reader starts now, with no entries. */
@@ -37,11 +37,13 @@ export class TombstoneWatch {
   async check(): Promise<boolean> {
     const { clock } = this.#deps.env;
     const atMs = clock.wallMs();
-    const retentionMs = await this.#readRetention();
+    const topic = await readTombstoneRetention(this.#deps.admin, this.#topic);
+    const retentionMs = topic.isCompacted ? topic.retentionMs : Number.POSITIVE_INFINITY;
     this.intervalMs = Math.max(checkMinMs, Math.min(checkMaxMs, retentionMs / 4));
     const ends = await this.listEnds();
     const nowMs = clock.wallMs();
-    // A reader that keeps up is confirmed two intervals late. The last quarter is left for clock differences.
+    // Even a reader that keeps up is confirmed only two intervals later. The last quarter of the retention is
+    // a margin for clock differences.
     const isLate = this.mayBeLate && nowMs - this.#caughtUpMs >= 0.75 * retentionMs;
     if (isLate) this.#caughtUpMs = nowMs;
     if (this.#goal !== null && !this.#hasRead(this.#goal.ends)) return isLate;
@@ -59,19 +61,5 @@ export class TombstoneWatch {
   listEnds(): Promise<readonly TopicEnd[]> {
     const { admin, isolation } = this.#deps;
     return admin.listOffsets({ topic: this.#topic, at: "latest", isolation });
-  }
-
-  /** Infinity for a topic that is not compacted. */
-  async #readRetention(): Promise<number> {
-    try {
-      const [described] = await this.#deps.admin.describeConfigs([{ type: "topic", name: this.#topic }]);
-      const configs = described?.configs ?? [];
-      const policy = configs.find(({ name }) => name === "cleanup.policy")?.value ?? "compact";
-      return policy.includes("compact") ? tombstoneRetentionIn(configs) : Number.POSITIVE_INFINITY;
-    } catch (error) {
-      // It may be shorter than the default.
-      if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return 0;
-      throw error;
-    }
   }
 }

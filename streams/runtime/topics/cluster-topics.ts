@@ -3,9 +3,8 @@
 import { asError } from "../../../client/core.ts";
 import { type AdminClient, ensureTopic } from "../../../client/shells.ts";
 import type { StreamsDefinition } from "../../dsl/definition.ts";
-import { feedbackOf } from "../../plan/feedback.ts";
 import { feedbackKey, manifestName, type ResetStart, startKey } from "../../plan/manifest.ts";
-import { outsideTopics, type Plan } from "../../plan/plan.ts";
+import { feedbackOf, inputTopicsOf, outsideTopics, type Plan } from "../../plan/plan.ts";
 import { positionsConfigs, positionsName } from "../../plan/positions.ts";
 import {
   checkTopicSettings,
@@ -19,7 +18,6 @@ import {
   type TopicConfigs,
   timestampLimitsOf,
 } from "../../plan/topic-configs.ts";
-import type { TopicLimits } from "../commit/output-buffer.ts";
 import {
   checkPositions,
   hasAllOffsets,
@@ -29,6 +27,7 @@ import {
 } from "../commit/position-checks.ts";
 import { PositionLog, warnUnusable } from "../commit/position-log.ts";
 import type { StreamsSettings } from "../run-options.ts";
+import type { TopicLimits } from "./record-limits.ts";
 import {
   type CheckAccess,
   checkTopics,
@@ -109,8 +108,7 @@ function startAfterReset({ plan, traces: { manifest, offsets } }: PassedCheck): 
     return manifest.start.fromMs === null ? null : { ...manifest.start, sources: [], ends: [] };
   if (manifest.start.sources !== undefined) return manifest.start;
   const { intermediate } = feedbackOf(plan);
-  const sources = plan.subTopologies
-    .flatMap(({ topics }) => [...topics])
+  const sources = [...inputTopicsOf(plan)]
     // If there are offsets, the first start was that of an earlier release.
     .filter(([name]) => offsets.length === 0 || offsets.some(({ topic }) => topic === name))
     .map(([name, { partitions }]) => [name, partitions] as const);
@@ -127,7 +125,7 @@ async function rereadWarnings({ admin, app, settings }: TopicDeps, check: Passed
     ...manifest.feedback.intermediate,
     ...(manifest.start?.ends ?? []).map(({ topic }) => topic),
   ];
-  const inputs = new Map(check.plan.subTopologies.flatMap(({ topics }) => [...topics]));
+  const inputs = inputTopicsOf(check.plan);
   const warnings: string[] = [];
   for (const topic of feedbackOf(check.plan).intermediate) {
     const offsetReset = inputs.get(topic)!.source.offsetReset ?? settings.offsetReset;

@@ -8,10 +8,9 @@ import { hasClientCode, quote } from "../../../client/core.ts";
 import type { AdminClient } from "../../../client/shells.ts";
 import { StepError } from "../../errors.ts";
 import type { OutputRecord } from "../../topology/operator.ts";
-import type { TopicLimits } from "../commit/output-buffer.ts";
 import type { TopicOutput } from "../commit/writes.ts";
 import { findTopicLimits } from "./cluster-topics.ts";
-import { refusalOf, timestampRefusalOf } from "./record-limits.ts";
+import { refusalOf, type TopicLimits, timestampRefusalOf } from "./record-limits.ts";
 import { checkVisible, listTopics } from "./topic-owners.ts";
 
 /** A new topic takes a moment to reach all brokers, so it counts as missing only after several lookups. */

@@ -2,12 +2,19 @@
 // exactly the problems that would prevent a start.
 
 import { type FailureChain, hasBrokerCode, hasClientCode, isRetriable } from "../../../client/core.ts";
-import { type AdminClient, ConsumerClient } from "../../../client/shells.ts";
+import type { AdminClient } from "../../../client/shells.ts";
 import { hasJsonSchema, isChangedBySchema } from "../../dsl/codec-types.ts";
 import type { StreamsDefinition } from "../../dsl/definition.ts";
 import { StreamsError } from "../../errors.ts";
 import { layoutChanges, layoutRisks } from "../../plan/manifest.ts";
-import { changelogName, type InternalTopic, outsideTopics, type Plan, planFor } from "../../plan/plan.ts";
+import {
+  changelogName,
+  type InternalTopic,
+  inputTopicsOf,
+  outsideTopics,
+  type Plan,
+  planFor,
+} from "../../plan/plan.ts";
 import { type Position, positionsName, shortId } from "../../plan/positions.ts";
 import { isCompacted, retentionWarning, type TopicConfigs } from "../../plan/topic-configs.ts";
 import type { AppSchemas } from "../../schemas/app-schemas.ts";
@@ -20,6 +27,7 @@ import {
   isRecorded,
   isUnrecorded,
   listTopics,
+  openReader,
   readRivals,
   readTraces,
   rivalsFor,
@@ -255,7 +263,7 @@ export function storeLosses({ applicationId, internalTopics }: Plan, check: Topi
  * are.
  */
 async function changedTimeError(
-  { env, connection, signal }: ClusterAccess,
+  access: ClusterAccess,
   { subTopologies }: Plan,
   topic: InternalTopic,
   { topics, traces }: Pick<TopicCheck, "topics" | "traces">,
@@ -275,11 +283,7 @@ async function changedTimeError(
       return store.holdsSourceBytes === true;
     }
   };
-  await using consumer = new ConsumerClient(env, {
-    ...connection,
-    offsetReset: "earliest",
-    ...(signal && { signal }),
-  });
+  await using consumer = openReader(access, "readUncommitted");
   await consumer.assign([{ topic: name }]);
   for await (const { value } of consumer.readToEnd({ stableOnly: true })) {
     if (value === null || !isChanged(value)) continue;
@@ -289,7 +293,7 @@ async function changedTimeError(
     const advice = "undo the change, or rename the table to fill it from its topic again";
     return new StreamsError("CHANGED_TOPOLOGY", `${text}, ${effect}; ${advice}`);
   }
-  signal?.throwIfAborted();
+  access.signal?.throwIfAborted();
   return null;
 }
 
@@ -349,7 +353,7 @@ export async function readConfigs(
 
 /** The external topics that the plan reads, including pattern matches and global tables. */
 export function sourceTopicsOf(app: StreamsDefinition, plan: Plan | null): string[] {
-  const planned = (plan?.subTopologies ?? []).flatMap(({ topics }) => [...topics]);
+  const planned = plan === null ? [] : [...inputTopicsOf(plan)];
   const external = planned.flatMap(([name, { source }]) => (source.isInternal ? [] : [name]));
   return [...new Set([...outsideTopics(app).read, ...external])];
 }

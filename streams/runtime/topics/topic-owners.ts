@@ -5,6 +5,7 @@ import { withTimeout } from "../../../base/with-timeout.ts";
 import { type ConnectionConfig, hasBrokerCode, hasClientCode, isRetriable } from "../../../client/core.ts";
 import {
   type AdminClient,
+  ConsumerClient,
   ensureTopic,
   type GroupOffset,
   ProducerClient,
@@ -15,6 +16,7 @@ import { decodeManifest, type Manifest, manifestName } from "../../plan/manifest
 import { isNamedLikeInternal } from "../../plan/plan.ts";
 import { positionsName } from "../../plan/positions.ts";
 import { repartitionSegmentBytes } from "../../plan/topic-configs.ts";
+import { fieldsOf } from "../commit/commit-metadata.ts";
 
 export interface ClusterAccess {
   readonly env: ClientEnv;
@@ -22,6 +24,15 @@ export interface ClusterAccess {
   readonly connection: ConnectionConfig;
   /** Aborts reads and writes of manifests, which use their own clients. */
   readonly signal?: AbortSignal;
+}
+
+/** A consumer without a group, for reading part of a topic. It closes when `signal` aborts. */
+export function openReader(
+  { env, connection, signal }: Omit<ClusterAccess, "admin">,
+  isolation: "readCommitted" | "readUncommitted",
+  offsetReset: "earliest" | "error" = "earliest",
+): ConsumerClient {
+  return new ConsumerClient(env, { ...connection, isolation, offsetReset, ...(signal && { signal }) });
 }
 
 export type TopicListings = ReadonlyMap<string, TopicListing>;
@@ -86,7 +97,7 @@ export async function writeManifest(
 
 /**
  * Asks the controller, because the metadata of a broker can be stale. Without the permission to create the
- * topic there is no way to ask, and the answer is true.
+ * topic there is no way to find out, and the result is true.
  */
 export async function isDeleted(admin: AdminClient, name: string): Promise<boolean> {
   try {
@@ -99,7 +110,7 @@ export async function isDeleted(admin: AdminClient, name: string): Promise<boole
   }
 }
 
-/** Null if the topic was deleted, in which case a request for its offsets fails or gets no answer. */
+/** Null if the topic was deleted, in which case a request for its offsets fails or gets no response. */
 export async function unlessDeleted<T>(
   clock: ClientEnv["clock"],
   admin: AdminClient,
@@ -172,12 +183,8 @@ export async function readRivals(
 
 /** The metadata that Streams commits with an offset; null for an offset of another consumer. */
 export function commitMetadataOf({ metadata }: GroupOffset): { readonly c?: object } | null {
-  try {
-    const fields = JSON.parse(metadata) as { t?: unknown; s?: unknown; c?: object };
-    return typeof fields.t === "number" && typeof fields.s === "object" ? fields : null;
-  } catch {
-    return null;
-  }
+  const fields = fieldsOf(metadata);
+  return typeof fields.t === "number" && typeof fields.s === "object" ? fields : null;
 }
 
 /** True for a Streams application that has run without recording its topics in a manifest. */

@@ -4,7 +4,7 @@
 import { sleep } from "../../../base/with-timeout.ts";
 import { asError, hasBrokerCode, hasClientCode, isRetriable } from "../../../client/core.ts";
 import { StreamsError } from "../../errors.ts";
-import { matchPatterns, outsideTopics, type Plan, planFor } from "../../plan/plan.ts";
+import { inputTopicsOf, matchPatterns, outsideTopics, type Plan, planFor } from "../../plan/plan.ts";
 import type { PreparedTopics, TopicDeps } from "./cluster-topics.ts";
 import { lostTopicError, partitionCountsOf, partitionsError } from "./topic-checks.ts";
 import { checkVisible, isDeleted, listTopics } from "./topic-owners.ts";
@@ -18,7 +18,7 @@ const missesUntilDeleted = 3;
 class HiddenTopicError extends Error {}
 
 interface WatcherDeps extends TopicDeps {
-  /** A broker has answered a poll. */
+  /** A broker has responded to a poll. */
   onResponse(): void;
   isOtherVersionActive(): boolean;
 }
@@ -44,7 +44,7 @@ export async function watchTopics(
     } catch (error) {
       const isFatal = error instanceof StreamsError || error instanceof HiddenTopicError;
       if (isFatal && !signal.aborted) throw error instanceof HiddenTopicError ? error.cause : error;
-      // A refusal is an answer too.
+      // A refusal also shows that a broker is reachable.
       if (!isRetriable(error)) deps.onResponse();
       env.log.debug({ reason: asError(error).message }, "topic metadata is not available");
     }
@@ -64,7 +64,7 @@ class TopicWatcher {
   constructor(deps: WatcherDeps, { plan, topics }: PreparedTopics) {
     this.#deps = deps;
     this.#plan = plan;
-    const read = plan.subTopologies.flatMap((subTopology) => [...subTopology.topics.keys()]);
+    const read = inputTopicsOf(plan).keys();
     const names = [...read, ...plan.internalTopics.map(({ name }) => name), ...outsideTopics(deps.app).read];
     this.#known = new Map(names.map((name) => [name, topics.get(name)!]));
   }
@@ -151,8 +151,6 @@ class TopicWatcher {
   }
 }
 
-function inputsOf({ subTopologies }: Plan): [string, number][] {
-  return subTopologies.flatMap(({ topics }) =>
-    [...topics].map(([name, { partitions }]): [string, number] => [name, partitions]),
-  );
+function inputsOf(plan: Plan): [string, number][] {
+  return [...partitionCountsOf(inputTopicsOf(plan))];
 }

@@ -14,7 +14,7 @@ import { standardAuthorizer } from "../../../services/config/authorizer-settings
 import { Streams, type StreamsOptions } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../../streams/state/memory-disk.ts";
+import { memoryDisks } from "../../support/memory-state-disks.ts";
 import { VirtualBrokers } from "../../support/virtual-brokers.ts";
 
 const input = topic("in", { key: string(), value: string() });

@@ -8,8 +8,8 @@ import type { Stream } from "../../../streams/dsl/streams-and-tables.ts";
 import { tumbling } from "../../../streams/dsl/window-options.ts";
 import { readStreamsOptions, type StreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../../streams/state/memory-disk.ts";
 import { Cluster } from "../../../testing/index.ts";
+import { memoryDisks } from "../../support/memory-state-disks.ts";
 
 const input = topic("in", { key: string(), value: int64() });
 const output = topic("out", { key: string(), value: int64() });

@@ -8,7 +8,7 @@ import { ProducerClient } from "../../../client/producer/producer.ts";
 import { Streams } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../../streams/state/memory-disk.ts";
+import { memoryDisks } from "../../support/memory-state-disks.ts";
 import { Fixture, pollOptions } from "./runtime-fixture.ts";
 
 const timeout = 20_000;

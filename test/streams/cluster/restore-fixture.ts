@@ -6,9 +6,9 @@ import { type Admin, json, type Producer, string, topic } from "../../../client/
 import type { Streams, StreamsEvent, StreamsOptions } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../../streams/state/memory-disk.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
 import { Cluster } from "../../../testing/index.ts";
+import { memoryDisks } from "../../support/memory-state-disks.ts";
 import { untilEqual } from "../../support/until.ts";
 
 export const applicationId = "app";

@@ -6,8 +6,8 @@ import { type Admin, type Producer, string, type Topic, topic } from "../../../c
 import type { Streams, StreamsEvent, StreamsOptions } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../../streams/state/memory-disk.ts";
 import { Cluster } from "../../../testing/index.ts";
+import { memoryDisks } from "../../support/memory-state-disks.ts";
 
 export const guarantees = ["atLeastOnce", "exactlyOnce"] as const;
 export const pollOptions = { timeout: 20_000, interval: 20 };

@@ -5,8 +5,8 @@ import { ProducerClient } from "../../../client/producer/producer.ts";
 import { Streams, type StreamsEvent, type StreamsOptions } from "../../../streams/index.ts";
 import { readStreamsOptions } from "../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../streams/runtime/running-streams.ts";
-import { memoryDisks } from "../../../streams/state/memory-disk.ts";
 import type { StateDisks } from "../../../streams/state/state-disk.ts";
+import { memoryDisks } from "../../support/memory-state-disks.ts";
 import { VirtualBrokers } from "../../support/virtual-brokers.ts";
 
 export const applicationId = "app";

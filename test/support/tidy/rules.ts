@@ -108,8 +108,6 @@ export const bindsRealEnv = [
   "services/cleaning/thread-main.ts",
   // Only the codecs and hashes: they are deterministic, so the simulation uses the real ones.
   "base/virtual/world.ts",
-  // Only MD5.
-  "registry/memory-source.ts",
   // Only the HTTP server and the requests to other nodes.
   "registry/standalone/serve.ts",
   "test/",

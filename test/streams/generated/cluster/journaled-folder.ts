@@ -3,8 +3,8 @@
 import type { Clock } from "../../../../base/ports/clock.ts";
 import type { SeededRandom } from "../../../../base/virtual/seeded-random.ts";
 import { sleep } from "../../../../base/with-timeout.ts";
-import { memoryDisks } from "../../../../streams/state/memory-disk.ts";
 import type { StateDisk, StateDisks } from "../../../../streams/state/state-disk.ts";
+import { memoryDisks } from "../../../support/memory-state-disks.ts";
 
 type Write = (disk: StateDisk) => Promise<void>;
 

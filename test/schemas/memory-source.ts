@@ -1,15 +1,15 @@
-// adapter: a schema source over a registry in memory, for Streams' test driver and for tests. It never
-// returns a promise, and `writer` throws where another source would reject.
-import { realHashes } from "../base/real/hashes.ts";
-import { ClientError, RegistryError } from "../client/errors.ts";
-import { hasRules } from "../client/schemas/registry-responses.ts";
-import type { SchemaSource, WriterRequest } from "../client/schemas/schema-source.ts";
-import { mentions } from "../client/schemas/writer-schemas.ts";
-import type { RegisteredSchema, SchemaKey, SchemaReference } from "../proto/schemas/types.ts";
-import { withImports } from "./core/job-steps.ts";
-import { MemoryRegistry } from "./core/memory-registry.ts";
-import { idKey, type StoredSchema, versionsOf } from "./core/state.ts";
-import { contextOf, defaultContext, qualified } from "./core/subject-names.ts";
+// test: a schema source over a registry in memory. It never returns a promise, and `writer` throws where
+// another source would reject.
+import { realHashes } from "../../base/real/hashes.ts";
+import { ClientError, RegistryError } from "../../client/errors.ts";
+import { hasRules } from "../../client/schemas/registry-responses.ts";
+import type { SchemaSource, WriterRequest } from "../../client/schemas/schema-source.ts";
+import { mentions } from "../../client/schemas/writer-schemas.ts";
+import type { RegisteredSchema, SchemaKey, SchemaReference } from "../../proto/schemas/types.ts";
+import { withImports } from "../../registry/core/job-steps.ts";
+import { MemoryRegistry } from "../../registry/core/memory-registry.ts";
+import { idKey, type StoredSchema, versionsOf } from "../../registry/core/state.ts";
+import { contextOf, defaultContext, qualified } from "../../registry/core/subject-names.ts";
 
 type OwnSchemaRequest = Extract<WriterRequest, { kind: "register" | "lookUp" }>;
 

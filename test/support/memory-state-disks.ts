@@ -1,7 +1,7 @@
-// core: in-memory state disks for tests and simulations. Their contents survive closing and reopening.
+// test: in-memory state disks for tests and simulations. Their contents survive closing and reopening.
 import { asBuffer } from "../../base/as-buffer.ts";
-import { StreamsError } from "../errors.ts";
-import type { DiskChange, StateDisk, StateDisks } from "./state-disk.ts";
+import { StreamsError } from "../../streams/errors.ts";
+import type { DiskChange, StateDisk, StateDisks } from "../../streams/state/state-disk.ts";
 
 type Entry = readonly [Uint8Array, Uint8Array];
 
