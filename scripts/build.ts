@@ -44,6 +44,13 @@ const programs = find(
 );
 const entries = [...Object.values(library), ...programs];
 
+/** Each further file here splits the chunks of the others. */
+const quickToLoad = [
+  ...Object.values(library),
+  ...programs.filter((file) => file.endsWith("thread-main.ts")),
+  ...["cli/main.ts", "cli/launch/dev.ts", "cli/records/produce.ts", "cli/node/start.ts", "services/start.ts"],
+];
+
 rmSync(dist, { recursive: true, force: true });
 for (const file of find("proto/**/*.proto", "bench/kafka/*.{sh,xml}", "bench/**/*.java"))
   cpSync(join(root, file), join(dist, file));
@@ -54,13 +61,7 @@ const [esm, cjs, vendor] = await Promise.all([
     format: "esm",
     entries: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ""), file])),
     chunks: "chunks",
-    quickToLoad: [
-      ...Object.values(library),
-      "connect/real/thread-main.ts",
-      "cli/main.ts",
-      "cli/node/start.ts",
-      "services/start.ts",
-    ],
+    quickToLoad,
     versionCheck,
   }),
   // A secure test cluster needs jose, which exists only as an ES module.

@@ -15,7 +15,7 @@ export interface Graph {
   readonly entries: Readonly<Record<string, string>>;
   /** The folder in `dist` for the code that entries share or import on demand. */
   readonly chunks: string;
-  /** Source files that should load few chunks, and no module that they do not need. */
+  /** Source files that should load few chunks, and few modules that they do not need. */
   readonly quickToLoad?: readonly string[];
   /** Runs before any other code. */
   readonly versionCheck: string;
@@ -49,23 +49,30 @@ const mirroredPaths: Plugin = {
   },
 };
 
+function importedBy(file: string, context: ChunkingContext): Set<string> {
+  const reached = new Set([join(root, file)]);
+  if (context.getModuleInfo(join(root, file)) === null) throw new Error(`build: ${file} is not bundled`);
+  for (const id of reached)
+    for (const next of context.getModuleInfo(id)?.importedIds ?? []) reached.add(next);
+  return reached;
+}
+
 /**
  * Names a module's chunk after those of `files` that import it. By default every command and dynamic import
- * has a say, which scatters the client over dozens of chunks.
+ * has a say, which scatters the client over dozens of chunks. Everything imports some of the client, so its
+ * modules are divided only by their smallest importer.
  */
 function chunkByImporters(files: readonly string[]): (id: string, context: ChunkingContext) => string | null {
-  let closures: Set<string>[] | undefined;
+  let smallestFirst: { name: string; modules: Set<string> }[] | undefined;
   return (id, context) => {
-    closures ??= files.map((file) => {
-      const reached = new Set([join(root, file)]);
-      for (const one of reached)
-        for (const next of context.getModuleInfo(one)?.importedIds ?? []) reached.add(next);
-      return reached;
-    });
-    const importers = files.filter((_, index) => closures![index]!.has(id));
-    return (
-      importers.map((file) => file.replace(/(\/index)?\.ts$/, "").replaceAll("/", "-")).join("_") || null
-    );
+    smallestFirst ??= files
+      .map((file) => ({
+        name: file.replace(/(\/index)?\.ts$/, "").replaceAll("/", "-"),
+        modules: importedBy(file, context),
+      }))
+      .sort((one, other) => one.modules.size - other.modules.size);
+    const importers = smallestFirst.filter(({ modules }) => modules.has(id)).map(({ name }) => name);
+    return importers.includes("client") ? `client_${importers[0]}` : importers.join("_") || null;
   };
 }
 
