@@ -6,7 +6,7 @@ import { probeConnections } from "../test/support/fakes/connection-probe.ts";
 import { Cluster } from "../testing/index.ts";
 import { connectionOf } from "./config/client-settings.ts";
 import { ConnectWorker, runConnector, sink, source } from "./index.ts";
-import { loadWorkerFacts } from "./real/worker-facts.ts";
+import { loadWorkerContext } from "./real/worker-context.ts";
 import { previewConnector } from "./runtime/preview.ts";
 
 let cluster: Cluster;
@@ -58,9 +58,9 @@ it("reaches the clients of a worker, its tasks, its REST API and a preview", asy
     "errors.deadletterqueue.topic.name": "rejected",
   });
   await expect.poll(() => worker.offsets("rejecting")).toEqual([{ kafka_offset: expect.any(Number) }]);
-  const facts = await loadWorkerFacts({}, { bootstrap: cluster.bootstrap, ...probe.option });
+  const workerContext = await loadWorkerContext({}, { bootstrap: cluster.bootstrap, ...probe.option });
   const config = { name: "shown", "connector.class": "file-sink", topics: "rejected" };
-  expect((await previewConnector(realClientEnv(), facts, config, 1)).records).toHaveLength(1);
+  expect((await previewConnector(realClientEnv(), workerContext, config, 1)).records).toHaveLength(1);
   expect(probe.missed).toEqual([]);
   expect(probe.reached).toContainEqual(expect.stringMatching(/^connect-/));
 });

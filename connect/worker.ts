@@ -21,14 +21,14 @@ import { configTexts } from "./options.ts";
 import { resolveWorkerConfig } from "./real/config-providers.ts";
 import { exposureWarnings, loadRestSecurity, type RestSecurity } from "./real/rest-security.ts";
 import { ThreadHost } from "./real/thread-host.ts";
-import { loadWorkerFacts } from "./real/worker-facts.ts";
+import { loadWorkerContext } from "./real/worker-context.ts";
 import type { ApiRequest, Routes } from "./rest/api-error.ts";
 import { routesOf } from "./rest/routes.ts";
 import { listen, type RestServer, sendRequest } from "./rest/server.ts";
 import { Herder } from "./runtime/herder.ts";
 import { InProcessHost } from "./runtime/in-process-host.ts";
 import { LogLines } from "./runtime/log-lines.ts";
-import type { WorkerFacts } from "./runtime/start-task.ts";
+import type { WorkerContext } from "./runtime/start-task.ts";
 import { observeWorker } from "./runtime/worker-metrics.ts";
 
 const refusalMs = 300;
@@ -116,11 +116,11 @@ export class ConnectWorker implements AsyncDisposable {
     const config = resolveWorkerConfig(configTexts(options.settings ?? {}));
     const settings = withConnection(readWorkerSettings(config), options);
     const { connection, policy } = settings;
-    const facts = withConnectors(await loadWorkerFacts(config, connection), options);
+    const context = withConnectors(await loadWorkerContext(config, connection), options);
     // LogLines applies the level, so that it can change while the worker runs.
     const given = options.env ?? realClientEnv({ logLevel: "debug" });
     const lines = new LogLines(given.log, given.clock, (connector) => {
-      const type = facts.types.of(herder.state.configs.get(connector)?.config ?? {});
+      const type = context.types.of(herder.state.configs.get(connector)?.config ?? {});
       return type === null ? [] : [type.name, type.className, ...type.aliases];
     });
     const env = { ...given, log: lines.log };
@@ -139,7 +139,7 @@ export class ConnectWorker implements AsyncDisposable {
     const herder: Herder = new Herder({
       env,
       settings,
-      facts,
+      context,
       workerId,
       url: `${scheme}://${workerId}`,
       isRefused,
@@ -147,17 +147,17 @@ export class ConnectWorker implements AsyncDisposable {
       onLogLevel: setLogLevel,
       host:
         options.tasks === "here"
-          ? new InProcessHost(env, facts)
+          ? new InProcessHost(env, context)
           : new ThreadHost({ env, worker: config, connection, stopMs: policy.stopTimeoutMs }),
     });
     observeWorker(env.metrics, herder);
     const { masksSecrets } = settings.rest;
     const send = (url: string, request: ApiRequest) => sendRequest(url, request, security.forwardTls);
-    const api = { herder, facts, clock: env.clock, send, isAlone: settings.groupId === null, scheme };
+    const api = { herder, context, clock: env.clock, send, isStandalone: settings.groupId === null, scheme };
     const routes = routesOf({ ...api, policy, masksSecrets, version, lines, setLogLevel }, env.metrics);
     try {
       const ofExposure = server.isLocal ? [] : exposureWarnings(settings);
-      const warnings = [...settings.warnings.values(), ...converterWarnings(facts), ...ofExposure];
+      const warnings = [...settings.warnings.values(), ...converterWarnings(context), ...ofExposure];
       for (const warning of warnings) env.log.warn({}, warning);
       server.serve(routes);
       await herder.start();
@@ -215,9 +215,12 @@ function withConnection(settings: WorkerSettings, options: ConnectWorkerOptions)
   return { ...settings, connection };
 }
 
-function withConnectors(facts: WorkerFacts, { connectors = {}, tasks }: ConnectWorkerOptions): WorkerFacts {
+function withConnectors(
+  context: WorkerContext,
+  { connectors = {}, tasks }: ConnectWorkerOptions,
+): WorkerContext {
   const given = Object.entries(connectors);
-  if (given.length === 0) return facts;
+  if (given.length === 0) return context;
   if (tasks !== "here") {
     throw new ConfigError('connectors of this program need tasks: "here"; for threads, name their modules');
   }
@@ -225,13 +228,13 @@ function withConnectors(facts: WorkerFacts, { connectors = {}, tasks }: ConnectW
     const version = connector.definition.version ?? "0.0.0";
     return { name, className: name, aliases: [], version, connector };
   });
-  return { ...facts, types: facts.types.with(types) };
+  return { ...context, types: context.types.with(types) };
 }
 
 /** A converter that cannot be created is only a warning here, because connectors can name their own. */
-function converterWarnings(facts: WorkerFacts): string[] {
+function converterWarnings(context: WorkerContext): string[] {
   try {
-    return [...readRecordSteps({}, facts).warnings.values()];
+    return [...readRecordSteps({}, context).warnings.values()];
   } catch (error) {
     return [`Connectors that do not name their own converters cannot start: ${fullMessage(error)}`];
   }

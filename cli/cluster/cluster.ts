@@ -52,9 +52,9 @@ async function electLeaders(options: ElectOptions): Promise<void> {
   await withAdmin(options, async (admin) => {
     const election = unclean ? "unclean" : "preferred";
     const partitions = topic === undefined ? undefined : (await admin.describeTopics([topic]))[0]!.partitions;
-    const asked = partitions?.map(({ partition }) => ({ topic: topic!, partition }));
+    const selected = partitions?.map(({ partition }) => ({ topic: topic!, partition }));
     const all = await admin.electLeaders(
-      asked === undefined ? { election } : { election, partitions: asked },
+      selected === undefined ? { election } : { election, partitions: selected },
     );
     const done = all.filter(({ error }) => error?.errorName !== "ELECTION_NOT_NEEDED");
     const rows = done.map((one) => ({ ...one, error: one.error?.errorName ?? null }));

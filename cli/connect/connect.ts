@@ -14,7 +14,7 @@ import { ClusterFailure, UsageError } from "../usage-error.ts";
 import type { ConnectorFiles } from "./connector-files.ts";
 import { snapshot } from "./snapshot.ts";
 import { list, logs, status } from "./status.ts";
-import { askWorker, connectorPath, type UrlOptions, workerOf } from "./worker-client.ts";
+import { connectorPath, requestWorker, type UrlOptions, workerOf } from "./worker-client.ts";
 
 const defaultUrl = "http://127.0.0.1:8083";
 const exitMs = 1_000;
@@ -69,7 +69,7 @@ export function addConnectCommands(program: Command): void {
       .argument("<name>", "the connector's name")
       .description(description)
       .action(async (connector: string, options: UrlOptions) => {
-        await askWorker(await workerOf(options), method, connectorPath(connector) + path);
+        await requestWorker(await workerOf(options), method, connectorPath(connector) + path);
       });
   };
   control("restart", "POST", "/restart?includeTasks=true", "restart a connector and its tasks");
@@ -203,5 +203,5 @@ async function run(paths: string[], options: WorkerOptions): Promise<void> {
     const state = target === "STARTED" ? "running" : target.toLowerCase();
     progress(`${name} is ${state}; check its tasks with ${ottlaCommand("connect status")}`);
   }
-  await Promise.race([signals.asked, failed.promise]);
+  await Promise.race([signals.received, failed.promise]);
 }

@@ -3,14 +3,14 @@
 
 import type { NewConnector } from "../../connect/config/properties.ts";
 import { hidden, type Redact, redactorFor, shownValue } from "../../connect/config/secrets.ts";
-import type { ConfigValue, ValidationAnswer } from "../../connect/config/validation.ts";
+import type { ConfigValue, ValidationResponse } from "../../connect/config/validation.ts";
 import { type Config, type OptionTable, secret } from "../../connect/options.ts";
 import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { readConnectorFiles } from "./connector-files.ts";
-import { AccessFailure, askWorker, connectorPath, type UrlOptions, workerOf } from "./worker-client.ts";
+import { AccessFailure, connectorPath, requestWorker, type UrlOptions, workerOf } from "./worker-client.ts";
 
 /** Secrets are redacted in all text. */
 interface Change {
@@ -41,7 +41,7 @@ async function validate(worker: WorkerTarget, config: Config, isOffline: boolean
   const path = `/connector-plugins/${type}/config/validate${isOffline ? "?check=false" : ""}`;
   let configs: readonly ConfigValue[];
   try {
-    ({ configs } = await askWorker<ValidationAnswer>(worker, "PUT", path, config));
+    ({ configs } = await requestWorker<ValidationResponse>(worker, "PUT", path, config));
   } catch (error) {
     if (error instanceof AccessFailure) throw error;
     return { errors: [(error as Error).message], warnings: [], secrets: null };
@@ -74,7 +74,7 @@ async function changedKeys(
   if (!changed.some((key) => before[key]?.includes(hidden))) return changed;
   const path = `/ottla${connectorPath(name)}/differences`;
   // If the worker cannot compare them, they count as changed.
-  return await askWorker<string[]>(worker, "POST", path, config).catch(() => changed);
+  return await requestWorker<string[]>(worker, "POST", path, config).catch(() => changed);
 }
 
 async function compare(
@@ -115,7 +115,9 @@ async function findChanges(
 ): Promise<PlannedChange[]> {
   const { connectors } = readConnectorFiles(paths);
   type Infos = Record<string, { readonly info: { readonly config: Config } }>;
-  const running = new Map(Object.entries(await askWorker<Infos>(worker, "GET", "/connectors?expand=info")));
+  const running = new Map(
+    Object.entries(await requestWorker<Infos>(worker, "GET", "/connectors?expand=info")),
+  );
   const changes: PlannedChange[] = [];
   for (const connector of connectors) {
     changes.push(await compare(worker, connector, running.get(connector.name)?.info.config, isOffline));
@@ -153,12 +155,12 @@ export async function plan(paths: string[], options: UrlOptions & { check?: bool
 }
 
 function send(worker: WorkerTarget, { name, kind, connector }: PlannedChange): Promise<unknown> {
-  if (connector === null) return askWorker(worker, "DELETE", connectorPath(name));
+  if (connector === null) return requestWorker(worker, "DELETE", connectorPath(name));
   const { config, initialState } = connector;
   // Only POST takes an initial state, and older versions of Kafka Connect refuse the field.
   return kind === "create" && initialState !== "RUNNING"
-    ? askWorker(worker, "POST", "/connectors", { name, config, initial_state: initialState })
-    : askWorker(worker, "PUT", `${connectorPath(name)}/config`, config);
+    ? requestWorker(worker, "POST", "/connectors", { name, config, initial_state: initialState })
+    : requestWorker(worker, "PUT", `${connectorPath(name)}/config`, config);
 }
 
 export async function apply(paths: string[], options: UrlOptions & { delete?: boolean }): Promise<void> {

@@ -4,7 +4,7 @@ import { readWorkerSettings } from "../../connect/config/worker-settings.ts";
 import { jsonFormText } from "../../connect/data/json-form.ts";
 import type { Config } from "../../connect/options.ts";
 import { resolveWorkerConfig } from "../../connect/real/config-providers.ts";
-import { loadWorkerFacts } from "../../connect/real/worker-facts.ts";
+import { loadWorkerContext } from "../../connect/real/worker-context.ts";
 import type { ConnectRecord } from "../../connect/record.ts";
 import { type Preview, type PreviewedRecord, previewConnector } from "../../connect/runtime/preview.ts";
 import type { WorkerConnectionOptions } from "../../connect/worker.ts";
@@ -22,8 +22,8 @@ export async function previewWith(
 ): Promise<Preview> {
   const config = resolveWorkerConfig(worker);
   const settings = readWorkerSettings(config);
-  const facts = await loadWorkerFacts(config, { ...given, ...settings.connection });
-  const found = await previewConnector(realClientEnv(), facts, connector, max);
+  const context = await loadWorkerContext(config, { ...given, ...settings.connection });
+  const found = await previewConnector(realClientEnv(), context, connector, max);
   return { ...found, warnings: [...settings.warnings.values(), ...found.warnings] };
 }
 

@@ -5,7 +5,7 @@ import { EndSignals } from "../launch/end-signals.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { askWorker, connectorPath, type UrlOptions, workerOf } from "./worker-client.ts";
+import { connectorPath, requestWorker, type UrlOptions, workerOf } from "./worker-client.ts";
 
 const pollMs = 500;
 
@@ -25,9 +25,9 @@ export async function snapshot(
 ): Promise<void> {
   const worker = await workerOf(options);
   const path = connectorPath(name);
-  const status = () => askWorker<Status>(worker, "GET", `${path}/status`);
+  const status = () => requestWorker<Status>(worker, "GET", `${path}/status`);
   const { state } = (await status()).connector;
-  await askWorker(worker, "POST", `/ottla${path}/snapshot`, { table });
+  await requestWorker(worker, "POST", `/ottla${path}/snapshot`, { table });
   const report = (isFinished: boolean, text: string): void =>
     options.json
       ? printJson({ table, finished: isFinished })
@@ -36,9 +36,9 @@ export async function snapshot(
   if (!options.wait) return report(false, "is scheduled");
   using signals = new EndSignals();
   const ending = new AbortController();
-  void signals.asked.then(() => ending.abort());
+  void signals.received.then(() => ending.abort());
   for (let shown = ""; !ending.signal.aborted; await pause(pollMs, ending.signal)) {
-    const { offsets } = await askWorker<Offsets>(worker, "GET", `${path}/offsets`);
+    const { offsets } = await requestWorker<Offsets>(worker, "GET", `${path}/offsets`);
     const running = offsets.find(({ offset }) => offset.backfill !== undefined)?.offset;
     if (running === undefined) {
       if (offsets.some(({ offset }) => !offset.backfill_cancelled)) return report(true, "has finished");

@@ -5,7 +5,7 @@ import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type Cell, print, printJson, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
-import { askWorker, connectorPath, type UrlOptions, withPeers, workerOf } from "./worker-client.ts";
+import { connectorPath, requestWorker, type UrlOptions, withPeers, workerOf } from "./worker-client.ts";
 
 const followMs = 500;
 
@@ -27,7 +27,7 @@ interface ConnectorStatus {
 type Expanded = Record<string, { status?: ConnectorStatus }>;
 
 export async function list(options: UrlOptions): Promise<void> {
-  const all = await askWorker<Expanded>(await workerOf(options), "GET", "/connectors?expand=status");
+  const all = await requestWorker<Expanded>(await workerOf(options), "GET", "/connectors?expand=status");
   if (options.json) return printJson(Object.keys(all));
   const rows = Object.entries(all).map(([name, { status: found }]) => [
     name,
@@ -75,7 +75,7 @@ async function taskReports(
 ): Promise<ReadonlyMap<string, TaskReport>> {
   const all = await Promise.all(
     withPeers(worker, workers).map((one) =>
-      askWorker<TaskReport[]>(one, "GET", "/ottla/tasks").catch(() => []),
+      requestWorker<TaskReport[]>(one, "GET", "/ottla/tasks").catch(() => []),
     ),
   );
   return new Map(all.flat().map((report) => [`${report.connector}-${report.task}`, report]));
@@ -85,10 +85,10 @@ export async function status(name: string | undefined, options: UrlOptions): Pro
   const worker = await workerOf(options);
   const found =
     name === undefined
-      ? Object.values(await askWorker<Expanded>(worker, "GET", "/connectors?expand=status")).flatMap(
+      ? Object.values(await requestWorker<Expanded>(worker, "GET", "/connectors?expand=status")).flatMap(
           (item) => (item.status === undefined ? [] : [item.status]),
         )
-      : [await askWorker<ConnectorStatus>(worker, "GET", `${connectorPath(name)}/status`)];
+      : [await requestWorker<ConnectorStatus>(worker, "GET", `${connectorPath(name)}/status`)];
   const workers = found.flatMap((item) => item.tasks.map((task) => task.worker_id));
   const reports = await taskReports(worker, workers);
   if (options.json)
@@ -143,21 +143,21 @@ export async function logs(
   const worker = await workerOf(options);
   using signals = new EndSignals();
   const query = name === undefined ? "" : `&connector=${encodeURIComponent(name)}`;
-  const all = await askWorker<Expanded>(worker, "GET", "/connectors?expand=status");
+  const all = await requestWorker<Expanded>(worker, "GET", "/connectors?expand=status");
   const workers = Object.values(all).flatMap(
     (item) => item.status?.tasks.map((task) => task.worker_id) ?? [],
   );
   const targets = withPeers(worker, workers);
   const after = new Map<WorkerTarget, number>();
   const ending = new AbortController();
-  void signals.asked.then(() => ending.abort());
+  void signals.request.then(() => ending.abort());
   do {
     const found = await Promise.all(
       targets.map(async (one) => {
         const path = `/ottla/logs?after=${after.get(one) ?? 0}${query}`;
-        const asked = askWorker<LogLine[]>(one, "GET", path);
+        const request = requestWorker<LogLine[]>(one, "GET", path);
         // Other workers may have died, but the one at --url must respond.
-        const lines = await (one.url === worker.url ? asked : asked.catch((): LogLine[] => []));
+        const lines = await (one.url === worker.url ? request : request.catch((): LogLine[] => []));
         after.set(one, lines.at(-1)?.id ?? after.get(one) ?? 0);
         return lines;
       }),

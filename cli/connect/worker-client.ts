@@ -17,7 +17,7 @@ import {
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 
-const answerMs = 95_000;
+const requestTimeoutMs = 95_000;
 
 export interface UrlOptions extends HttpFlags {
   url: string;
@@ -53,7 +53,7 @@ export function connectorPath(name: string): string {
 }
 
 /** Resolves with undefined if the response has no body. Throws ClusterFailure with the worker's message. */
-export async function askWorker<T>(
+export async function requestWorker<T>(
   { url, access }: WorkerTarget,
   method: string,
   path: string,
@@ -63,7 +63,7 @@ export async function askWorker<T>(
   try {
     response = await callWorker(
       { url, access },
-      { method, path, body, signal: AbortSignal.timeout(answerMs) },
+      { method, path, body, signal: AbortSignal.timeout(requestTimeoutMs) },
     );
   } catch (error) {
     const problem = accessProblem(error);

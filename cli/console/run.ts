@@ -52,7 +52,7 @@ export async function runConsole(flags: ConsoleFlags): Promise<void> {
   const host = ["0.0.0.0", "[::]"].includes(flags.listen.host) ? "localhost" : flags.listen.host;
   // A configured token outlives this process, so it is kept out of logs.
   print(`console ${scheme}://${host}:${running.port}/${configured === null ? `#token=${token}` : ""}`);
-  await signals.asked;
+  await signals.received;
   await running.close();
 }
 

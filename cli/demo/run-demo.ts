@@ -33,7 +33,7 @@ export async function runDemo(what: "failover" | "streams", options: DemoOptions
   screen.title("Three brokers form a cluster");
   using signals = new EndSignals();
   let cluster: DevCluster | null = null;
-  void signals.asked.then(async () => {
+  void signals.received.then(async () => {
     await cluster?.stop();
     process.exit(1);
   });

@@ -81,9 +81,9 @@ function toRecord(record: InputRecord, fallbackMs: number): Omit<DemoRecord, "nu
 }
 
 /** Undefined if the line is not JSON or the field is not text. The demo then uses the line as it is. */
-function attempt<T>(look: () => T): T | undefined {
+function attempt<T>(read: () => T): T | undefined {
   try {
-    return look();
+    return read();
   } catch {
     return undefined;
   }

@@ -63,7 +63,7 @@ export async function runTraffic(connection: CommandConnection): Promise<void> {
   print(`writing about 50 flights a second to ${sampleTopics.flights}; Ctrl-C stops`);
   progress("the flights are from the US Bureau of Transportation Statistics, January to March 2001");
   try {
-    await Promise.race([signals.asked, watchTopics(admin, ids, signal)]);
+    await Promise.race([signals.received, watchTopics(admin, ids, signal)]);
   } finally {
     stopping.abort();
     await Promise.race([work, sleep(closeMs, undefined, { ref: false })]);

@@ -92,12 +92,12 @@ function flagsFor(options: FailoverCommandOptions, { bootstrap }: FailoverTarget
 }
 
 function strikeOf({ pause, isolate, stop }: FailoverCommandOptions): FailureKind {
-  const asked = [pause && "pause", isolate && "isolate", stop && "stop"].filter(
+  const chosen = [pause && "pause", isolate && "isolate", stop && "stop"].filter(
     (kind) => kind,
   ) as FailureKind[];
-  if (asked.length > 1)
-    throw new UsageError(`--${asked.join(" and --")} cannot be combined; choose one kind of failure`);
-  return asked[0] ?? "kill";
+  if (chosen.length > 1)
+    throw new UsageError(`--${chosen.join(" and --")} cannot be combined; choose one kind of failure`);
+  return chosen[0] ?? "kill";
 }
 
 async function targetOf(

@@ -17,10 +17,10 @@ export class Interruption implements Disposable {
   /** The broker that is down now, or null. */
   struck: number | null = null;
   readonly #ends = new AbortController();
-  #askedMs = 0;
+  #firstSignalMs = 0;
   readonly #onSignal = (): void => {
-    if (!this.signal.aborted) this.#askForEnd();
-    else if (performance.now() - this.#askedMs > sameKeyMs) this.#endNow();
+    if (!this.signal.aborted) this.#endGracefully();
+    else if (performance.now() - this.#firstSignalMs > sameKeyMs) this.#endNow();
   };
 
   constructor() {
@@ -39,8 +39,8 @@ export class Interruption implements Disposable {
     }
   }
 
-  #askForEnd(): void {
-    this.#askedMs = performance.now();
+  #endGracefully(): void {
+    this.#firstSignalMs = performance.now();
     progress(this.struck === null ? "stopping" : `stopping, restoring broker ${this.struck}`);
     this.#ends.abort(new ClusterFailure("interrupted by a signal"));
   }

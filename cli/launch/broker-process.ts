@@ -88,23 +88,23 @@ export class BrokerProcess {
  * about to listen. Linux has other loopback addresses. Undefined leaves the choice to the system.
  */
 let from = process.platform === "linux" ? "127.0.0.2" : undefined;
-const answerMs = 1_000;
-const answerBytesMax = 64 * 1024;
+const requestTimeoutMs = 1_000;
+const responseBytesMax = 64 * 1024;
 
 /** Returns null if the broker is ready, else the reason. */
 export function notReady(http: string): Promise<string | null> {
   const url = new URL(`http://${http}/readyz`);
   const localAddress = url.hostname === "127.0.0.1" ? from : undefined;
-  const signal = AbortSignal.timeout(answerMs);
+  const signal = AbortSignal.timeout(requestTimeoutMs);
   return new Promise((resolve) => {
     const fail = (error: Error): void => resolve(error.message);
-    const request = get(url, { localAddress, agent: false, signal }, (answer) => {
+    const request = get(url, { localAddress, agent: false, signal }, (response) => {
       let text = "";
-      answer.setEncoding("utf8").on("data", (part: string) => {
+      response.setEncoding("utf8").on("data", (part: string) => {
         text += part;
-        if (text.length > answerBytesMax) request.destroy(new Error("the response is too large"));
+        if (text.length > responseBytesMax) request.destroy(new Error("the response is too large"));
       });
-      answer.on("end", () => resolve(answer.statusCode === 200 ? null : text)).on("error", fail);
+      response.on("end", () => resolve(response.statusCode === 200 ? null : text)).on("error", fail);
     });
     request.on("error", (error: NodeJS.ErrnoException) => {
       // Some systems have only one loopback address.

@@ -100,7 +100,7 @@ export class DevCluster {
       await cluster.stop().catch(() => undefined);
       throw error;
     }
-    cluster.#watch = setInterval(() => cluster.#answerStartRequests(), 150);
+    cluster.#watch = setInterval(() => cluster.#serveStartRequests(), 150);
     return cluster;
   }
 
@@ -256,7 +256,7 @@ export class DevCluster {
     this.folder.write(this.#file);
   }
 
-  #answerStartRequests(): void {
+  #serveStartRequests(): void {
     for (const broker of this.#file.brokers) {
       if (this.folder.takeStartRequest(broker.id) && !this.running.has(broker.id))
         this.startBroker(broker.id);

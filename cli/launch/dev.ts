@@ -15,7 +15,7 @@ import { EndSignals } from "./end-signals.ts";
 import { devDefaults } from "./ports.ts";
 
 /** After the last broker has ended, `ottla chaos start` can start one within this time. */
-const aloneMs = 10_000;
+const allDownGraceMs = 10_000;
 
 interface DevOptions {
   brokers?: number;
@@ -78,10 +78,10 @@ async function runDev(options: DevOptions): Promise<void> {
   progress("waiting until the brokers have elected a controller and registered with it");
   try {
     const ready = cluster.ready({ timeoutMs: 60_000 }).then(() => "ready");
-    if ((await Promise.race([ready, signals.asked])) !== "ready") return;
+    if ((await Promise.race([ready, signals.received])) !== "ready") return;
     announce(cluster, performance.now() - started);
     if (options.console) webConsole = await startConsole(cluster, options);
-    await Promise.race([signals.asked, allGone(cluster, webConsole, isOver.signal)]);
+    await Promise.race([signals.received, allGone(cluster, webConsole, isOver.signal)]);
   } finally {
     isOver.abort();
     progress("stopping");
@@ -125,8 +125,8 @@ async function allGone(
     if (running.size > 0 || isAttended) sinceMs = Number.NaN;
     else if (Number.isNaN(sinceMs)) {
       sinceMs = performance.now();
-      progress(`no broker is running; ottla dev exits in ${aloneMs / 1_000} s unless one is started`);
-    } else if (performance.now() - sinceMs > aloneMs) {
+      progress(`no broker is running; ottla dev exits in ${allDownGraceMs / 1_000} s unless one is started`);
+    } else if (performance.now() - sinceMs > allDownGraceMs) {
       throw new ClusterFailure("all brokers have exited, and none was restarted");
     }
     await setTimeout(100, undefined, { ref: false });

@@ -9,18 +9,18 @@ const interruptedCode = 130;
 
 export class EndSignals implements Disposable {
   /** Resolves with the first signal. */
-  readonly asked: Promise<NodeJS.Signals>;
-  #askedMs = Number.NaN;
+  readonly received: Promise<NodeJS.Signals>;
+  #firstSignalMs = Number.NaN;
   readonly #resolve: (signal: NodeJS.Signals) => void;
   readonly #onSignal = (signal: NodeJS.Signals): void => {
-    if (performance.now() - this.#askedMs > sameKeyMs) process.exit(interruptedCode);
-    if (Number.isNaN(this.#askedMs)) this.#askedMs = performance.now();
+    if (performance.now() - this.#firstSignalMs > sameKeyMs) process.exit(interruptedCode);
+    if (Number.isNaN(this.#firstSignalMs)) this.#firstSignalMs = performance.now();
     this.#resolve(signal);
   };
 
   constructor() {
     const { promise, resolve } = Promise.withResolvers<NodeJS.Signals>();
-    this.asked = promise;
+    this.received = promise;
     this.#resolve = resolve;
     for (const signal of signals) process.on(signal, this.#onSignal);
     // Writing to a closed terminal fails. The brokers must be stopped anyway.
@@ -30,7 +30,7 @@ export class EndSignals implements Disposable {
   /** After the command has finished, a late signal does not change the exit code. */
   [Symbol.dispose](): void {
     for (const signal of signals) {
-      if (!Number.isNaN(this.#askedMs)) process.on(signal, () => process.exit());
+      if (!Number.isNaN(this.#firstSignalMs)) process.on(signal, () => process.exit());
       process.off(signal, this.#onSignal);
     }
   }
@@ -68,12 +68,12 @@ export function endWithParent(environment: NodeJS.ProcessEnv = process.env): voi
   }
   const parents = parentsToWatch(environment);
   if (parents.length === 0) return;
-  const look = (): void => {
+  const poll = (): void => {
     if (parents.every((pid, at) => pid === (at === 0 ? process.ppid : parentOf(parents[at - 1]!)))) return;
     clearInterval(timer);
     process.kill(process.pid, "SIGTERM");
   };
-  const timer = setInterval(look, pollMs).unref();
+  const timer = setInterval(poll, pollMs).unref();
 }
 
 /**

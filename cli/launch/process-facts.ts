@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
-export interface ProcessFacts {
+export interface ProcessInfo {
   readonly parentPid: number;
   /** Stopped by a signal such as SIGSTOP. */
   readonly isPaused: boolean;
@@ -11,7 +11,7 @@ export interface ProcessFacts {
 }
 
 /** Null if the process has ended. */
-export function describeProcess(pid: number): ProcessFacts | null {
+export function describeProcess(pid: number): ProcessInfo | null {
   try {
     const [state = "", parent, ...command] = process.platform === "linux" ? fromProc(pid) : fromPs(pid);
     if (state.startsWith("Z")) return null;

@@ -145,19 +145,19 @@ export async function waitForAdvertised(env: ClientEnv, config: ConnectionConfig
 }
 
 async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Promise<string[]> {
-  const asked = parseBootstrap(config.bootstrap).map(async (server) => ({
+  const requests = parseBootstrap(config.bootstrap).map(async (server) => ({
     server,
     ...(await registeredAt(env, config, server)),
   }));
-  const answer = await Promise.any(asked).catch(() => null);
-  if (answer === null) return [];
-  const brokers = answer.brokers.filter(({ isFenced }) => !isFenced);
-  if (brokers.some((broker) => addressText(broker) === addressText(answer.server))) return [];
+  const response = await Promise.any(requests).catch(() => null);
+  if (response === null) return [];
+  const brokers = response.brokers.filter(({ isFenced }) => !isFenced);
+  if (brokers.some((broker) => addressText(broker) === addressText(response.server))) return [];
   const check = {
     env,
-    settings: probeSettings(config, answerMs),
-    bootstrap: [answer.server],
-    clusterId: answer.clusterId || null,
+    settings: probeSettings(config, requestTimeoutMs),
+    bootstrap: [response.server],
+    clusterId: response.clusterId || null,
   };
   const checks = brokers.map(async ({ brokerId: id, host, port }) => {
     const fault = await checkAddress(check, { id, host, port });
@@ -168,7 +168,9 @@ async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Pro
   if (!faulty.some(({ fault }) => isMisconfigured(fault))) return [];
   return faulty.map(({ fault, ...broker }) => {
     const reason =
-      fault.kind === "unreachable" ? connectFailureOf(broker, fault.error, answerMs).reason : undefined;
+      fault.kind === "unreachable"
+        ? connectFailureOf(broker, fault.error, requestTimeoutMs).reason
+        : undefined;
     return addressFaultText(broker, fault, reason);
   });
 }
@@ -178,7 +180,7 @@ async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Pro
  * does not answer.
  */
 const headStartMs = 400;
-const answerMs = 2_000;
+const requestTimeoutMs = 2_000;
 
 const usualServers: readonly Address[] = Array.from({ length: devDefaults.brokers }, (_, index) => ({
   host: devDefaults.host,
@@ -220,7 +222,7 @@ async function registeredAt(
   config: ConnectionConfig,
   server: Address,
 ): ReturnType<typeof registeredBrokers> {
-  const connection = await Connection.open(env, server, probeSettings(config, answerMs));
+  const connection = await Connection.open(env, server, probeSettings(config, requestTimeoutMs));
   try {
     return await registeredBrokers(connection);
   } finally {

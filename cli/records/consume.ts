@@ -102,7 +102,7 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
     stop.abort();
   });
   try {
-    if (options.group === undefined) await consumeAlone(topic, options, { bounds, printer, signal });
+    if (options.group === undefined) await consumeWithoutGroup(topic, options, { bounds, printer, signal });
     else await consumeGroup(topics, options, { printer, signal });
   } catch (error) {
     if (!signal.aborted || (error !== signal.reason && !hasClientCode(error, "CLOSED"))) throw error;
@@ -111,7 +111,7 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
   }
 }
 
-async function consumeAlone(
+async function consumeWithoutGroup(
   topic: string,
   options: ConsumeOptions,
   { bounds, printer, signal }: { bounds: Bounds; printer: Printer; signal: AbortSignal },

@@ -203,18 +203,18 @@ async function remove(
 }
 
 async function why(name: string, operation: string, resource: string, options: RuleOptions): Promise<void> {
-  const question = parseAccessQuery(name, operation, resource, options.host);
-  const answer = await withReader(options, async (admin) =>
-    explainAccess(question, await readAcls(admin), await readAuthorizerSettings(admin)),
+  const query = parseAccessQuery(name, operation, resource, options.host);
+  const decision = await withReader(options, async (admin) =>
+    explainAccess(query, await readAcls(admin), await readAuthorizerSettings(admin)),
   );
-  const remedy = answer.remedy.map((words) =>
+  const remedy = decision.remedy.map((words) =>
     ottlaCommand(typedCommand([...words, ...connectionArguments(options)])),
   );
-  if (!answer.isAllowed) process.exitCode = 1;
-  if (options.json) return printJson({ ...answer, remedy });
+  if (!decision.isAllowed) process.exitCode = 1;
+  if (options.json) return printJson({ ...decision, remedy });
   const lines = [
-    ...decisionLines(question, answer),
-    ...answer.notes.map((text) => `note: ${text}`),
+    ...decisionLines(query, decision),
+    ...decision.notes.map((text) => `note: ${text}`),
     ...(remedy.length === 0 ? [] : ["to allow it:", ...remedy.map((command) => `  ${command}`)]),
   ];
   print(lines.map(visible).join("\n"));

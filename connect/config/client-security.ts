@@ -69,9 +69,9 @@ function merge(layers: readonly Layer[], bootstrap: string) {
   const properties = new Map<string, string>();
   let withheld = false;
   for (const layer of layers) {
-    const isHome = isWithin(bootstrap, layer.bootstrap);
-    const own = [...layer.properties].filter(([name]) => isHome || portable.test(name));
-    withheld ||= !isHome && layer.properties.keys().some((name) => login.test(name));
+    const isSameCluster = isWithin(bootstrap, layer.bootstrap);
+    const own = [...layer.properties].filter(([name]) => isSameCluster || portable.test(name));
+    withheld ||= !isSameCluster && layer.properties.keys().some((name) => login.test(name));
     const changed = own.filter(([name, value]) => properties.get(name) !== value).map(([name]) => name);
     const dropped = families.filter((family) => changed.some((name) => family.test(name)));
     if (isOfConnector(layer) && changed.length > 0 && !dropped.includes(login)) {

@@ -12,7 +12,7 @@ import {
   readFrameworkSettings,
   topicNameRule,
 } from "./framework-settings.ts";
-import { readRecordSteps, type WorkerContext } from "./record-steps.ts";
+import { readRecordSteps, type StepsContext } from "./record-steps.ts";
 import { Report } from "./report.ts";
 import { deliverySettingFor, undeclaredOptions } from "./undeclared-options.ts";
 
@@ -75,7 +75,7 @@ function checkTopic(type: ConnectorType, config: Config, report: Report): void {
 export function readConnectorSettings(
   type: ConnectorType,
   config: Config,
-  worker: WorkerContext,
+  worker: StepsContext,
 ): Findings & { readonly settings: ConnectorSettings } {
   const { kind, options: table } = type.connector;
   const report = new Report();

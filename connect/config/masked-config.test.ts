@@ -1,10 +1,10 @@
 // test: masking a stored configuration, and restoring its secrets.
 import { expect, it } from "vitest";
 import { secret, source, text } from "../index.ts";
-import { loadWorkerFacts } from "../real/worker-facts.ts";
+import { loadWorkerContext } from "../real/worker-context.ts";
 import { maskedConfig, withStoredSecrets } from "./masked-config.ts";
 
-const lacking = await loadWorkerFacts({});
+const lacking = await loadWorkerContext({});
 const connector = source({ options: { pin: secret(""), user: text("") }, async *read() {} });
 const type = { name: "vault", className: "vault", aliases: [], version: "1", connector };
 const worker = { ...lacking, types: lacking.types.with([type]) };

@@ -26,7 +26,7 @@ import { type TransformType, withSchemaUpdates } from "../transforms/transform-t
 import { undeclaredOptions } from "./undeclared-options.ts";
 
 /** What a connector's configuration depends on. */
-export interface WorkerContext {
+export interface StepsContext {
   /** The worker's settings. Its converters apply to connectors that name none. */
   readonly config: Config;
   /** The built-in transforms, and those of the user's modules. */
@@ -271,7 +271,7 @@ function checkUnlisted(config: Config, list: "transforms" | "predicates", warnin
 }
 
 /** Throws ConfigError, whose `option` is the setting at fault. */
-export function readRecordSteps(connector: Config, worker: WorkerContext): RecordSteps {
+export function readRecordSteps(connector: Config, worker: StepsContext): RecordSteps {
   const warnings: Warnings = new Map();
   const key = converterFor("key", connector, worker.config, warnings);
   const value = converterFor("value", connector, worker.config, warnings);

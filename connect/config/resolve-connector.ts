@@ -8,11 +8,11 @@ import { filesOfSetting } from "./client-security.ts";
 import { clientKinds } from "./client-settings.ts";
 import { type ConnectorSettings, readConnectorSettings } from "./connector-settings.ts";
 import { type ConnectorType, type ConnectorTypes, withClassDefaults } from "./connector-types.ts";
-import { namesIn, type WorkerContext } from "./record-steps.ts";
+import { namesIn, type StepsContext } from "./record-steps.ts";
 import { type Redact, redactorFor } from "./secrets.ts";
 import { type ConfigProviders, hasVariables, resolveVariables } from "./variables.ts";
 
-export interface ResolveContext extends WorkerContext, ConfigProviders {
+export interface ResolveContext extends StepsContext, ConfigProviders {
   readonly types: ConnectorTypes;
   /** Throws ConfigError if the path is outside `files.allowed`. */
   readonly checkPath: (path: string) => void;
@@ -37,7 +37,7 @@ export interface ListedStep {
 }
 
 /** Mistakes in the lists are skipped here, because `readRecordSteps` reports them. */
-export function listedSteps(config: Config, { transforms }: WorkerContext): ListedStep[] {
+export function listedSteps(config: Config, { transforms }: StepsContext): ListedStep[] {
   const orElse = <T>(fallback: T, read: () => T): T => {
     try {
       return read();
@@ -56,7 +56,7 @@ export function listedSteps(config: Config, { transforms }: WorkerContext): List
 }
 
 /** The options of a connector and of its transforms and predicates, by their full keys. */
-export function allOptions(type: ConnectorType | null, config: Config, worker: WorkerContext): OptionTable {
+export function allOptions(type: ConnectorType | null, config: Config, worker: StepsContext): OptionTable {
   const ofSteps = listedSteps(config, worker).flatMap(({ kind, name, options }) =>
     Object.entries(options).map(([key, option]) => [`${kind}.${name}.${key}`, option]),
   );

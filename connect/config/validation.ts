@@ -3,7 +3,7 @@
 import { type Config, declaredName, type Findings, type Option, type OptionTable, text } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
 import { frameworkTable, type Layout } from "./framework-options.ts";
-import type { WorkerContext } from "./record-steps.ts";
+import type { StepsContext } from "./record-steps.ts";
 import { allOptions, listedSteps } from "./resolve-connector.ts";
 import { redactorFor, shownValue } from "./secrets.ts";
 
@@ -34,7 +34,7 @@ export interface ConfigValue {
   };
 }
 
-export interface ValidationAnswer {
+export interface ValidationResponse {
   readonly name: string;
   readonly error_count: number;
   readonly groups: readonly string[];
@@ -95,7 +95,7 @@ function frameworkEntries(kind: "source" | "sink"): Entry[] {
 const stepType = text("Class of the transform or predicate.");
 const undeclared = text("The connector does not declare this option.", null, { importance: "LOW" });
 
-function stepEntries(config: Config, worker: WorkerContext): Entry[] {
+function stepEntries(config: Config, worker: StepsContext): Entry[] {
   return listedSteps(config, worker).flatMap(({ kind, name, options }) => {
     const title = kind === "transforms" ? "Transforms" : "Predicates";
     const layout: Layout = { group: `${title}: ${name}`, width: "LONG", title: name };
@@ -105,12 +105,12 @@ function stepEntries(config: Config, worker: WorkerContext): Entry[] {
 }
 
 /** `config` is as the user wrote it. Only problems count towards `error_count`. */
-export function validationAnswer(
+export function validationResponse(
   type: ConnectorType,
   config: Config,
-  worker: WorkerContext,
+  worker: StepsContext,
   { problems, warnings }: Findings,
-): ValidationAnswer {
+): ValidationResponse {
   const { kind, options } = type.connector;
   const framework = frameworkEntries(kind);
   const steps = stepEntries(config, worker);

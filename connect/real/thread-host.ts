@@ -23,7 +23,7 @@ export interface WorkerCalls extends Pick<TaskEvents, "loadOffsets" | "loadFeeds
 
 export type ToThread =
   | { readonly kind: "pause" | "resume" | "stop" }
-  | { readonly kind: "answer"; readonly id: number; readonly value?: unknown; readonly error?: string };
+  | { readonly kind: "response"; readonly id: number; readonly value?: unknown; readonly error?: string };
 
 export type FromThread =
   | { readonly kind: "running" }
@@ -43,7 +43,7 @@ export interface ThreadData {
   readonly worker: Config;
   readonly connection: ConnectionConfig;
   /** True if the connection's `sasl` is left out, because its token provider can only run in the worker. */
-  readonly asksForTokens: boolean;
+  readonly usesTokenProvider: boolean;
   readonly isPaused: boolean;
 }
 
@@ -71,9 +71,9 @@ export class ThreadHost implements TaskHost {
     const metrics = newMetrics();
     const { sasl } = connection;
     const provide = sasl && "oauthBearerProvider" in sasl ? sasl.oauthBearerProvider : undefined;
-    const asksForTokens = provide !== undefined;
-    const copied = asksForTokens ? { ...connection, sasl: null } : connection;
-    const workerData: ThreadData = { spec, worker, connection: copied, asksForTokens, isPaused };
+    const usesTokenProvider = provide !== undefined;
+    const copied = usesTokenProvider ? { ...connection, sasl: null } : connection;
+    const workerData: ThreadData = { spec, worker, connection: copied, usesTokenProvider, isPaused };
     const thread = new Worker(threadMain, { workerData, execArgv: [] });
     const send = (message: ToThread): void => thread.postMessage(message);
     const loadToken = async (): Promise<OAuthBearerToken> => {
@@ -81,11 +81,11 @@ export class ThreadHost implements TaskHost {
       return { value, extensions };
     };
     const calls: WorkerCalls = { ...events, loadToken };
-    const answer = async (id: number, name: keyof WorkerCalls): Promise<void> => {
+    const respond = async (id: number, name: keyof WorkerCalls): Promise<void> => {
       try {
-        send({ kind: "answer", id, value: await calls[name]() });
+        send({ kind: "response", id, value: await calls[name]() });
       } catch (error) {
-        send({ kind: "answer", id, error: fullMessage(error) });
+        send({ kind: "response", id, error: fullMessage(error) });
       }
     };
     const { promise: exited, resolve: exit } = Promise.withResolvers<void>();
@@ -103,7 +103,7 @@ export class ThreadHost implements TaskHost {
       else if (message.kind === "metrics") Object.assign(metrics, message.metrics);
       else if (message.kind === "log") env.log[message.level](message.fields, message.message);
       else if (message.kind === "end") end(message.failure);
-      else void answer(message.id, message.name);
+      else void respond(message.id, message.name);
     });
     // The thread reports uncaught errors itself. These are failures to start, or a lack of memory.
     thread.on("error", (error: Error) => fail(error.message, error.stack));

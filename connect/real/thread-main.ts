@@ -8,12 +8,12 @@ import type { ConnectorTaskFailure } from "../runtime/task-host.ts";
 import type { RunningTask } from "../task/task.ts";
 import { newMetrics } from "../task/task-metrics.ts";
 import type { FromThread, ThreadData, ToThread, WorkerCalls } from "./thread-host.ts";
-import { loadWorkerFacts } from "./worker-facts.ts";
+import { loadWorkerContext } from "./worker-context.ts";
 
 const metricsMs = 1_000;
 
 const port = parentPort!;
-const { spec, worker, connection, asksForTokens, isPaused: startsPaused } = workerData as ThreadData;
+const { spec, worker, connection, usesTokenProvider, isPaused: startsPaused } = workerData as ThreadData;
 const send = (message: FromThread): void => port.postMessage(message);
 const calls = new Map<number, PromiseWithResolvers<unknown>>();
 let nextCall = 0;
@@ -36,7 +36,7 @@ function remote<Name extends keyof WorkerCalls>(name: Name): WorkerCalls[Name] {
 }
 
 port.on("message", (message: ToThread) => {
-  if (message.kind === "answer") {
+  if (message.kind === "response") {
     const { resolve, reject } = calls.get(message.id)!;
     return message.error === undefined ? resolve(message.value) : reject(new Error(message.error));
   }
@@ -47,10 +47,10 @@ port.on("message", (message: ToThread) => {
 
 async function main(): Promise<void> {
   const sasl = { mechanism: "oauthbearer", oauthBearerProvider: remote("loadToken") } as const;
-  const facts = await loadWorkerFacts(worker, asksForTokens ? { ...connection, sasl } : connection);
+  const context = await loadWorkerContext(worker, usesTokenProvider ? { ...connection, sasl } : connection);
   if (isStopped) return;
   // Such as an exception in a timer of the connector. Node would pass it to the worker with its secrets.
-  process.on("uncaughtException", (error) => end(failureOf(error, redactorOf(facts, spec.config))));
+  process.on("uncaughtException", (error) => end(failureOf(error, redactorOf(context, spec.config))));
   const log = logThrough((level, fields, message) => send({ kind: "log", level, fields, message }));
   const events = {
     loadOffsets: remote("loadOffsets"),
@@ -58,7 +58,7 @@ async function main(): Promise<void> {
     onRunning: () => send({ kind: "running" }),
     onTopic: (topic: string) => send({ kind: "topic", topic }),
   };
-  running = startTask({ ...realClientEnv(), log }, facts, spec, events, metrics);
+  running = startTask({ ...realClientEnv(), log }, context, spec, events, metrics);
   if (isPaused) running.pause();
   await running.ended;
 }

@@ -15,7 +15,7 @@ export interface ApiRequest {
   readonly isReader?: boolean;
 }
 
-export interface ApiAnswer {
+export interface ApiResponse {
   readonly status: number;
   /** A string is sent as plain text, anything else as JSON. */
   readonly body?: unknown;
@@ -24,7 +24,7 @@ export interface ApiAnswer {
 }
 
 /** Handlers by method and path, such as `GET /connectors/:name`. */
-export type Routes = Readonly<Record<string, (request: ApiRequest) => Promise<ApiAnswer>>>;
+export type Routes = Readonly<Record<string, (request: ApiRequest) => Promise<ApiResponse>>>;
 
 export class ApiError extends Error {
   override readonly name = "ApiError";
@@ -52,4 +52,4 @@ export function flagOf(query: URLSearchParams, name: string): boolean | null {
   return value === "true" || value === "false" ? value === "true" : null;
 }
 
-export const ok = (body: unknown): ApiAnswer => ({ status: 200, body });
+export const ok = (body: unknown): ApiResponse => ({ status: 200, body });

@@ -1,13 +1,13 @@
 // shell: makes the changes of each connector one at a time, on the group's leader.
 import type { Herder } from "../runtime/herder.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, flagOf } from "./api-error.ts";
+import { ApiError, type ApiRequest, type ApiResponse, flagOf } from "./api-error.ts";
 
 export const conflict = "Cannot complete request because of a conflicting operation (e.g. worker rebalance)";
 
 export interface ChangesDeps {
   readonly herder: Herder;
   /** Sends the request to another worker. */
-  readonly send: (url: string, request: ApiRequest) => Promise<ApiAnswer>;
+  readonly send: (url: string, request: ApiRequest) => Promise<ApiResponse>;
 }
 
 export function forwarded(request: ApiRequest, again: boolean): ApiRequest {
@@ -26,24 +26,24 @@ export class Changes {
   }
 
   /** Runs `change` after the connector's earlier changes on the leader. Other workers forward it. */
-  async run(request: ApiRequest, name: string, change: () => Promise<ApiAnswer>): Promise<ApiAnswer> {
+  async run(request: ApiRequest, name: string, change: () => Promise<ApiResponse>): Promise<ApiResponse> {
     const { herder } = this.#deps;
     if (!herder.isLeader) return await this.#forward(request);
-    const turn = Promise.allSettled([this.#queues.get(name)]).then(async () => {
+    const queued = Promise.allSettled([this.#queues.get(name)]).then(async () => {
       // A new leader may not have read its predecessor's last change.
       await herder.state.readConfigs();
       if (!herder.isLeader) throw new ApiError(409, conflict);
       return await change();
     });
-    this.#queues.set(name, turn);
+    this.#queues.set(name, queued);
     try {
-      return await turn;
+      return await queued;
     } finally {
-      if (this.#queues.get(name) === turn) this.#queues.delete(name);
+      if (this.#queues.get(name) === queued) this.#queues.delete(name);
     }
   }
 
-  async #forward(request: ApiRequest): Promise<ApiAnswer> {
+  async #forward(request: ApiRequest): Promise<ApiResponse> {
     const forward = flagOf(request.query, "forward");
     if (forward === false) throw new ApiError(409, conflict);
     const { leaderUrl, leaderProblem } = this.#deps.herder;

@@ -9,7 +9,7 @@ import type { TaskPolicy } from "../config/task-policy.ts";
 import { problemText } from "../config/validation.ts";
 import { isObject } from "../data/schema.ts";
 import type { Config } from "../options.ts";
-import type { WorkerFacts } from "../runtime/start-task.ts";
+import type { WorkerContext } from "../runtime/start-task.ts";
 import {
   type ConfigTopicRecord,
   type ConnectorEntry,
@@ -17,7 +17,7 @@ import {
   type TargetState,
 } from "../state/config-state.ts";
 import { statusFields } from "../state/status-table.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, flagOf, notFound, ok } from "./api-error.ts";
+import { ApiError, type ApiRequest, type ApiResponse, flagOf, notFound, ok } from "./api-error.ts";
 import { Changes, type ChangesDeps, conflict, forwarded } from "./changes.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
 
@@ -25,9 +25,9 @@ import { checkConfig, nameProblem } from "./check-config.ts";
 const tasksMs = 3_000;
 
 export interface ApiDeps extends ChangesDeps {
-  readonly facts: WorkerFacts;
+  readonly context: WorkerContext;
   readonly clock: Clock;
-  readonly isAlone: boolean;
+  readonly isStandalone: boolean;
   /** "http" or "https", which the workers of a group have in common. */
   readonly scheme: string;
   /** Whether writers get masked configurations too. Readers always do. */
@@ -64,11 +64,11 @@ export class ConnectorsApi {
   }
 
   #typeOf({ config }: ConnectorEntry): string {
-    return this.#deps.facts.types.of(config)?.connector.kind ?? "unknown";
+    return this.#deps.context.types.of(config)?.connector.kind ?? "unknown";
   }
 
   #shownConfig({ config }: ConnectorEntry, isReader = false): Config {
-    return this.#deps.masksSecrets || isReader ? maskedConfig(this.#deps.facts, config) : config;
+    return this.#deps.masksSecrets || isReader ? maskedConfig(this.#deps.context, config) : config;
   }
 
   #info(entry: ConnectorEntry, isReader = false): object {
@@ -113,15 +113,15 @@ export class ConnectorsApi {
 
   /** Throws an error that lists all problems. */
   async #validate(config: Config): Promise<void> {
-    const { problems } = await checkConfig(this.#deps.facts, config, this.#deps.clock);
+    const { problems } = await checkConfig(this.#deps.context, config, this.#deps.clock);
     if (problems.size > 0) throw new ApiError(400, problemText(problems));
   }
 
   /** Removes a connector's hidden values from what a status, report or log line says in words. */
   #forCaller<T extends object>({ isReader }: Caller, name: string, fields: T): T {
     if (!isReader) return fields;
-    const { facts, herder } = this.#deps;
-    const redact = redactorForReaders(facts, herder.state.configs.get(name)?.config ?? {});
+    const { context, herder } = this.#deps;
+    const redact = redactorForReaders(context, herder.state.configs.get(name)?.config ?? {});
     const entries = Object.entries(fields).map(([key, value]) => [
       key,
       labels.has(key) ? value : redactTree(value, redact),
@@ -130,7 +130,7 @@ export class ConnectorsApi {
   }
 
   /** A reader gets nothing about a deleted connector, whose hidden values are unknown. */
-  reports(request: ApiRequest, all: readonly { readonly connector: string | null }[]): ApiAnswer {
+  reports(request: ApiRequest, all: readonly { readonly connector: string | null }[]): ApiResponse {
     const { configs } = this.#deps.herder.state;
     const known = all.filter(
       ({ connector }) => !request.isReader || connector === null || configs.get(connector) !== null,
@@ -140,7 +140,7 @@ export class ConnectorsApi {
 
   // ---- Reading ----
 
-  list = async (request: ApiRequest): Promise<ApiAnswer> => {
+  list = async (request: ApiRequest): Promise<ApiResponse> => {
     const { query, isReader } = request;
     const { configs, statuses } = this.#deps.herder.state;
     const entries = configs.connectors;
@@ -158,55 +158,55 @@ export class ConnectorsApi {
     return ok(Object.fromEntries(pairs));
   };
 
-  get = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> =>
+  get = async ({ params, isReader }: ApiRequest): Promise<ApiResponse> =>
     ok(this.#info(requireEntry(this.#deps, params.name!), isReader));
 
-  config = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
+  config = async ({ params, isReader }: ApiRequest): Promise<ApiResponse> => {
     const entry = requireEntry(this.#deps, params.name!);
     return { ...ok(this.#shownConfig(entry, isReader)), etag: etagOf(entry)! };
   };
 
   /** The keys in which the body differs from the stored configuration. Only writers may test guesses. */
-  differences = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
+  differences = async ({ params, body }: ApiRequest): Promise<ApiResponse> => {
     const { name, config: stored } = requireEntry(this.#deps, params.name!);
-    const given = withStoredSecrets(this.#deps.facts, readConfig(body, name), stored);
+    const given = withStoredSecrets(this.#deps.context, readConfig(body, name), stored);
     return ok(Object.keys({ ...stored, ...given }).filter((key) => stored[key] !== given[key]));
   };
 
-  status = async (request: ApiRequest): Promise<ApiAnswer> => {
+  status = async (request: ApiRequest): Promise<ApiResponse> => {
     const { params } = request;
     const entry = this.#deps.herder.state.configs.get(params.name!);
     if (entry === null) throw notFound(`No status found for connector ${params.name}`);
     return ok(this.#status(entry, request));
   };
 
-  tasks = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
-    const { facts, masksSecrets } = this.#deps;
+  tasks = async ({ params, isReader }: ApiRequest): Promise<ApiResponse> => {
+    const { context, masksSecrets } = this.#deps;
     const { name, config: own, tasks } = requireEntry(this.#deps, params.name!);
-    const table = allOptions(facts.types.of(own), own, facts);
-    const redact = redactorOf(facts, own);
+    const table = allOptions(context.types.of(own), own, context);
+    const redact = redactorOf(context, own);
     const shown = (config: Config): Config =>
       masksSecrets || isReader
-        ? maskedConfig(facts, config)
+        ? maskedConfig(context, config)
         : Object.fromEntries(
             Object.entries(config).map(([key, value]) => [key, shownValue(table, key, value, redact)]),
           );
     return ok(tasks.map((config, task) => ({ id: { connector: name, task }, config: shown(config) })));
   };
 
-  taskStatus = async ({ params, isReader }: ApiRequest): Promise<ApiAnswer> => {
+  taskStatus = async ({ params, isReader }: ApiRequest): Promise<ApiResponse> => {
     const status = this.#taskStatus({ isReader }, params.name!, Number(params.task));
     if (status === null) throw notFound(`No status found for task ${params.name}-${params.task}`);
     return ok(status);
   };
 
-  topics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+  topics = async ({ params }: ApiRequest): Promise<ApiResponse> => {
     if (!this.#deps.policy.tracksTopics) throw new ApiError(403, "Topic tracking is disabled.");
     const { name } = requireEntry(this.#deps, params.name!);
     return ok({ [name]: { topics: this.#deps.herder.state.statuses.topicsOf(name) } });
   };
 
-  resetTopics = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+  resetTopics = async ({ params }: ApiRequest): Promise<ApiResponse> => {
     const { tracksTopics, allowsTrackingReset } = this.#deps.policy;
     if (!tracksTopics) throw new ApiError(403, "Topic tracking is disabled.");
     if (!allowsTrackingReset) throw new ApiError(403, "Topic tracking reset is disabled.");
@@ -221,7 +221,7 @@ export class ConnectorsApi {
 
   // ---- Changing ----
 
-  create = (request: ApiRequest): Promise<ApiAnswer> => {
+  create = (request: ApiRequest): Promise<ApiResponse> => {
     const { body } = request;
     const name = isObject(body) && typeof body.name === "string" ? body.name.trim() : "";
     return this.changes.run(request, name, async () => {
@@ -234,7 +234,7 @@ export class ConnectorsApi {
       checkName(name);
       const { state } = this.#deps.herder;
       const stored = state.configs.get(name)?.config;
-      const config = withStoredSecrets(this.#deps.facts, readConfig(body.config, name), stored);
+      const config = withStoredSecrets(this.#deps.context, readConfig(body.config, name), stored);
       const initial = readInitialState(body.initial_state);
       if (state.configs.get(name) === null) await this.#validate(config);
       if (state.configs.get(name) !== null) throw new ApiError(409, `Connector ${name} already exists`);
@@ -247,24 +247,24 @@ export class ConnectorsApi {
     });
   };
 
-  async #created(name: string): Promise<ApiAnswer> {
-    const { isAlone, herder } = this.#deps;
+  async #created(name: string): Promise<ApiResponse> {
+    const { isStandalone, herder } = this.#deps;
     const isPlanned = (): boolean => {
       const entry = herder.state.configs.get(name);
       return entry === null || entry.target !== "STARTED" || entry.tasks.length > 0;
     };
-    if (isAlone) await herder.until(isPlanned, tasksMs);
+    if (isStandalone) await herder.until(isPlanned, tasksMs);
     const entry = requireEntry(this.#deps, name);
-    const shown = isAlone ? entry : { ...entry, tasks: [] };
+    const shown = isStandalone ? entry : { ...entry, tasks: [] };
     return { status: 201, body: this.#info(shown), location: `/connectors/${encodeURIComponent(name)}` };
   }
 
-  putConfig = (request: ApiRequest): Promise<ApiAnswer> => {
+  putConfig = (request: ApiRequest): Promise<ApiResponse> => {
     const name = request.params.name!.trim();
     return this.changes.run(request, name, () => this.#replaceConfig(request, name, request.body));
   };
 
-  patchConfig = (request: ApiRequest): Promise<ApiAnswer> =>
+  patchConfig = (request: ApiRequest): Promise<ApiResponse> =>
     this.changes.run(request, request.params.name!, async () => {
       const { name, config } = requireEntry(this.#deps, request.params.name!);
       if (!isObject(request.body))
@@ -273,26 +273,26 @@ export class ConnectorsApi {
       return await this.#replaceConfig(request, name, Object.fromEntries(merged));
     });
 
-  async #replaceConfig(request: ApiRequest, name: string, given: unknown): Promise<ApiAnswer> {
+  async #replaceConfig(request: ApiRequest, name: string, given: unknown): Promise<ApiResponse> {
     const before = this.#deps.herder.state.configs.get(name);
-    const config = withStoredSecrets(this.#deps.facts, readConfig(given, name), before?.config);
+    const config = withStoredSecrets(this.#deps.context, readConfig(given, name), before?.config);
     if (before === null) checkName(name);
     await this.#validate(config);
     await this.#store(request, name, before, [configRecords.connector(name, config)]);
     return before === null ? await this.#created(name) : ok(this.#info(requireEntry(this.#deps, name)));
   }
 
-  delete = (request: ApiRequest): Promise<ApiAnswer> =>
+  delete = (request: ApiRequest): Promise<ApiResponse> =>
     this.changes.run(request, request.params.name!, async () => {
       const entry = requireEntry(this.#deps, request.params.name!);
       await this.#store(request, entry.name, entry, configRecords.deletion(entry.name));
       return { status: 204 };
     });
 
-  async #setTarget(request: ApiRequest, target: TargetState, status: number): Promise<ApiAnswer> {
+  async #setTarget(request: ApiRequest, target: TargetState, status: number): Promise<ApiResponse> {
     const { state } = this.#deps.herder;
     const name = request.params.name!;
-    const change = async (): Promise<ApiAnswer> => {
+    const change = async (): Promise<ApiResponse> => {
       if (requireEntry(this.#deps, name).target !== target)
         await state.writeConfigs([configRecords.target(name, target)]);
       return { status };
@@ -304,11 +304,11 @@ export class ConnectorsApi {
     return await (needsLeader ? this.changes.run(request, name, change) : change());
   }
 
-  pause = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "PAUSED", 202);
-  resume = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "STARTED", 202);
-  stop = (request: ApiRequest): Promise<ApiAnswer> => this.#setTarget(request, "STOPPED", 204);
+  pause = (request: ApiRequest): Promise<ApiResponse> => this.#setTarget(request, "PAUSED", 202);
+  resume = (request: ApiRequest): Promise<ApiResponse> => this.#setTarget(request, "STARTED", 202);
+  stop = (request: ApiRequest): Promise<ApiResponse> => this.#setTarget(request, "STOPPED", 204);
 
-  restart = async ({ params, query }: ApiRequest): Promise<ApiAnswer> => {
+  restart = async ({ params, query }: ApiRequest): Promise<ApiResponse> => {
     const entry = requireEntry(this.#deps, params.name!);
     const withTasks = flagOf(query, "includeTasks") === true;
     const onlyFailed = flagOf(query, "onlyFailed") === true;
@@ -328,7 +328,7 @@ export class ConnectorsApi {
     };
   }
 
-  restartTask = async (request: ApiRequest): Promise<ApiAnswer> => {
+  restartTask = async (request: ApiRequest): Promise<ApiResponse> => {
     const { herder, send, scheme } = this.#deps;
     const { name, tasks } = requireEntry(this.#deps, request.params.name!);
     const task = Number(request.params.task);
@@ -343,7 +343,7 @@ export class ConnectorsApi {
   };
 
   /** Only Java workers call these routes. Ottla's workers write to the config topic themselves. */
-  internal = async (request: ApiRequest): Promise<ApiAnswer> => {
+  internal = async (request: ApiRequest): Promise<ApiResponse> => {
     if (request.authorization === null)
       throw new ApiError(400, "Internal request missing required signature");
     throw new ApiError(403, "Internal request contained invalid signature.");

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { suiteFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
-import type { ValidationAnswer } from "../config/validation.ts";
+import type { ValidationResponse } from "../config/validation.ts";
 import { logThrough } from "../runtime/log-lines.ts";
 import { ConnectWorker } from "../worker.ts";
 
@@ -175,7 +175,7 @@ it("a setting without effect shows in validation, and once in the log", async ()
     "value.converter": "StringConverter",
     "value.converter.size": "1",
   };
-  const answer = JSON.parse((await validate(config)).text) as ValidationAnswer;
+  const answer = JSON.parse((await validate(config)).text) as ValidationResponse;
   const warned = answer.configs.filter(({ value }) => value.warnings).map(({ value }) => value.name);
   expect([answer.error_count, warned.sort()]).toEqual([
     0,

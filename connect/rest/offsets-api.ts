@@ -18,7 +18,7 @@ import {
 } from "../runtime/own-offsets.ts";
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import { canonicalText, type OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, apiErrorOf, ok, type Routes } from "./api-error.ts";
+import { ApiError, type ApiRequest, type ApiResponse, apiErrorOf, ok, type Routes } from "./api-error.ts";
 import { type ApiDeps, requireEntry } from "./connectors-api.ts";
 
 const stopWaitMs = 30_000;
@@ -67,10 +67,10 @@ export class OffsetsApi {
   redacted(handle: Routes[string]): Routes[string] {
     return async (request) => {
       const { config } = requireEntry(this.#deps, request.params.name!);
-      const redact = (request.isReader ? redactorForReaders : redactorOf)(this.#deps.facts, config);
+      const redact = (request.isReader ? redactorForReaders : redactorOf)(this.#deps.context, config);
       try {
-        const answer = await handle(request);
-        return request.isReader ? { ...answer, body: redactTree(answer.body, redact) } : answer;
+        const response = await handle(request);
+        return request.isReader ? { ...response, body: redactTree(response.body, redact) } : response;
       } catch (error) {
         const { status, message } = apiErrorOf(error);
         throw new ApiError(status, redact(message));
@@ -80,12 +80,12 @@ export class OffsetsApi {
 
   /** Returns null for a source that this worker does not have. */
   #settings({ config }: ConnectorEntry): ConnectorSettings | null {
-    const { facts } = this.#deps;
-    if (facts.types.of(config) === null) {
+    const { context } = this.#deps;
+    if (context.types.of(config) === null) {
       if (config.topics === undefined && config["topics.regex"] === undefined) return null;
       throw new ApiError(400, `This worker does not have ${config["connector.class"]}. Ask one that does.`);
     }
-    const { settings, problems } = resolveConnector(facts, config);
+    const { settings, problems } = resolveConnector(context, config);
     // Other problems do not matter here, but these leave it unclear where the offsets are.
     const unclear = [...problems].find(([key]) =>
       /^offsets\.storage|\.(bootstrap\.servers|group\.id)$/.test(key),
@@ -95,7 +95,7 @@ export class OffsetsApi {
   }
 
   #ownTopic(settings: ConnectorSettings | null): OwnOffsetsTopic | null {
-    const { connection, config } = this.#deps.facts;
+    const { connection, config } = this.#deps.context;
     return settings === null ? null : ownOffsetsTopic(settings, connection, config);
   }
 
@@ -104,12 +104,12 @@ export class OffsetsApi {
     { clients }: ConnectorSettings,
     use: (admin: AdminClient, group: string) => Promise<T>,
   ): Promise<T> {
-    const { herder, facts } = this.#deps;
-    await using admin = new AdminClient(herder.env, adminOptions(clients, "consumer", facts.connection));
+    const { herder, context } = this.#deps;
+    await using admin = new AdminClient(herder.env, adminOptions(clients, "consumer", context.connection));
     return await use(admin, sinkGroupOf(clients, name));
   }
 
-  get = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+  get = async ({ params }: ApiRequest): Promise<ApiResponse> => {
     const entry = requireEntry(this.#deps, params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {
@@ -169,14 +169,14 @@ export class OffsetsApi {
   }
 
   /** A new leader does not wait for this change before it resumes the connector. */
-  async #confirm({ name }: ConnectorEntry, verb: string): Promise<ApiAnswer> {
+  async #confirm({ name }: ConnectorEntry, verb: string): Promise<ApiResponse> {
     await this.#deps.herder.state.readConfigs();
     if (requireEntry(this.#deps, name).target !== "STOPPED")
       throw new ApiError(409, `${name} was resumed while its offsets were ${verb}. Stop it and try again.`);
     return ok({ message: `The offsets for this connector have been ${verb} successfully` });
   }
 
-  alter = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
+  alter = async ({ params, body }: ApiRequest): Promise<ApiResponse> => {
     const entry = await this.#requireStopped(params.name!);
     const offsets = readOffsets(body);
     const settings = this.#settings(entry);
@@ -201,7 +201,7 @@ export class OffsetsApi {
   };
 
   /** The request is kept in the offset, where it survives restarts, so the connector stops for a moment. */
-  backfill = async ({ params, body }: ApiRequest): Promise<ApiAnswer> => {
+  backfill = async ({ params, body }: ApiRequest): Promise<ApiResponse> => {
     const { state } = this.#deps.herder;
     const entry = requireEntry(this.#deps, params.name!);
     const { name } = entry;
@@ -214,11 +214,11 @@ export class OffsetsApi {
       throw new ApiError(400, `${className} cannot backfill a table; alter its offsets`);
     }
     const requested = async (): Promise<GivenOffset> => {
-      const context = { options: settings!.options, signal: AbortSignal.timeout(stopWaitMs) };
-      const [partition = {}] = (await source.partitions?.(context)) ?? [];
+      const call = { options: settings!.options, signal: AbortSignal.timeout(stopWaitMs) };
+      const [partition = {}] = (await source.partitions?.(call)) ?? [];
       const stored = await this.#sourceOffsets(name, settings);
       const own = stored.find((each) => canonicalText(each.partition) === canonicalText(partition));
-      return { partition, offset: await source.backfill!({ ...context, table, offset: own?.offset ?? {} }) };
+      return { partition, offset: await source.backfill!({ ...call, table, offset: own?.offset ?? {} }) };
     };
     // A request that cannot work leaves the connector alone.
     await requested();
@@ -238,7 +238,7 @@ export class OffsetsApi {
     return { status: 202 };
   };
 
-  reset = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+  reset = async ({ params }: ApiRequest): Promise<ApiResponse> => {
     const entry = await this.#requireStopped(params.name!);
     const settings = this.#settings(entry);
     if (settings?.type.connector.kind === "sink") {

@@ -1,14 +1,14 @@
 // shell: the routes for the worker itself: its health, plugins, validation and loggers.
 import { withStoredSecrets } from "../config/masked-config.ts";
 import { readConfigObject } from "../config/properties.ts";
-import { definitionsOf, validationAnswer } from "../config/validation.ts";
+import { definitionsOf, validationResponse } from "../config/validation.ts";
 import { converterClasses, findConverter, headerClass } from "../data/converters.ts";
 import { isObject } from "../data/schema.ts";
 import type { OptionTable } from "../options.ts";
 import { type LoggerLevel, type LogLines, logLevels } from "../runtime/log-lines.ts";
 import { configRecords } from "../state/config-state.ts";
 import { predicates } from "../transforms/known-transforms.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, flagOf, notFound, ok } from "./api-error.ts";
+import { ApiError, type ApiRequest, type ApiResponse, flagOf, notFound, ok } from "./api-error.ts";
 import { checkConfig, nameProblem } from "./check-config.ts";
 import type { ApiDeps } from "./connectors-api.ts";
 
@@ -33,7 +33,7 @@ export class PluginsApi {
     this.#deps = deps;
   }
 
-  root = async (): Promise<ApiAnswer> => {
+  root = async (): Promise<ApiResponse> => {
     this.#clusterId ??= (await this.#deps.herder.state.admin.describeCluster()).clusterId;
     return ok({
       version: apiVersion,
@@ -42,7 +42,7 @@ export class PluginsApi {
     });
   };
 
-  health = async (): Promise<ApiAnswer> => {
+  health = async (): Promise<ApiResponse> => {
     const { herder } = this.#deps;
     if (!herder.isReady) {
       return { status: 503, body: { status: "starting", message: "Worker is still starting up." } };
@@ -55,8 +55,8 @@ export class PluginsApi {
     return ok({ status: "healthy", message });
   };
 
-  plugins = async ({ query }: ApiRequest): Promise<ApiAnswer> => {
-    const { types, transforms } = this.#deps.facts;
+  plugins = async ({ query }: ApiRequest): Promise<ApiResponse> => {
+    const { types, transforms } = this.#deps.context;
     const connectors = types.all.map(({ className, connector, version }) => ({
       class: className,
       type: connector.kind,
@@ -76,7 +76,7 @@ export class PluginsApi {
   };
 
   #optionsOf(name: string): OptionTable {
-    const { types, transforms } = this.#deps.facts;
+    const { types, transforms } = this.#deps.context;
     const options =
       types.find(name)?.connector.options ?? transforms.get(name)?.options ?? predicates.get(name)?.options;
     if (options !== undefined) return options;
@@ -84,43 +84,43 @@ export class PluginsApi {
     return findConverter(name, "converter").options;
   }
 
-  pluginConfig = async ({ params }: ApiRequest): Promise<ApiAnswer> =>
+  pluginConfig = async ({ params }: ApiRequest): Promise<ApiResponse> =>
     ok(definitionsOf(this.#optionsOf(params.name!)));
 
   /** With `?check=false`, the connector does not contact its external system. */
-  validate = async ({ params, body, query }: ApiRequest): Promise<ApiAnswer> => {
-    const { facts, clock, herder } = this.#deps;
+  validate = async ({ params, body, query }: ApiRequest): Promise<ApiResponse> => {
+    const { context, clock, herder } = this.#deps;
     const given = readConfigObject(body);
     const stored = herder.state.configs.get(given.name ?? "")?.config;
     const sent = { "connector.class": params.name!, ...given };
-    const config = withStoredSecrets(facts, sent, stored);
-    const type = facts.types.need(config);
-    if (facts.types.find(params.name!, config) !== type) {
+    const config = withStoredSecrets(context, sent, stored);
+    const type = context.types.need(config);
+    if (context.types.find(params.name!, config) !== type) {
       throw new ApiError(
         400,
         `Included connector type ${given["connector.class"]} does not match request type ${params.name}`,
       );
     }
-    const found = await checkConfig(facts, config, clock, flagOf(query, "check") === false);
+    const found = await checkConfig(context, config, clock, flagOf(query, "check") === false);
     const problems = new Map(found.problems);
     const ofName = nameProblem(config.name ?? "");
     if (ofName !== null) problems.set("name", ofName);
-    return ok(validationAnswer(type, sent, facts, { problems, warnings: found.warnings }));
+    return ok(validationResponse(type, sent, context, { problems, warnings: found.warnings }));
   };
 
-  loggers = async (): Promise<ApiAnswer> => {
+  loggers = async (): Promise<ApiResponse> => {
     const { loggers } = this.#deps.lines;
     const names = [...loggers.keys()].sort();
     return ok(Object.fromEntries(names.map((name) => [name, loggerBody(loggers.get(name)!)])));
   };
 
-  logger = async ({ params }: ApiRequest): Promise<ApiAnswer> => {
+  logger = async ({ params }: ApiRequest): Promise<ApiResponse> => {
     const found = this.#deps.lines.loggers.get(params.name!);
     if (found === undefined) throw notFound(`Logger ${params.name} not found.`);
     return ok(loggerBody(found));
   };
 
-  setLogger = async ({ params, body, query }: ApiRequest): Promise<ApiAnswer> => {
+  setLogger = async ({ params, body, query }: ApiRequest): Promise<ApiResponse> => {
     const given = isObject(body) ? body.level : undefined;
     if (given === undefined) {
       throw new ApiError(400, "Desired 'level' parameter was not specified in request.");

@@ -10,7 +10,7 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
   const connectors = new ConnectorsApi(deps);
   const offsets = new OffsetsApi(deps);
   const plugins = new PluginsApi(deps);
-  const inTurn =
+  const serially =
     (change: Routes[string]): Routes[string] =>
     (request) =>
       connectors.changes.run(request, request.params.name!, () => change(request));
@@ -39,8 +39,8 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
     [`GET ${one}/topics`]: connectors.topics,
     [`PUT ${one}/topics/reset`]: connectors.resetTopics,
     [`GET ${one}/offsets`]: offsets.redacted(offsets.get),
-    [`PATCH ${one}/offsets`]: inTurn(offsets.redacted(offsets.alter)),
-    [`DELETE ${one}/offsets`]: inTurn(offsets.redacted(offsets.reset)),
+    [`PATCH ${one}/offsets`]: serially(offsets.redacted(offsets.alter)),
+    [`DELETE ${one}/offsets`]: serially(offsets.redacted(offsets.reset)),
     "GET /connector-plugins": plugins.plugins,
     "GET /connector-plugins/:name/config": plugins.pluginConfig,
     "PUT /connector-plugins/:name/config/validate": plugins.validate,
@@ -48,7 +48,7 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
     "GET /admin/loggers/:name": plugins.logger,
     "PUT /admin/loggers/:name": plugins.setLogger,
     [`POST /ottla${one}/differences`]: connectors.differences,
-    [`POST /ottla${one}/snapshot`]: inTurn(offsets.redacted(offsets.backfill)),
+    [`POST /ottla${one}/snapshot`]: serially(offsets.redacted(offsets.backfill)),
     "GET /ottla/tasks": async (request) => connectors.reports(request, describeTasks(deps.herder)),
     "GET /ottla/logs": async (request) => {
       const lines = deps.lines.since(Number(request.query.get("after") ?? 0), request.query.get("connector"));

@@ -17,7 +17,7 @@ import {
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { fullMessage } from "../errors.ts";
-import { type ApiAnswer, ApiError, type ApiRequest, apiErrorOf, type Routes } from "./api-error.ts";
+import { ApiError, type ApiRequest, type ApiResponse, apiErrorOf, type Routes } from "./api-error.ts";
 
 const bodyBytesMax = 4 * 1024 * 1024;
 const forwardMs = 90_000;
@@ -54,7 +54,7 @@ function refuse(refusal: HttpRefusal, response: ServerResponse): void {
     .end(jsonText({ error_code: status, message }));
 }
 
-function responseOf({ status, body, location, etag }: ApiAnswer, url: string): Response {
+function responseOf({ status, body, location, etag }: ApiResponse, url: string): Response {
   const headers = new Headers({ "x-content-type-options": "nosniff" });
   if (location !== undefined) headers.set("location", new URL(location, url).href);
   if (etag !== undefined) headers.set("etag", etag);
@@ -131,7 +131,7 @@ export async function sendRequest(
   url: string,
   request: ApiRequest,
   tls: ClientTls | null = null,
-): Promise<ApiAnswer> {
+): Promise<ApiResponse> {
   const { method, path, body, authorization, ifMatch } = request;
   if (tls !== null && !url.startsWith("https:")) {
     const advice = "Give it an https listener too, or send the request to it yourself.";

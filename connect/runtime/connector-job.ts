@@ -15,7 +15,7 @@ import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
 import { canonicalText } from "../state/offset-table.ts";
 import type { ConnectState } from "./connect-state.ts";
 import { RestartRules } from "./restart-rules.ts";
-import { failureOf, type WorkerFacts } from "./start-task.ts";
+import { failureOf, type WorkerContext } from "./start-task.ts";
 import type { ReportStatus } from "./status-reporter.ts";
 import type { ConnectorTaskFailure } from "./task-host.ts";
 import { SinkScaler, sinkTasks, sourceTasks, taskClassOf } from "./task-plan.ts";
@@ -29,7 +29,7 @@ const idleTasksMax = 16;
 
 export interface JobDeps {
   readonly env: ClientEnv;
-  readonly facts: WorkerFacts;
+  readonly context: WorkerContext;
   readonly state: ConnectState;
   readonly report: ReportStatus;
 }
@@ -64,7 +64,7 @@ export class ConnectorJob {
   }
 
   async #run(): Promise<void> {
-    const { state, env, facts, report } = this.#deps;
+    const { state, env, context, report } = this.#deps;
     const { signal } = this.#stopping;
     const entry = state.configs.get(this.#name);
     if (entry === null || signal.aborted) return;
@@ -80,7 +80,7 @@ export class ConnectorJob {
       report(entry.target === "STARTED" ? "RUNNING" : entry.target, null, { warnings: this.#warnings ?? [] });
     } catch (error) {
       if (signal.aborted) return;
-      this.#failure = failureOf(error, redactorOf(facts, entry.config));
+      this.#failure = failureOf(error, redactorOf(context, entry.config));
       env.log.error({ connector: this.#name }, this.#failure.message);
       report("FAILED", `${this.#failure.message}\n${this.#failure.stack}`);
       delayMs = this.#rules.failed(this.#failure, clock.monotonicMs());
@@ -93,7 +93,7 @@ export class ConnectorJob {
 
   /** Resolves with the delay until the next plan, or with null if only a new configuration needs one. */
   async #plan(entry: ConnectorEntry): Promise<number | null> {
-    const { state, facts, env } = this.#deps;
+    const { state, context, env } = this.#deps;
     if (entry.target === "STOPPED") {
       if (entry.tasks.length > 0 || entry.isInconsistent) {
         await state.writeConfigs(configRecords.tasks(entry.name, []));
@@ -101,7 +101,7 @@ export class ConnectorJob {
       return null;
     }
     if (entry.target === "PAUSED") return null;
-    const { config, settings, problems, warnings } = resolveConnector(facts, entry.config);
+    const { config, settings, problems, warnings } = resolveConnector(context, entry.config);
     throwFirstProblem(problems);
     if (this.#warnings === null) {
       this.#warnings = [...warnings.values()];
@@ -144,8 +144,8 @@ export class ConnectorJob {
     { tasksMax, topics, clients }: ConnectorSettings,
   ): Promise<number> {
     if (tasksMax !== "auto" && tasksMax <= idleTasksMax) return tasksMax;
-    const { env, facts } = this.#deps;
-    await using admin = new AdminClient(env, adminOptions(clients, "consumer", facts.connection));
+    const { env, context } = this.#deps;
+    await using admin = new AdminClient(env, adminOptions(clients, "consumer", context.connection));
     if (tasksMax === "auto") {
       const found = await admin.groupLag(sinkGroupOf(clients, entry.name)).catch(() => null);
       return this.#scaler.wantedTasks(entry.tasks.length, found?.partitions ?? [], env.clock.monotonicMs());
@@ -158,9 +158,9 @@ export class ConnectorJob {
 
   /** Afterwards, no task of an earlier configuration can write any more. */
   async #fence({ clients }: ConnectorSettings, fenced: number, tasks: number): Promise<void> {
-    const { state, facts, env } = this.#deps;
-    await using admin = new AdminClient(env, adminOptions(clients, "producer", facts.connection));
-    const ids = Array.from({ length: fenced }, (_, index) => `${facts.groupId}-${this.#name}-${index}`);
+    const { state, context, env } = this.#deps;
+    await using admin = new AdminClient(env, adminOptions(clients, "producer", context.connection));
+    const ids = Array.from({ length: fenced }, (_, index) => `${context.groupId}-${this.#name}-${index}`);
     await Promise.all(
       ids.map((id) =>
         admin.fenceProducers([id]).catch((error: unknown) => {

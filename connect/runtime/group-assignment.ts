@@ -97,9 +97,9 @@ export class GroupAssignment {
   #led = { units: new Set<string>(), assigned: new Set<string>(), workers: new Set<string>() };
   #delay: Timer | null = null;
   /** From a leader that has not announced itself. The assignment is null if it was unreadable. */
-  #doubted: { leaderId: string; assignment: Assignment | null; sinceMs: number } | null = null;
+  #untrustedLeader: { leaderId: string; assignment: Assignment | null; sinceMs: number } | null = null;
   /** The addresses of the members that this worker, as the leader, has left without work. */
-  #strangers: readonly string[] = [];
+  #unannounced: readonly string[] = [];
   /** The members to which this worker has last announced itself. */
   #audience = "";
 
@@ -119,7 +119,9 @@ export class GroupAssignment {
       onAssigned: (bytes, { id, leaderId }) => {
         const assignment = readMemberData(bytes, isAssignment);
         const sinceMs =
-          this.#doubted?.leaderId === leaderId ? this.#doubted.sinceMs : env.clock.monotonicMs();
+          this.#untrustedLeader?.leaderId === leaderId
+            ? this.#untrustedLeader.sinceMs
+            : env.clock.monotonicMs();
         const audience = JSON.stringify(assignment?.peers ?? []);
         // Compaction may have removed the announcement before a new member could read it.
         if (audience !== this.#audience) void this.#announce(audience);
@@ -127,7 +129,7 @@ export class GroupAssignment {
           this.#follow(assignment, id === leaderId);
         } else {
           this.#isLeader = false;
-          this.#doubted = { leaderId, assignment, sinceMs };
+          this.#untrustedLeader = { leaderId, assignment, sinceMs };
         }
       },
       onLost: (reason) => {
@@ -160,7 +162,7 @@ export class GroupAssignment {
   }
 
   #set(assignment: Assignment | null, isLeader: boolean): void {
-    this.#doubted = null;
+    this.#untrustedLeader = null;
     this.#assignment = assignment;
     this.#units = new Set(assignment?.work);
     this.#isLeader = isLeader;
@@ -171,14 +173,14 @@ export class GroupAssignment {
   }
 
   get leaderUrl(): string | null {
-    return this.#doubted === null ? (this.#assignment?.leader.url ?? null) : null;
+    return this.#untrustedLeader === null ? (this.#assignment?.leader.url ?? null) : null;
   }
 
   get leaderProblem(): string | null {
-    return this.#doubted && `because the leader ${this.#strangerText()}`;
+    return this.#untrustedLeader && `because the leader ${this.#unannouncedText()}`;
   }
 
-  #strangerText(): string {
+  #unannouncedText(): string {
     const { groupId, settings } = this.#deps;
     const proof = `has not shown that it is a worker of ${groupId} by writing to ${settings.topics.statuses}`;
     return `${proof}; upgrade it if it is an older worker, or else revoke its right to read the group`;
@@ -236,9 +238,9 @@ export class GroupAssignment {
       return subscription === null ? [] : [{ ...subscription, memberId }];
     });
     const members = readable.filter((member) => member.memberId === ownId || this.#isPeer(member.url));
-    this.#strangers = readable.filter((member) => !members.includes(member)).map((member) => member.url);
+    this.#unannounced = readable.filter((member) => !members.includes(member)).map((member) => member.url);
     if (members.length < joined.length)
-      env.log.warn({}, `a member gets no work, because it ${this.#strangerText()}`);
+      env.log.warn({}, `a member gets no work, because it ${this.#unannouncedText()}`);
     // No barrier: a rebalance must end even if the topic refuses writes. Records that are read later cause
     // another rebalance.
     if (members.some(({ version }) => version > state.configs.version)) await state.readReportedConfigs();
@@ -267,19 +269,19 @@ export class GroupAssignment {
   }
 
   /** Acts on announcements that came after the rebalance, and deposes a leader that makes none. */
-  async #checkStrangers(): Promise<void> {
+  async #checkUnannounced(): Promise<void> {
     const { env, url } = this.#deps;
-    if (this.#isLeader && this.#strangers.some((stranger) => this.#isPeer(stranger))) {
-      this.#strangers = [];
+    if (this.#isLeader && this.#unannounced.some((member) => this.#isPeer(member))) {
+      this.#unannounced = [];
       this.rejoin();
     }
-    if (this.#doubted === null) return;
-    const { leaderId, assignment, sinceMs } = this.#doubted;
+    if (this.#untrustedLeader === null) return;
+    const { leaderId, assignment, sinceMs } = this.#untrustedLeader;
     if (assignment !== null && this.#isPeer(assignment.leader.url)) return this.#follow(assignment, false);
     // If this worker's own announcement is missing too, the topic is at fault.
     if (!this.#isPeer(url) || env.clock.monotonicMs() - sinceMs < announcementMs) return;
-    this.#doubted.sinceMs = env.clock.monotonicMs();
-    env.log.warn({}, `removing the group's leader, because it ${this.#strangerText()}`);
+    this.#untrustedLeader.sinceMs = env.clock.monotonicMs();
+    env.log.warn({}, `removing the group's leader, because it ${this.#unannouncedText()}`);
     await this.#remove([{ memberId: leaderId }], "the leader is not known to be a worker");
   }
 
@@ -299,7 +301,7 @@ export class GroupAssignment {
     if (!this.#isClosed) this.#group.start();
     while (!this.#isClosed) {
       await sleep(env.clock, probeMs);
-      if (!this.#isClosed) await this.#checkStrangers();
+      if (!this.#isClosed) await this.#checkUnannounced();
       if (this.#assignment === null) continue;
       const { peers, leader } = this.#assignment;
       const watched = (this.#isLeader ? peers : [leader]).filter(({ url }) => url !== ownUrl);

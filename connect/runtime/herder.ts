@@ -16,7 +16,7 @@ import { topicRecord, type WorkName } from "../state/status-table.ts";
 import { ConnectState } from "./connect-state.ts";
 import { ConnectorJob } from "./connector-job.ts";
 import { GroupAssignment, unitOf } from "./group-assignment.ts";
-import type { WorkerFacts } from "./start-task.ts";
+import type { WorkerContext } from "./start-task.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import type { TaskHost } from "./task-host.ts";
 import { TaskJob } from "./task-job.ts";
@@ -29,7 +29,7 @@ const reloadMs = 5_000;
 export interface HerderDeps {
   readonly env: ClientEnv;
   readonly settings: WorkerSettings;
-  readonly facts: WorkerFacts;
+  readonly context: WorkerContext;
   readonly host: TaskHost;
   /** `host:port`, as shown in statuses. */
   readonly workerId: string;
@@ -42,14 +42,14 @@ export interface HerderDeps {
 }
 
 /** A connector or task that this worker should run. */
-interface Wanted extends WorkName {
+interface DesiredWork extends WorkName {
   readonly entry: ConnectorEntry;
   readonly config: Config;
   /** The job is replaced when this changes. */
   readonly version: string;
 }
 
-interface Running extends Omit<Wanted, "entry"> {
+interface Running extends Omit<DesiredWork, "entry"> {
   readonly job: ConnectorJob | TaskJob;
   /** The configuration with the values of its variables, as of the last start. */
   resolved: string | null;
@@ -68,7 +68,7 @@ export class Herder {
   #isStopping = false;
   #reconciling: Promise<void> = Promise.resolve();
   #background: Promise<unknown> = Promise.resolve();
-  #lastTurnMs = 0;
+  #lastLoopMs = 0;
   #isOpen = false;
 
   constructor(deps: HerderDeps) {
@@ -133,7 +133,7 @@ export class Herder {
 
   /** The time since the loop last ran. */
   get silentMs(): number {
-    return this.#deps.env.clock.monotonicMs() - this.#lastTurnMs;
+    return this.#deps.env.clock.monotonicMs() - this.#lastLoopMs;
   }
 
   /** The tasks of this worker, by `CONNECTOR-TASK`. */
@@ -164,7 +164,7 @@ export class Herder {
   async start(): Promise<void> {
     await this.state.open();
     if (this.#isStopping) return;
-    this.#lastTurnMs = this.#deps.env.clock.monotonicMs();
+    this.#lastLoopMs = this.#deps.env.clock.monotonicMs();
     this.#isOpen = true;
     const reported = (work: Promise<void> | undefined): Promise<void> =>
       Promise.resolve(work).catch((error) => this.#deps.onError(asError(error)));
@@ -223,7 +223,7 @@ export class Herder {
 
   /** Returns null if a variable has no value, as while its file is being replaced. */
   #resolve(config: Config): string | null {
-    const resolved = resolveVariables(userSettingsOf(config), this.#deps.facts);
+    const resolved = resolveVariables(userSettingsOf(config), this.#deps.context);
     return resolved.problems.size > 0 ? null : JSON.stringify(resolved.config);
   }
 
@@ -231,7 +231,7 @@ export class Herder {
   #settingsOf(config: Config): ConnectorSettings | null {
     if (!this.#settings.has(config)) {
       try {
-        this.#settings.set(config, resolveConnector(this.#deps.facts, userSettingsOf(config)).settings);
+        this.#settings.set(config, resolveConnector(this.#deps.context, userSettingsOf(config)).settings);
       } catch {
         this.#settings.set(config, null);
       }
@@ -244,7 +244,7 @@ export class Herder {
   async #loop(): Promise<void> {
     const { clock } = this.#deps.env;
     for (;;) {
-      this.#lastTurnMs = clock.monotonicMs();
+      this.#lastLoopMs = clock.monotonicMs();
       if (await this.#stopUnwanted()) continue;
       if (this.#isStopping) return await this.#statuses.reportUnassigned();
       this.#startWanted();
@@ -252,9 +252,9 @@ export class Herder {
     }
   }
 
-  #wanted(): Map<string, Wanted> {
+  #wanted(): Map<string, DesiredWork> {
     if (this.#isStopping) return new Map();
-    const all = this.state.configs.connectors.flatMap((entry): Wanted[] => {
+    const all = this.state.configs.connectors.flatMap((entry): DesiredWork[] => {
       const { name: connector, config, configVersion, target } = entry;
       const tasks = target === "STOPPED" ? [] : entry.tasks;
       return [
@@ -304,12 +304,12 @@ export class Herder {
     }
   }
 
-  #awaitsFencing({ entry, config }: Wanted): boolean {
+  #awaitsFencing({ entry, config }: DesiredWork): boolean {
     return this.#settingsOf(config)?.isExactlyOnce === true && entry.fencedTasks === null;
   }
 
   /** A source partition may move between tasks, and its new task needs the last offset of the old one. */
-  #mayStart(work: Wanted): boolean {
+  #mayStart(work: DesiredWork): boolean {
     if (this.#awaitsFencing(work)) return false;
     return this.kindOf(work.connector) !== "source" || this.#havePredecessorsStopped(work.entry);
   }
@@ -320,10 +320,10 @@ export class Herder {
     return ![...this.#running.values()].some(isOutdated) && (this.#group?.hasDrained(entry) ?? true);
   }
 
-  #jobDeps(work: Wanted) {
-    const { env, facts } = this.#deps;
+  #jobDeps(work: DesiredWork) {
+    const { env, context } = this.#deps;
     const report = this.#statuses.open(work, this.#settingsOf(work.config)?.type.version ?? null);
-    return { env, facts, state: this.state, report };
+    return { env, context, state: this.state, report };
   }
 
   #feeds(): Feed[] {
@@ -336,7 +336,7 @@ export class Herder {
     });
   }
 
-  #taskJob(work: Wanted, task: number): TaskJob {
+  #taskJob(work: DesiredWork, task: number): TaskJob {
     const { host, env, settings } = this.#deps;
     const { connector, config, version, entry } = work;
     const deps = {

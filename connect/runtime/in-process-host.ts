@@ -4,7 +4,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import { readTaskPolicy } from "../config/task-policy.ts";
 import type { RunningTask } from "../task/task.ts";
 import { newMetrics } from "../task/task-metrics.ts";
-import { failureOf, startTask, type WorkerFacts } from "./start-task.ts";
+import { failureOf, startTask, type WorkerContext } from "./start-task.ts";
 import type { HostedTask, TaskEvents, TaskHost, TaskSpec } from "./task-host.ts";
 
 /** The time for closing its clients, after a task has given up waiting for its connector. */
@@ -12,18 +12,18 @@ const closeMs = 5_000;
 
 export class InProcessHost implements TaskHost {
   readonly #env: ClientEnv;
-  readonly #facts: WorkerFacts;
+  readonly #context: WorkerContext;
 
-  constructor(env: ClientEnv, facts: WorkerFacts) {
+  constructor(env: ClientEnv, context: WorkerContext) {
     this.#env = env;
-    this.#facts = facts;
+    this.#context = context;
   }
 
   start(spec: TaskSpec, isPaused: boolean, events: TaskEvents): HostedTask {
     const metrics = newMetrics();
     let running: RunningTask;
     try {
-      running = startTask(this.#env, this.#facts, spec, events, metrics);
+      running = startTask(this.#env, this.#context, spec, events, metrics);
     } catch (error) {
       const failure = failureOf(error);
       this.#env.clock.endOfTurn(() => events.onEnd(failure));
@@ -40,7 +40,7 @@ export class InProcessHost implements TaskHost {
       resume: () => running.resume(),
       stop: async () => {
         running.stop();
-        const { stopTimeoutMs } = readTaskPolicy(this.#facts.config).policy;
+        const { stopTimeoutMs } = readTaskPolicy(this.#context.config).policy;
         await withTimeout(this.#env.clock, stopTimeoutMs + closeMs, ended);
       },
     };

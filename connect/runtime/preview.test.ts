@@ -4,15 +4,15 @@ import { realClientEnv } from "../../base/real/client-env.ts";
 import { type Source, type SourceContext, source } from "../connector.ts";
 import { Decimal } from "../data/schema.ts";
 import { type Config, filePath, secret } from "../options.ts";
-import { loadWorkerFacts } from "../real/worker-facts.ts";
+import { loadWorkerContext } from "../real/worker-context.ts";
 import { tryOut } from "../try-out.ts";
 import { previewConnector } from "./preview.ts";
 
 async function preview(connector: Source, config: Config = {}, max = 3) {
-  const facts = await loadWorkerFacts({ "files.allowed": import.meta.dirname });
+  const worker = await loadWorkerContext({ "files.allowed": import.meta.dirname });
   const type = { name: "own", className: "own", aliases: [], version: "1", connector };
   const given = { name: "p", "connector.class": "own", topic: "t", ...config };
-  return previewConnector(realClientEnv(), { ...facts, types: facts.types.with([type]) }, given, max);
+  return previewConnector(realClientEnv(), { ...worker, types: worker.types.with([type]) }, given, max);
 }
 
 it("uses sample, calls no onStored listener, and stops at the last record", async () => {

@@ -22,7 +22,7 @@ import { type ConvertedRecord, type ReadBytes, RecordPath } from "../task/record
 import { openRegistry } from "../task/schema-waits.ts";
 import { copyOffset } from "../task/source-offsets.ts";
 import { previewSchemas, untilReady } from "./preview-schemas.ts";
-import type { WorkerFacts } from "./start-task.ts";
+import type { WorkerContext } from "./start-task.ts";
 
 /** How long to wait for the first record. */
 const readMs = 10_000;
@@ -56,7 +56,7 @@ export interface Preview {
 
 interface PreviewDeps {
   readonly env: ClientEnv;
-  readonly facts: WorkerFacts;
+  readonly worker: WorkerContext;
   readonly settings: ConnectorSettings;
   readonly steps: RecordSteps;
   readonly caches: readonly SchemaCache[];
@@ -68,23 +68,23 @@ interface PreviewDeps {
 /** The result and errors have their secrets redacted. */
 export async function previewConnector(
   env: ClientEnv,
-  facts: WorkerFacts,
+  worker: WorkerContext,
   raw: Config,
   max: number,
 ): Promise<Preview> {
-  const { config, settings, problems, warnings: ofSettings, redact } = resolveConnector(facts, raw);
+  const { config, settings, problems, warnings: ofSettings, redact } = resolveConnector(worker, raw);
   if (problems.size > 0) throw new ConfigError([...problems.values()].join("\n"));
   const warnings = new Set(ofSettings.values());
   const warn = (message: string): void => void warnings.add(redact(message));
   const caches: SchemaCache[] = [];
   try {
-    const steps = readRecordSteps(config, facts);
+    const steps = readRecordSteps(config, worker);
     for (const { registry } of [steps.key, steps.value]) {
       if (registry === undefined) continue;
-      caches.push(openRegistry(env, facts.connection, settings, registry));
+      caches.push(openRegistry(env, worker.connection, settings, registry));
       registry.attach(previewSchemas(caches.at(-1)!, warn));
     }
-    const deps = { env, facts, settings, steps, caches, redact, warn, max };
+    const deps = { env, worker, settings, steps, caches, redact, warn, max };
     const preview = settings.type.connector.kind === "source" ? previewSource : previewSink;
     const { records, note } = await preview(deps);
     return { records, note: note === null ? null : redact(note), warnings: [...warnings] };
@@ -163,7 +163,7 @@ async function sourceLines(
 }
 
 async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings">> {
-  const { env, facts, settings, redact, warn, max } = deps;
+  const { env, worker, settings, redact, warn, max } = deps;
   const { definition } = settings.type.connector as Source;
   const { options } = settings;
   const stopping = new AbortController();
@@ -181,7 +181,7 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
     options,
     signal,
     warn,
-    checkPath: facts.checkPath,
+    checkPath: worker.checkPath,
     log: () => {},
     onStored: () => {},
     stalled: (reason) => {
@@ -243,10 +243,10 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
 }
 
 /** Reads the latest records of the topics, without a consumer group. */
-async function readTopics({ env, facts, settings, max }: PreviewDeps): Promise<ReadBytes[]> {
+async function readTopics({ env, worker, settings, max }: PreviewDeps): Promise<ReadBytes[]> {
   const { topics } = settings;
   const { isolation = "readUncommitted" } = settings.clients.consumer;
-  const connection = connectionOf(settings.clients, "consumer", facts.connection);
+  const connection = connectionOf(settings.clients, "consumer", worker.connection);
   await using admin = new AdminClient(env, connection);
   await using consumer = new ConsumerClient(env, { ...connection, isolation });
   const stopping = new AbortController();

@@ -17,7 +17,7 @@ import { logThrough } from "./log-lines.ts";
 import type { ConnectorTaskFailure, TaskSpec } from "./task-host.ts";
 
 /** The worker as its tasks see it. */
-export interface WorkerFacts extends ResolveContext {
+export interface WorkerContext extends ResolveContext {
   readonly connection: ConnectionConfig;
   readonly groupId: string;
   readonly offsetsTopic: string;
@@ -54,14 +54,14 @@ function taskLog(log: Log, { connector, task }: TaskSpec, redact: Redact): Log {
 
 export function startTask(
   env: ClientEnv,
-  facts: WorkerFacts,
+  context: WorkerContext,
   spec: TaskSpec,
   link: WorkerLink,
   metrics: TaskMetrics,
 ): RunningTask {
   // Source partitions are data: a file's name must not be resolved as a variable.
   const { "ottla.partitions": _partitions, ...raw } = spec.config;
-  const { config, settings, problems, redact } = resolveConnector(facts, raw);
+  const { config, settings, problems, redact } = resolveConnector(context, raw);
   throwFirstProblem(problems);
   const fail = (error: unknown): never => {
     throw new TaskFailed(failureOf(error, redact));
@@ -71,18 +71,18 @@ export function startTask(
     const deps = {
       ...link,
       env: { ...env, log: taskLog(env.log, spec, redact) },
-      connection: facts.connection,
+      connection: context.connection,
       connector,
       task,
       settings,
-      steps: readRecordSteps(config, facts),
-      worker: facts.config,
+      steps: readRecordSteps(config, context),
+      worker: context.config,
       partitions: spec.partitions.map((partition) => revealPartition(partition, config)),
-      offsetsTopic: facts.offsetsTopic,
-      groupId: facts.groupId,
+      offsetsTopic: context.offsetsTopic,
+      groupId: context.groupId,
       metrics,
       redact,
-      checkPath: facts.checkPath,
+      checkPath: context.checkPath,
     };
     const running = settings.type.connector.kind === "source" ? new SourceTask(deps) : new SinkTask(deps);
     return {

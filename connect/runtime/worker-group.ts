@@ -48,7 +48,7 @@ export class WorkerGroup {
   #generation = -1;
   #isJoinDue = true;
   #isStopped = false;
-  #lastAnswerMs = 0;
+  #lastResponseMs = 0;
   #running: Promise<void> = Promise.resolve();
 
   constructor(deps: WorkerGroupDeps) {
@@ -75,14 +75,14 @@ export class WorkerGroup {
 
   async #run(): Promise<void> {
     const { env, heartbeatMs, sessionTimeoutMs } = this.#deps;
-    this.#lastAnswerMs = env.clock.monotonicMs();
+    this.#lastResponseMs = env.clock.monotonicMs();
     while (!this.#isStopped) {
       const action = this.#isJoinDue || this.#generation < 0 ? await this.#join() : await this.#heartbeat();
       if (this.#isStopped) return;
       const nowMs = env.clock.monotonicMs();
-      if (action.kind === "none") this.#lastAnswerMs = nowMs;
+      if (action.kind === "none") this.#lastResponseMs = nowMs;
       else this.#apply(action);
-      if (nowMs - this.#lastAnswerMs > sessionTimeoutMs && this.#generation >= 0) {
+      if (nowMs - this.#lastResponseMs > sessionTimeoutMs && this.#generation >= 0) {
         this.#lose("the group's coordinator has not responded within the session timeout");
       }
       if (action.kind === "none") {
@@ -171,8 +171,8 @@ export class WorkerGroup {
     const body = { groupId, generationId: this.#generation, memberId: this.#memberId };
     try {
       const timeoutMs = Math.max(1_000, sessionTimeoutMs / 3);
-      const answer = await this.#coordinator.request("group", apis.Heartbeat, () => body, { timeoutMs });
-      return actionFor("heartbeat", answer.errorCode, answer);
+      const response = await this.#coordinator.request("group", apis.Heartbeat, () => body, { timeoutMs });
+      return actionFor("heartbeat", response.errorCode, response);
     } catch (error) {
       return actionForFailure(error);
     }

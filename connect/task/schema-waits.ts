@@ -23,8 +23,8 @@ export function openRegistry(
   const connection = connectionOf(clients, client, worker);
   if (address !== null) return openSchemaCache(env, { ...connection, schemaRegistry: address });
   // A program may have given the worker a registry, which belongs to the worker's cluster.
-  const isHome = connection.bootstrap === worker.bootstrap;
-  return openSchemaCache(env, isHome ? connection : { ...connection, schemaRegistry: null });
+  const isSameCluster = connection.bootstrap === worker.bootstrap;
+  return openSchemaCache(env, isSameCluster ? connection : { ...connection, schemaRegistry: null });
 }
 
 export class SchemaWaits {

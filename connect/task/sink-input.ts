@@ -7,7 +7,7 @@ import { adminOptions, sinkGroupOf, sinkSessionTimeoutMs } from "../config/clien
 import type { CaughtUp } from "../connector.ts";
 import { ConfigError, isTransient } from "../errors.ts";
 import type { ReadBytes } from "./record-path.ts";
-import { patienceMs, type Stalls } from "./stalls.ts";
+import { type Stalls, stallDelayMs } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
 
 /** The backlog ends with the fetched batch that exceeds one of these. */
@@ -93,7 +93,7 @@ export class SinkInput {
       onEvent: (event) => {
         if (event.kind === "metadataUpdated") deps.stalls.set("cluster", null);
         if (event.kind !== "metadataFailed") return;
-        deps.stalls.set("cluster", `cannot reach Kafka: ${event.error.message}`, patienceMs);
+        deps.stalls.set("cluster", `cannot reach Kafka: ${event.error.message}`, stallDelayMs);
       },
       ...options,
     };

@@ -15,7 +15,7 @@ import { type ReadBytes, RecordPath } from "./record-path.ts";
 import { SchemaWaits } from "./schema-waits.ts";
 import { heldNote, type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
-import { patienceMs, Stalls } from "./stalls.ts";
+import { Stalls, stallDelayMs } from "./stalls.ts";
 import type { RunningTask, TaskDeps } from "./task.ts";
 import { countCall } from "./task-metrics.ts";
 
@@ -104,11 +104,11 @@ export class SinkTask implements RunningTask {
     const inTime = (work: Promise<unknown>): Promise<unknown> =>
       withTimeout(env.clock, deadlineMs - env.clock.monotonicMs(), work.catch(this.#fail));
     await withTimeout(env.clock, stopTimeoutMs * graceShare, working, () => this.#ending.abort());
-    await inTime(working.then(() => this.#inTurn(() => this.#commit(this.#input.partitions))));
+    await inTime(working.then(() => this.#serially(() => this.#commit(this.#input.partitions))));
     this.#isClosing = true;
     this.#ending.abort();
     await this.#input.close();
-    await inTime(working.then(() => this.#inTurn(() => this.#writer?.[Symbol.asyncDispose]?.())));
+    await inTime(working.then(() => this.#serially(() => this.#writer?.[Symbol.asyncDispose]?.())));
     this.#stalls.close();
     this.#schemas.close();
     await this.#deadLetters.close();
@@ -126,7 +126,7 @@ export class SinkTask implements RunningTask {
     for (let waitMs = tickMs; ; ) {
       await this.#input.wait(waitMs);
       if (this.#gate.isClosed) {
-        await this.#inTurn(() => this.#commit(this.#input.partitions));
+        await this.#serially(() => this.#commit(this.#input.partitions));
         await this.#gate.passed();
       }
       if (signal.aborted) return;
@@ -148,7 +148,7 @@ export class SinkTask implements RunningTask {
 
   // ---- Calls to the connector ----
 
-  #inTurn<T>(call: () => T | PromiseLike<T>): Promise<T> {
+  #serially<T>(call: () => T | PromiseLike<T>): Promise<T> {
     const result = this.#lastCall.then(call);
     this.#lastCall = result.catch(() => {});
     return result;
@@ -160,7 +160,7 @@ export class SinkTask implements RunningTask {
     const attempt = async (): Promise<T> => {
       const reason = `still trying to ${action} after ${slowCallMs / 1_000} s`;
       try {
-        return await this.#stalls.during(reason, this.#inTurn(call), slowCallMs);
+        return await this.#stalls.during(reason, this.#serially(call), slowCallMs);
       } catch (error) {
         const { signal } = this.#stopping;
         if (isTransient(error)) retries.progressed(this.#storedTotal());
@@ -239,7 +239,7 @@ export class SinkTask implements RunningTask {
   }
 
   #release(partitions: readonly OwnedPartition[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       if (!this.#isClosing) await this.#commit(partitions).catch(this.#fail);
       for (const owner of partitions) {
         owner.isOwned = false;
@@ -376,7 +376,7 @@ export class SinkTask implements RunningTask {
     const { env, settings } = this.#task;
     if (env.clock.monotonicMs() - this.#lastCommitMs < settings.policy.commitIntervalMs) return;
     this.#lastCommitMs = env.clock.monotonicMs();
-    await this.#inTurn(() => this.#commit(this.#input.partitions));
+    await this.#serially(() => this.#commit(this.#input.partitions));
   }
 
   /** A transient or fenced failure is only reported, because the next commit or owner makes up for it. */
@@ -407,7 +407,7 @@ export class SinkTask implements RunningTask {
       if (!hasClientCode(error, "COMMIT_FENCED") && !isTransient(error)) throw error;
       const reason = fullMessage(error);
       metrics.commitFailures++;
-      this.#stalls.set("commit", `could not commit offsets: ${reason}`, patienceMs);
+      this.#stalls.set("commit", `could not commit offsets: ${reason}`, stallDelayMs);
       env.log.warn({ reason }, "could not commit offsets");
       return;
     }

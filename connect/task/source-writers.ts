@@ -5,7 +5,7 @@ import type { SourceOffset } from "../connector.ts";
 import type { SourceOffsetRecord } from "../state/offset-table.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { SourceOffsets } from "./source-offsets.ts";
-import { patienceMs, type Stalls } from "./stalls.ts";
+import { type Stalls, stallDelayMs } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
 
 /** The source is blocked while more records than this wait for a transaction. */
@@ -86,14 +86,14 @@ export class PlainSourceWriter implements SourceWriter {
       for (const [topic, group] of groups) {
         const accepted = producer.enqueueAll(topic, group, (error) => {
           stalls.set(unacknowledged, null);
-          if (--this.#inFlight > 0) stalls.set(unacknowledged, unacknowledged, patienceMs);
+          if (--this.#inFlight > 0) stalls.set(unacknowledged, unacknowledged, stallDelayMs);
           if (error !== null) return this.#fail(error);
           task.metrics.recordsWritten += group.length;
           task.metrics.lastProgressMs = task.env.clock.wallMs();
           if (--left === 0) this.#offsets.written(submission);
         });
         this.#inFlight++;
-        stalls.set(unacknowledged, unacknowledged, patienceMs);
+        stalls.set(unacknowledged, unacknowledged, stallDelayMs);
         if (accepted !== undefined) waiting.push(accepted);
       }
     } catch (error) {

@@ -5,7 +5,7 @@ import type { ClientEvent } from "../../client/core.ts";
 import type { TaskDeps } from "./task.ts";
 
 /** A shorter wait, such as a leader election, is not worth reporting. */
-export const patienceMs = 5_000;
+export const stallDelayMs = 5_000;
 const shownMax = 5;
 
 interface Stall {
@@ -45,7 +45,7 @@ export class Stalls {
   }
 
   /** Shows the reason while `work` takes longer than `delayMs`. */
-  async during<T>(reason: string, work: T | PromiseLike<T>, delayMs = patienceMs): Promise<T> {
+  async during<T>(reason: string, work: T | PromiseLike<T>, delayMs = stallDelayMs): Promise<T> {
     this.set(reason, reason, delayMs);
     try {
       return await work;
@@ -58,7 +58,7 @@ export class Stalls {
   readonly onProducerEvent = (event: ClientEvent): void => {
     if (event.kind === "batchRetried") {
       const reason = `Kafka does not accept records: ${event.error.message}`;
-      this.set(`produce ${event.topic}-${event.partition}`, reason, patienceMs);
+      this.set(`produce ${event.topic}-${event.partition}`, reason, stallDelayMs);
     } else if (this.#stalls.size > 0 && (event.kind === "batchDelivered" || event.kind === "batchFailed")) {
       this.set(`produce ${event.topic}-${event.partition}`, null);
     }

@@ -19,7 +19,7 @@ type Step =
   | { readonly op: "search"; readonly node: SearchNode; readonly body: Step; readonly next: Step }
   | Fork;
 
-type SearchNode = Extract<Node, { kind: "look" | "atomic" }>;
+type SearchNode = Extract<Node, { kind: "lookaround" | "atomic" }>;
 
 interface Fork {
   readonly op: "fork";

@@ -16,7 +16,12 @@ export type Node =
       readonly body: Node;
     }
   | { readonly kind: "atomic"; readonly body: Node }
-  | { readonly kind: "look"; readonly isBehind: boolean; readonly isNegative: boolean; readonly body: Node }
+  | {
+      readonly kind: "lookaround";
+      readonly isBehind: boolean;
+      readonly isNegative: boolean;
+      readonly body: Node;
+    }
   | { readonly kind: "reference"; readonly index: number; readonly flags: string };
 
 export interface PatternTree {
@@ -171,9 +176,14 @@ class Parser {
       this.#flags = outerFlags;
       return node;
     };
-    const look = this.#take(/^\?(<?)([=!])/);
-    if (look !== null)
-      return { kind: "look", isBehind: look[1] === "<", isNegative: look[2] === "!", body: body() };
+    const lookaround = this.#take(/^\?(<?)([=!])/);
+    if (lookaround !== null)
+      return {
+        kind: "lookaround",
+        isBehind: lookaround[1] === "<",
+        isNegative: lookaround[2] === "!",
+        body: body(),
+      };
     if (this.#take(/^\?>/) !== null) return { kind: "atomic", body: body() };
     const flags = this.#take(/^\?([idmsuxU]*)(?:-([idmsuxU]*))?([:)])/);
     if (flags !== null) {

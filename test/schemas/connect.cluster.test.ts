@@ -5,7 +5,7 @@ import { realClientEnv } from "../../base/real/client-env.ts";
 import { topic } from "../../client/index.ts";
 import { sink, source } from "../../connect/connector.ts";
 import type { Schema } from "../../connect/data/schema.ts";
-import { loadWorkerFacts } from "../../connect/real/worker-facts.ts";
+import { loadWorkerContext } from "../../connect/real/worker-context.ts";
 import { type Preview, previewConnector } from "../../connect/runtime/preview.ts";
 import { avro as avroCodec } from "../../registry/index.ts";
 import { Cluster } from "../../testing/index.ts";
@@ -162,11 +162,16 @@ it("preview checks compatibility, and registers nothing", async () => {
   await newSchemaRecord(cluster.schemaRegistry, "taken-value", 1);
   const before = await subjects();
   const rows = counter(rowSchema({ type: "int32", optional: true, default: 7 }));
-  const plain = await loadWorkerFacts({}, { bootstrap: cluster.bootstrap });
+  const plain = await loadWorkerContext({}, { bootstrap: cluster.bootstrap });
   const type = { name: "rows", className: "rows", aliases: [], version: "1", connector: rows };
-  const facts = { ...plain, types: plain.types.with([type]) };
+  const workerContext = { ...plain, types: plain.types.with([type]) };
   const preview = (topic: string): Promise<Preview> =>
-    previewConnector(realClientEnv(), facts, { "connector.class": "rows", name: "rows", topic, ...avro }, 1);
+    previewConnector(
+      realClientEnv(),
+      workerContext,
+      { "connector.class": "rows", name: "rows", topic, ...avro },
+      1,
+    );
   const fresh = await preview("fresh");
   expect(fresh.records[0]!.error).toBeNull();
   expect((await preview("taken")).records[0]!.error).toMatch(/taken-value/);

@@ -15,7 +15,7 @@ import { type Connector, sink, source } from "../../connect/connector.ts";
 import { retriable } from "../../connect/errors.ts";
 import { Herder } from "../../connect/runtime/herder.ts";
 import { InProcessHost } from "../../connect/runtime/in-process-host.ts";
-import type { WorkerFacts } from "../../connect/runtime/start-task.ts";
+import type { WorkerContext } from "../../connect/runtime/start-task.ts";
 import { offsetRecord } from "../../connect/state/offset-table.ts";
 import { transforms } from "../../connect/transforms/known-transforms.ts";
 import { CommittedReader } from "./committed-reader.ts";
@@ -177,7 +177,7 @@ export class ConnectLoad {
         connector,
       }),
     );
-    const facts: WorkerFacts = {
+    const context: WorkerContext = {
       config: {},
       transforms,
       connection: settings.connection,
@@ -193,8 +193,8 @@ export class ConnectLoad {
     const herder = new Herder({
       env,
       settings,
-      facts,
-      host: new InProcessHost(env, facts),
+      context,
+      host: new InProcessHost(env, context),
       workerId: name,
       url: `http://${name}`,
       isRefused: async (url) => world.node(new URL(url).hostname)?.isUp === false,

@@ -34,7 +34,10 @@ export function ignoresKey({ topic }: SinkRecord, options: ElasticsearchOptions)
   return options["key.ignore"] || options["topic.key.ignore"].includes(topic);
 }
 
-export function lackingError({ record, lacks }: Pick<Operation, "record" | "lacks">, remedy: string): Error {
+export function missingDocumentError(
+  { record, lacks }: Pick<Operation, "record" | "lacks">,
+  remedy: string,
+): Error {
   return new ConfigError(
     `the record ${record.id} has only the placeholder of an unchanged TOAST value for ${quoted(lacks!)}. ` +
       `To continue, ${remedy}, or set unavailable.value.on.insert=omit. REPLICA IDENTITY FULL on the ` +
@@ -58,7 +61,7 @@ export function operationOf(
   const unavailable = fields.find(([, item]) => isPlaceholder(item))?.[0];
   const lacks = options["unavailable.value.on.insert"] === "fail" ? unavailable : undefined;
   if (lacks !== undefined && action === "index")
-    throw lackingError({ record, lacks }, "set write.method=upsert");
+    throw missingDocumentError({ record, lacks }, "set write.method=upsert");
   const known =
     unavailable === undefined ? value : Object.fromEntries(fields.filter(([, item]) => !isPlaceholder(item)));
   const document = value === null ? null : jsonFormText(known, record.valueSchema);

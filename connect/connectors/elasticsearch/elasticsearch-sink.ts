@@ -15,7 +15,7 @@ import {
   type BulkItem,
   bulkLines,
   ignoresKey,
-  lackingError,
+  missingDocumentError,
   type Operation,
   type Outcome,
   operationOf,
@@ -205,7 +205,8 @@ class ElasticsearchWriter implements SinkWriter {
         warn(`skipped ${operation.record.id}: ${outcome.reason}`);
     }
     const [lacking] = missing.values();
-    if (lacking !== undefined) throw lackingError(lacking, `add the document ${lacking.index}/${lacking.id}`);
+    if (lacking !== undefined)
+      throw missingDocumentError(lacking, `add the document ${lacking.index}/${lacking.id}`);
     return [...outdated.values()];
   }
 

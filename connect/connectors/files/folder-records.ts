@@ -185,7 +185,7 @@ const fieldOf = (row: unknown, name: string): unknown => (isObject(row) ? getFie
 const partialKeysMax = 100_000;
 
 /** Makes the records of one file. */
-export class RecordMaker {
+export class RecordBuilder {
   readonly #file: FoundFile;
   readonly #context: ConnectorContext<FolderOptions>;
   readonly #parseDate: DateParser;

@@ -24,7 +24,7 @@ import {
 } from "./folder-files.ts";
 import { type FolderOptions, folderOptions } from "./folder-options.ts";
 import { type FileProgress, type FolderOffset, FolderProgress, trackedFilesMax } from "./folder-progress.ts";
-import { problemIn, RecordMaker, type Row, readRows, recordProblems, wasCutOff } from "./folder-records.ts";
+import { problemIn, RecordBuilder, type Row, readRows, recordProblems, wasCutOff } from "./folder-records.ts";
 import {
   checkHeader,
   checkRemoved,
@@ -174,7 +174,7 @@ class Poll {
     const skipped = known !== null && (await this.#startsWith(file, known)) ? known.records : 0;
     if (skipped === 0 && (await isUnchanged(file))) this.#progress.delete(file.name);
     const others = this.#progress.offset();
-    const maker = new RecordMaker(file, this.#context);
+    const builder = new RecordBuilder(file, this.#context);
     for await (const rows of readRows(file.path, options)) {
       if (!(await isUnchanged(file))) return;
       let batch: SourceRecord<FolderOffset>[] = [];
@@ -188,7 +188,7 @@ class Poll {
           }
           const offset = { ...others, file: file.name, records, checksum };
           try {
-            batch.push({ ...maker.record(row), offset });
+            batch.push({ ...builder.record(row), offset });
           } catch (error) {
             if (batch.length > 0) yield batch;
             if (error instanceof ConfigError) throw error;

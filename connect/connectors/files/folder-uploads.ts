@@ -101,8 +101,8 @@ export async function checkRemoved(removed: readonly RemovedFile[], signal: Abor
   const handles = deletedOf(signal);
   for (const { name, size, identity, path } of removed) {
     const handle = handles.get(identity);
-    const asked = handle?.stat({ bigint: true }) ?? (path === null ? null : stat(path, { bigint: true }));
-    const status = await asked?.catch(() => null);
+    const pending = handle?.stat({ bigint: true }) ?? (path === null ? null : stat(path, { bigint: true }));
+    const status = await pending?.catch(() => null);
     if (!status || status.size <= size || identityOf(status) !== identity) continue;
     const remedy = handle ? "Upload it again" : "When it is complete, move it back to read it from its start";
     throw continuedUpload(handle ? name : path!, "has grown since it was read and removed", remedy);

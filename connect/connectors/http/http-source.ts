@@ -97,7 +97,7 @@ class Poll {
   readonly #timestamps: Timestamps;
   readonly #seen: SeenItems;
   /** The fields of the offset that the request contains. */
-  readonly #asksBy: ReadonlySet<string>;
+  readonly #requestFields: ReadonlySet<string>;
 
   constructor(context: Context) {
     const { options } = context;
@@ -108,7 +108,7 @@ class Poll {
     const parts = (["url", "params", "headers", "body"] as const).map(
       (part) => options[`http.request.${part}`],
     );
-    this.#asksBy = new Set(parts.join().match(/(?<=\$\{\s*offset\.)\w+/g));
+    this.#requestFields = new Set(parts.join().match(/(?<=\$\{\s*offset\.)\w+/g));
   }
 
   async *records(): AsyncGenerator<readonly SourceRecord[]> {
@@ -119,7 +119,11 @@ class Poll {
     // By fingerprint, because an item is on two pages if the listing moves between the requests.
     const listed = new Map<string, Item>();
     const takeNew = (): SourceRecord[] => {
-      const { fresh, offset } = seen.advance([...listed.values()], direction, this.#asksBy.has("timestamp"));
+      const { fresh, offset } = seen.advance(
+        [...listed.values()],
+        direction,
+        this.#requestFields.has("timestamp"),
+      );
       listed.clear();
       const records = fresh.map((item) => this.#recordOf(item));
       return offset === null ? [] : [...records.slice(0, -1), { ...records.at(-1), offset }];
@@ -141,7 +145,7 @@ class Poll {
       const isReached =
         age < 0n || (seen.has(last) && (last.ms === null || (seen.distance(last) ?? 1n) <= 0n));
       if (direction === "DESC" && isTrusted && isReached) break;
-      isPastOffset ||= items.some((item) => seen.has(item)) || (age > 0n && this.#asksBy.size > 0);
+      isPastOffset ||= items.some((item) => seen.has(item)) || (age > 0n && this.#requestFields.size > 0);
       if (direction === "ASC" && listed.size >= pieceItems && isPastOffset && !seen.has(last))
         yield takeNew();
     }
@@ -156,7 +160,7 @@ class Poll {
 
   #refuseGap(items: readonly Item[]): void {
     const seen = this.#seen;
-    if (this.#context.options[gapOption] === "ignore" || this.#asksBy.size > 0 || seen.isEmpty) return;
+    if (this.#context.options[gapOption] === "ignore" || this.#requestFields.size > 0 || seen.isEmpty) return;
     const isAdjacent = (item: Item): boolean =>
       seen.isPast(item) && (seen.isOld(item) || seen.hasChanged(item) || seen.distance(item) === 1n);
     if (!items.some((item) => seen.isPast(item)) || items.some(isAdjacent)) return;
@@ -221,7 +225,7 @@ class Poll {
   async #firstPage(): Promise<ItemPage> {
     const seen = this.#seen;
     const page = await this.#get(this.#requestFor(seen.newest));
-    if (!this.#asksBy.has("timestamp") || seen.isEmpty) return page;
+    if (!this.#requestFields.has("timestamp") || seen.isEmpty) return page;
     const { newest, startMs } = seen;
     if ((this.#timestamps.ofRecord(newest.timestamp) ?? 0) > startMs + dayMs) {
       const remedy = `move the offset back, or set ${unitOption}=none if items are listed by a future date`;
@@ -230,7 +234,7 @@ class Poll {
         unitOption,
       );
     }
-    if (this.#asksBy.size > 1 || page.items.length === 0) return page;
+    if (this.#requestFields.size > 1 || page.items.length === 0) return page;
     const isNew = (item: Item): boolean => !seen.isOld(item);
     const holdsBack = (item: Item): boolean =>
       (item.ms ?? 0) > startMs + minuteMs || nameOf(this.#requestFor(item.fields)) === nameOf(page.request);

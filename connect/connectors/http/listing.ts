@@ -133,17 +133,17 @@ export class SeenItems {
     return ms === null || ms <= this.startMs;
   }
 
-  /** `items` is the listing as the server returned it. `asksByTime`: the request contains the timestamp. */
-  advance(items: readonly Item[], direction: Direction | null, asksByTime: boolean): Progress {
+  /** `items` is the listing as the server returned it. `filtersByTime`: the request contains the timestamp. */
+  advance(items: readonly Item[], direction: Direction | null, filtersByTime: boolean): Progress {
     if (items.length === 0) return { fresh: [], offset: null };
     const ordered = direction === "DESC" ? items.toReversed() : items;
     const fresh = this.#freshIn(ordered, direction);
     const last = ordered.at(-1)!.fields;
     const past = ordered.findLast((item) => this.isPast(item))?.fields ?? this.newest;
-    const newest = asksByTime || past === last ? past : { ...last, timestamp: past.timestamp ?? null };
+    const newest = filtersByTime || past === last ? past : { ...last, timestamp: past.timestamp ?? null };
     const forgotten =
       direction === null && items.length > rememberedMax ? items.length - rememberedMax : null;
-    const isSame = (this.#forgotten ?? null) === forgotten && !(asksByTime && this.#isAhead(ordered));
+    const isSame = (this.#forgotten ?? null) === forgotten && !(filtersByTime && this.#isAhead(ordered));
     if (fresh.length === 0 && this.#fingerprints !== null && isSame) return { fresh, offset: null };
     const listed = new Set(ordered.map(({ fingerprint }) => fingerprint));
     const unlisted = [...(this.#fingerprints ?? [])].filter((fingerprint) => !listed.has(fingerprint));

@@ -25,7 +25,7 @@ const tableList = (tables: readonly Table[]): string =>
 const isLockTimeout = (error: unknown): boolean => sqlStateOf((error as Error).cause ?? error) === "55P03";
 
 /** Long enough for autovacuum to yield. Waiting for a publication's lock holds up no query or write. */
-const patiently = "SET LOCAL lock_timeout = 1500";
+const setLockTimeout = "SET LOCAL lock_timeout = 1500";
 
 /** The application queues behind these statements, so together they wait 100 ms at most. */
 const identityStatements = (tables: readonly Table[]): string[] =>
@@ -94,13 +94,15 @@ async function create(capture: Capture, survey: Survey): Promise<void> {
   }
   // The others need an exclusive lock, so `updateTables` adds them one by one.
   const ready = tables.filter((table) => withoutIdentity(survey, [table]).length === 0);
-  await session.query(`${patiently}; ${createStatement(capture, survey, ready)}`).catch((error: unknown) => {
-    if (isLockTimeout(error))
-      throw retriable(`${missing} yet, because a transaction holds one of its tables`);
-    if (sqlStateOf(error) !== insufficientPrivilege) throw error;
-    const denied = `${options["database.user"]} may not create it (${fullMessage(error)})`;
-    throw new Error(`${missing}, and ${denied}; have an administrator run: ${statement}`);
-  });
+  await session
+    .query(`${setLockTimeout}; ${createStatement(capture, survey, ready)}`)
+    .catch((error: unknown) => {
+      if (isLockTimeout(error))
+        throw retriable(`${missing} yet, because a transaction holds one of its tables`);
+      if (sqlStateOf(error) !== insufficientPrivilege) throw error;
+      const denied = `${options["database.user"]} may not create it (${fullMessage(error)})`;
+      throw new Error(`${missing}, and ${denied}; have an administrator run: ${statement}`);
+    });
 }
 
 const alter = (publication: string, action: "ADD" | "DROP", tables: readonly Table[]): string =>
@@ -154,7 +156,7 @@ async function updateTables(capture: Capture, before: Survey): Promise<Update> {
   let hasChanged = false;
   for (const [table, statements] of changes) {
     try {
-      await capture.session.query([patiently, ...statements].join("; "));
+      await capture.session.query([setLockTimeout, ...statements].join("; "));
       hasChanged = true;
     } catch (error) {
       if (isLockTimeout(error)) busy.push(table);

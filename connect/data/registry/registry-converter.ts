@@ -69,9 +69,9 @@ function inConnectTerms(error: unknown): string {
 }
 
 /** Calls `use` at once if the answer is cached. */
-function whenKnown<T>(answer: T | Promise<T>, use: (value: T) => void): Promise<void> | undefined {
-  if (answer instanceof Promise) return answer.then(use);
-  use(answer);
+function whenKnown<T>(result: T | Promise<T>, use: (value: T) => void): Promise<void> | undefined {
+  if (result instanceof Promise) return result.then(use);
+  use(result);
   return undefined;
 }
 
@@ -155,8 +155,8 @@ class RegistryConverter implements Converter {
       const { mapped, byTopic } = writers;
       const request = this.#request(topic, mapped);
       const isChecked = request.kind === "register" && mapped.following !== undefined;
-      const answer = isChecked ? this.#register(request, mapped) : this.#source!.writer(request);
-      return whenKnown(answer, (registered) => {
+      const result = isChecked ? this.#register(request, mapped) : this.#source!.writer(request);
+      return whenKnown(result, (registered) => {
         if (byTopic.size >= limits.schemasCachedMax) byTopic.clear();
         byTopic.set(topic, { registered, encode: this.#encoder(mapped, request, registered) });
       })?.catch(refuse);
@@ -171,7 +171,7 @@ class RegistryConverter implements Converter {
     mapped: MappedWriter,
   ): Promise<RegisteredSchema> {
     const { subject } = request;
-    const ask = (wanted: WriterRequest): Promise<RegisteredSchema> =>
+    const fetchSchema = (wanted: WriterRequest): Promise<RegisteredSchema> =>
       Promise.resolve().then(() => this.#source!.writer(wanted));
     const orNull = (error: unknown): null => {
       if (hasClientCode(error, "SCHEMA_REFUSED")) return null;
@@ -180,12 +180,12 @@ class RegistryConverter implements Converter {
     const place = (latest: SchemaText | null): Promise<RegisteredSchema> => {
       const earlier = this.#registered.get(subject) ?? latest;
       const schema = earlier?.type === this.#identity.type ? mapped.following!(earlier) : request.schema;
-      if (schema.text === request.schema.text) return ask(request);
-      return ask({ ...request, kind: "lookUp" })
+      if (schema.text === request.schema.text) return fetchSchema(request);
+      return fetchSchema({ ...request, kind: "lookUp" })
         .catch(orNull)
-        .then((found) => found ?? ask({ ...request, schema }));
+        .then((found) => found ?? fetchSchema({ ...request, schema }));
     };
-    return ask({ kind: "latest", subject })
+    return fetchSchema({ kind: "latest", subject })
       .catch(orNull)
       .then(place)
       .then((registered) => {

@@ -3,7 +3,7 @@ import type { Database, TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";
 import type { Row } from "./row-encoder.ts";
-import { keyText, placesStatement, type Statement } from "./statements.ts";
+import { keyText, matchingKeysStatement, type Statement } from "./statements.ts";
 
 export interface ForeignKey {
   readonly child: TableName;
@@ -75,7 +75,7 @@ export async function withChildren(
 ): Promise<Row[]> {
   const { dialect } = database;
   const children = `SELECT ${list(dialect, key.columns)} FROM ${quoteTable(dialect, key.child)}`;
-  const { sql, values } = placesStatement(
+  const { sql, values } = matchingKeysStatement(
     rows,
     dialect,
     `(${list(dialect, key.parentColumns)}) IN (${children})`,

@@ -25,16 +25,16 @@ export class Cascade extends Conflict {}
 /** Equal for all spellings of a table's name. */
 export const bareName = ({ table }: Pick<TableName, "table">): string => table.toLowerCase();
 
-/** Rows of one lane are written in order. The conflict is that of the row, or of one ahead of it. */
+/** Rows of one queue are written in order. The conflict is that of the row, or of one ahead of it. */
 export type Blocked = ReadonlyMap<Row, Conflict>;
 
-export const partitionLane = ({ topic, partition }: { topic: string; partition: number }): string =>
+export const partitionQueue = ({ topic, partition }: { topic: string; partition: number }): string =>
   `${topic}:${partition}`;
 
-export const tableLane = ({ table: { name } }: Row): string => `${name.schema}.${name.table}`;
+export const tableQueue = ({ table: { name } }: Row): string => `${name.schema}.${name.table}`;
 
-/** Keys that a collation may consider equal share a lane. A row without a key has its own. */
-export function keyLane(row: Row): string {
+/** Keys that a collation may consider equal share a queue. A row without a key has its own. */
+export function keyQueue(row: Row): string {
   if (row.keys.length === 0) return row.change.record.id;
   const parts = keyText(row).split("\0");
   const folded = (text: string): string =>
@@ -43,7 +43,7 @@ export function keyLane(row: Row): string {
       .toLowerCase()
       .replace(/[\p{M} ]/gu, "");
   const key = parts.map((part, at) => (row.keys[at]?.comparesExactly ? part.trimEnd() : folded(part)));
-  return [tableLane(row), ...key].join("\0");
+  return [tableQueue(row), ...key].join("\0");
 }
 
 /** One row with the effect of writing both in order, or null if there is none. */
@@ -73,7 +73,7 @@ const isWrite = ({ change }: Row): boolean => !["delete", "truncate"].includes(c
 
 interface Held {
   readonly row: Row;
-  readonly lane: string;
+  readonly queue: string;
   readonly conflict: Conflict;
   sinceMs: number;
   /** When the connector was first seen to have tried every record that existed at `sinceMs`. */
@@ -84,7 +84,7 @@ export class HeldRows {
   /** In the order of arrival. */
   readonly #held = new Map<SinkRecord, Held>();
   #partitions = new Map<string, SinkRecord[]>();
-  #lanes = new Map<string, Conflict>();
+  #queues = new Map<string, Conflict>();
   #lastOfKey: Map<string, Row> | null = null;
 
   get records(): SinkRecord[] {
@@ -92,7 +92,7 @@ export class HeldRows {
   }
 
   of(topic: string, partition: number): readonly SinkRecord[] {
-    return this.#partitions.get(partitionLane({ topic, partition })) ?? [];
+    return this.#partitions.get(partitionQueue({ topic, partition })) ?? [];
   }
 
   /** Whether a row waits to be inserted into the table, or updated in it. */
@@ -102,22 +102,22 @@ export class HeldRows {
 
   /** Whether the last held row with the key of this delete writes it again. */
   restores(deletion: Row): boolean {
-    this.#lastOfKey ??= new Map(this.#held.values().map(({ row }) => [keyLane(row), row]));
-    const last = this.#lastOfKey.get(keyLane(deletion));
+    this.#lastOfKey ??= new Map(this.#held.values().map(({ row }) => [keyQueue(row), row]));
+    const last = this.#lastOfKey.get(keyQueue(deletion));
     return last !== undefined && isWrite(last);
   }
 
   /** The rows that must queue behind held ones. */
-  behind(rows: readonly Row[], laneOf: (row: Row) => string): Blocked {
-    const queued = this.#lanes.size === 0 ? [] : rows.filter((row) => this.#lanes.has(laneOf(row)));
-    return new Map(queued.map((row) => [row, this.#lanes.get(laneOf(row))!]));
+  behind(rows: readonly Row[], queueOf: (row: Row) => string): Blocked {
+    const queued = this.#queues.size === 0 ? [] : rows.filter((row) => this.#queues.has(queueOf(row)));
+    return new Map(queued.map((row) => [row, this.#queues.get(queueOf(row))!]));
   }
 
   /** Holds those of `records` that are blocked, and forgets the others. */
   update(
     records: readonly SinkRecord[],
     blocked: Blocked,
-    laneOf: (row: Row) => string,
+    queueOf: (row: Row) => string,
     nowMs: number,
   ): void {
     if (blocked.size + this.#held.size === 0) return;
@@ -126,11 +126,12 @@ export class HeldRows {
       const row = rows.get(record);
       const { sinceMs = nowMs, triedMs = Number.POSITIVE_INFINITY } = this.#held.get(record) ?? {};
       if (row === undefined) this.#held.delete(record);
-      else this.#held.set(record, { row, lane: laneOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
+      else
+        this.#held.set(record, { row, queue: queueOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
     }
     this.#lastOfKey = null;
-    this.#partitions = Map.groupBy(this.#held.keys(), ({ origin }) => partitionLane(origin));
-    this.#lanes = new Map([...this.#held.values()].map(({ lane, conflict }) => [lane, conflict]));
+    this.#partitions = Map.groupBy(this.#held.keys(), ({ origin }) => partitionQueue(origin));
+    this.#queues = new Map([...this.#held.values()].map(({ queue, conflict }) => [queue, conflict]));
   }
 
   /** For the task's status. */

@@ -3,7 +3,7 @@ import { ConfigError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database, TableName } from "../database.ts";
 import { describeTable } from "./describe-table.ts";
-import { partitionLane as keyOf } from "./held-rows.ts";
+import { partitionQueue as keyOf } from "./held-rows.ts";
 import { checkTransactional, define, exactCollation } from "./table-setup.ts";
 
 const name: TableName = { catalog: null, schema: null, table: "ottla_offsets" };

@@ -36,7 +36,7 @@ export const withoutKey =
 
 /** How to treat the rows that the database refuses. */
 export interface Sorting {
-  readonly laneOf: (row: Row) => string;
+  readonly queueOf: (row: Row) => string;
   /** Whether a row has waited long enough for its conflict to end. */
   readonly isExpired: (row: Row, conflict: Conflict) => boolean;
   /** Called before an expired delete cascades. Throws if it must not. */
@@ -45,7 +45,7 @@ export interface Sorting {
 }
 
 /** Blocked rows, and one row with the effect of them all, if there is one. */
-interface Lane {
+interface RowQueue {
   readonly rows: Row[];
   readonly merged: Row | null;
   readonly conflict: Conflict;
@@ -235,11 +235,11 @@ export class RowWriter {
     // In PostgreSQL, no query can follow a failed statement.
     for (const { table } of rows) await this.#foreignKeysOf(table);
     const pass = async (due: readonly Row[], isExpired: Sorting["isExpired"]): Promise<Blocked> => {
-      const lanes = new Map<string, Lane>();
+      const queues = new Map<string, RowQueue>();
       const left = await this.#waitingDeletes(due, { ...sorting, isExpired });
       const others = due.filter((row) => !left.has(row));
-      if (others.length > 0) await this.#bisect(others, lanes, { ...sorting, isExpired });
-      for (const lane of lanes.values()) for (const row of lane.rows) left.set(row, lane.conflict);
+      if (others.length > 0) await this.#bisect(others, queues, { ...sorting, isExpired });
+      for (const queue of queues.values()) for (const row of queue.rows) left.set(row, queue.conflict);
       return new Map(due.flatMap((row) => (left.has(row) ? [[row, left.get(row)!]] : [])));
     };
     for (let due = rows; ; ) {
@@ -253,7 +253,7 @@ export class RowWriter {
   }
 
   /**
-   * Finds the lanes that consist of deletes waiting for children, with one query per group. Bisection would
+   * Finds the queues that consist of deletes waiting for children, with one query per group. Bisection would
    * take several statements for each of their rows, on every retry.
    */
   async #waitingDeletes(rows: readonly Row[], sorting: Sorting): Promise<Map<Row, Conflict>> {
@@ -275,39 +275,39 @@ export class RowWriter {
         }
       }
     }
-    for (const lane of found.size === 0 ? [] : Map.groupBy(rows, sorting.laneOf).values()) {
-      const isBlocked = lane.every((row) => found.has(row));
-      const expired = isBlocked ? lane.filter((row) => sorting.isExpired(row, found.get(row)!)) : [];
+    for (const queue of found.size === 0 ? [] : Map.groupBy(rows, sorting.queueOf).values()) {
+      const isBlocked = queue.every((row) => found.has(row));
+      const expired = isBlocked ? queue.filter((row) => sorting.isExpired(row, found.get(row)!)) : [];
       for (const row of expired) sorting.onCascade(row, found.get(row)!);
-      if (!isBlocked || expired.length > 0) for (const row of lane) found.delete(row);
+      if (!isBlocked || expired.length > 0) for (const row of queue) found.delete(row);
     }
     return found;
   }
 
-  async #bisect(rows: readonly Row[], lanes: Map<string, Lane>, sorting: Sorting): Promise<void> {
-    const { laneOf, isExpired, reject } = sorting;
+  async #bisect(rows: readonly Row[], queues: Map<string, RowQueue>, sorting: Sorting): Promise<void> {
+    const { queueOf, isExpired, reject } = sorting;
     if (rows.length > 1) {
       // In a table without transactions, a failed statement keeps its earlier rows.
-      const isFree = rows.every((row) => row.table.isTransactional && !lanes.has(laneOf(row)));
+      const isFree = rows.every((row) => row.table.isTransactional && !queues.has(queueOf(row)));
       if (isFree && (await this.#attempt(() => this.write(rows))) === null) return;
       const half = Math.ceil(rows.length / 2);
-      await this.#bisect(rows.slice(0, half), lanes, sorting);
-      return await this.#bisect(rows.slice(half), lanes, sorting);
+      await this.#bisect(rows.slice(0, half), queues, sorting);
+      return await this.#bisect(rows.slice(half), queues, sorting);
     }
     const row = rows[0]!;
-    const lane = lanes.get(laneOf(row));
+    const queue = queues.get(queueOf(row));
     const isWhole =
-      row.change.operation === "truncate" && lane?.rows.every(({ table }) => table === row.table);
-    const merged = lane === undefined || isWhole ? row : supersede(lane.merged, row, this.database.dialect);
-    const error = merged === null ? lane!.conflict : await this.#attempt(() => this.write([merged]));
-    if (error === null) return void lanes.delete(laneOf(row));
-    if (error instanceof Conflict && (lane !== undefined || !isExpired(row, error))) {
-      lane?.rows.push(row);
-      return void lanes.set(laneOf(row), { rows: lane?.rows ?? [row], merged, conflict: error });
+      row.change.operation === "truncate" && queue?.rows.every(({ table }) => table === row.table);
+    const merged = queue === undefined || isWhole ? row : supersede(queue.merged, row, this.database.dialect);
+    const error = merged === null ? queue!.conflict : await this.#attempt(() => this.write([merged]));
+    if (error === null) return void queues.delete(queueOf(row));
+    if (error instanceof Conflict && (queue !== undefined || !isExpired(row, error))) {
+      queue?.rows.push(row);
+      return void queues.set(queueOf(row), { rows: queue?.rows ?? [row], merged, conflict: error });
     }
     if (error instanceof Cascade) {
       sorting.onCascade(row, error);
-      return await this.#bisect(rows, lanes, sorting);
+      return await this.#bisect(rows, queues, sorting);
     }
     const outcome = error instanceof Conflict ? error.cause : error;
     if (!(outcome instanceof DataError)) throw outcome;

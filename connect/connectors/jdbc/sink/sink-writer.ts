@@ -15,9 +15,9 @@ import {
   Cascade,
   Conflict,
   HeldRows,
-  keyLane,
-  partitionLane,
-  tableLane,
+  keyQueue,
+  partitionQueue,
+  tableQueue,
 } from "./held-rows.ts";
 import { OffsetsTable } from "./offsets-table.ts";
 import { changeOf, type RowChange } from "./row-change.ts";
@@ -32,7 +32,7 @@ import { missingFields, setUpTable } from "./table-setup.ts";
 const descriptionMs = 1_000;
 const retryMs = 500;
 
-const partitionOf = ({ change }: Row): string => partitionLane(change.record.origin);
+const partitionOf = ({ change }: Row): string => partitionQueue(change.record.origin);
 
 export class JdbcSinkWriter implements SinkWriter {
   readonly #context: SinkContext;
@@ -53,7 +53,7 @@ export class JdbcSinkWriter implements SinkWriter {
    * which is harmless only for upserts, updates and deletes.
    */
   readonly #keepsOrder: boolean;
-  readonly #laneOf: (row: Row) => string;
+  readonly #queueOf: (row: Row) => string;
   /** How many times constraint.wait.records a partition may hold. Above 1 only during a long purge. */
   #stretch = 1;
   #retryAtMs = 0;
@@ -64,7 +64,7 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#settings = settings;
     this.#connect = connect;
     this.#keepsOrder = settings["exactly.once"] || settings.mode === "insert" || settings["truncate.enabled"];
-    this.#laneOf = this.#keepsOrder ? partitionOf : keyLane;
+    this.#queueOf = this.#keepsOrder ? partitionOf : keyQueue;
     this.#offsets = settings["exactly.once"] ? new OffsetsTable(context.connector) : null;
   }
 
@@ -155,7 +155,7 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   #hold(records: readonly SinkRecord[], blocked: Blocked): void {
-    this.#held.update(records, blocked, this.#laneOf, performance.now());
+    this.#held.update(records, blocked, this.#queueOf, performance.now());
     if (this.#held.reason === null) this.#stretch = 1;
     this.#context.stalled(this.#held.reason);
   }
@@ -204,7 +204,7 @@ export class JdbcSinkWriter implements SinkWriter {
         }
       }
       const rows = changes.flatMap((change) => encoded.get(change) ?? []);
-      const blocked = new Map(expired === null ? this.#held.behind(rows, this.#laneOf) : []);
+      const blocked = new Map(expired === null ? this.#held.behind(rows, this.#queueOf) : []);
       const isExpired = (row: Row, conflict: Conflict): boolean =>
         this.#settings["constraint.wait.ms"] === 0 || expired?.(row, conflict) === true;
       let due = records;
@@ -219,7 +219,7 @@ export class JdbcSinkWriter implements SinkWriter {
         if (found.size === 0 || !this.#rollsBack(free)) break;
         const cuts = new Map([...found.keys()].toReversed().map((row) => [partitionOf(row), row]));
         const isBefore = ({ origin }: SinkRecord): boolean =>
-          origin.offset < (cuts.get(partitionLane(origin))?.change.record.origin.offset ?? Infinity);
+          origin.offset < (cuts.get(partitionQueue(origin))?.change.record.origin.offset ?? Infinity);
         due = due.filter(isBefore);
         for (const row of free) {
           if (!isBefore(row.change.record)) blocked.set(row, found.get(cuts.get(partitionOf(row))!)!);
@@ -293,10 +293,11 @@ export class JdbcSinkWriter implements SinkWriter {
   ): Promise<Blocked> {
     const { database } = writer;
     const rollsBack = this.#rollsBack(rows);
-    const truncated = new Set(rows.filter(({ change }) => change.operation === "truncate").map(tableLane));
-    const laneInBatch = (row: Row): string => (truncated.has(tableLane(row)) ? tableLane(row) : keyLane(row));
+    const truncated = new Set(rows.filter(({ change }) => change.operation === "truncate").map(tableQueue));
+    const queueInBatch = (row: Row): string =>
+      truncated.has(tableQueue(row)) ? tableQueue(row) : keyQueue(row);
     const sorting: Sorting = {
-      laneOf: rollsBack ? laneInBatch : this.#laneOf,
+      queueOf: rollsBack ? queueInBatch : this.#queueOf,
       isExpired,
       onCascade: this.#onCascade,
       reject: (row, reason) => this.#reject(row.change.record, reason),

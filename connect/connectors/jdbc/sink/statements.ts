@@ -239,7 +239,7 @@ export function deleteStatement(rows: readonly Row[], dialect: Dialect): Stateme
 }
 
 /** For each stored row that has one of the keys and meets the condition, the key's first index in `rows`. */
-export function placesStatement(rows: readonly Row[], dialect: Dialect, condition: string): Statement {
+export function matchingKeysStatement(rows: readonly Row[], dialect: Dialect, condition: string): Statement {
   const builder = new StatementBuilder(dialect);
   const cases = rows.map((row, at) => `WHEN ${builder.equations(row, row.keys, " AND ")} THEN ${at}`);
   const source = `${quoteTable(dialect, rows[0]!.table.name)} WHERE (${builder.anyKey(rows)})`;

@@ -51,7 +51,7 @@ export interface Selection {
 }
 
 /** Tables of one name share a topic, which only qualified names or a pattern can ask for. */
-function namesakesIn(tables: readonly Table[], options: SourceOptions): Table[] {
+function sameNameProblem(tables: readonly Table[], options: SourceOptions): Table[] {
   const whitelist = options["table.whitelist"];
   if (options["schema.pattern"] || options["table.include.list"].length > 0) return [];
   const groups =
@@ -84,13 +84,13 @@ export function selectTables(all: readonly Table[], options: SourceOptions): Sel
       (name) => !isNamed(table, name) || tables.some((other) => other.isReadable && isNamed(other, name)),
     );
   const found = tables.filter((table) => !isShadowed(table));
-  const namesakes = namesakesIn(found, options);
+  const sameName = sameNameProblem(found, options);
   const ambiguity =
-    `the tables ${namesakes.slice(0, 10).map(tableText).join(", ")} have the same name as another. List ` +
+    `the tables ${sameName.slice(0, 10).map(tableText).join(", ")} have the same name as another. List ` +
     "those to read in table.whitelist as SCHEMA.TABLE, or set schema.pattern.";
   return {
     tables: found,
-    ambiguity: namesakes.length > 0 ? ambiguity : null,
+    ambiguity: sameName.length > 0 ? ambiguity : null,
     missing: whitelist.filter((name) => !tables.some((table) => isNamed(table, name))),
   };
 }

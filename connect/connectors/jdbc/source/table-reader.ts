@@ -232,16 +232,16 @@ export class TableReader {
     };
   }
 
-  /** With `looksAhead`, each page is first read with uncommitted rows, and ends before the first of those. */
-  async *#rowsBetween(start: Position, top: Position, looksAhead: boolean): AsyncGenerator<Records> {
+  /** With `checksUncommitted`, each page is first read with uncommitted rows, and ends before the first of those. */
+  async *#rowsBetween(start: Position, top: Position, checksUncommitted: boolean): AsyncGenerator<Records> {
     const plan = this.#plan;
-    let isCautious = looksAhead;
+    let readsUncommitted = checksUncommitted;
     let position = start;
     // The extra row shows whether the page ends among rows with the same position.
     let size = plan.pageSize + 1;
     for (;;) {
       const sql = plan.page(position, top, size);
-      const written = isCautious ? await this.#database.uncommittedRows!(sql) : [];
+      const written = readsUncommitted ? await this.#database.uncommittedRows!(sql) : [];
       const rows = await this.#database.connection.rawRows(sql);
       const { end, isBlocked } = pageEnd(plan, rows, written, size);
       const complete = rows.filter((row) => end === null || comparePositions(plan.positionOf(row), end) < 0);
@@ -252,7 +252,7 @@ export class TableReader {
       }
       if (end === null) return;
       if (isBlocked)
-        isCautious = await this.#waiter.pauseFor("an earlier row to be committed or rolled back");
+        readsUncommitted = await this.#waiter.pauseFor("an earlier row to be committed or rolled back");
       else if (complete.length > 0) size = plan.pageSize + 1;
       else if (size <= groupMax) size = Math.min(size * 4, groupMax + 1);
       else {

@@ -6,14 +6,17 @@ import { readWorkerSettings } from "../config/worker-settings.ts";
 import { knownConnectors } from "../connectors/known-connectors.ts";
 import { ConfigError } from "../errors.ts";
 import type { Config } from "../options.ts";
-import type { WorkerFacts } from "../runtime/start-task.ts";
+import type { WorkerContext } from "../runtime/start-task.ts";
 import { transforms } from "../transforms/known-transforms.ts";
 import { isDenied, isWithin } from "./allowed-paths.ts";
 import { configProviders, credentialFiles } from "./config-providers.ts";
 import { loadOwnModule, type OwnModule } from "./own-modules.ts";
 
 /** `connection` replaces the one that the settings describe. Throws ConfigError. */
-export async function loadWorkerFacts(worker: Config, connection?: ConnectionConfig): Promise<WorkerFacts> {
+export async function loadWorkerContext(
+  worker: Config,
+  connection?: ConnectionConfig,
+): Promise<WorkerContext> {
   const settings = readWorkerSettings(worker);
   const modules: OwnModule[] = [];
   // One at a time: Node cannot `require` a package while another module is still importing it.

@@ -8,7 +8,7 @@ import { suiteFolder } from "../../test/support/folders.ts";
 import { resolveConnector } from "../config/resolve-connector.ts";
 import type { Config } from "../options.ts";
 import { resolveWorkerConfig } from "./config-providers.ts";
-import { loadWorkerFacts } from "./worker-facts.ts";
+import { loadWorkerContext } from "./worker-context.ts";
 
 const folder = suiteFolder();
 const allowed = join(folder, "allowed");
@@ -25,10 +25,10 @@ const ownCredentials = "holds the worker's own credentials";
 afterEach(() => void vi.unstubAllEnvs());
 
 async function problemsOf(worker: Config, connector: Config, connection?: ConnectionConfig): Promise<string> {
-  const facts = await loadWorkerFacts(resolveWorkerConfig(worker), connection);
+  const context = await loadWorkerContext(resolveWorkerConfig(worker), connection);
   const file = join(allowed, "in");
   const config = { name: "c", "connector.class": "file-source", topic: "t", file, ...connector };
-  return [...resolveConnector(facts, config).problems.values()].join("\n");
+  return [...resolveConnector(context, config).problems.values()].join("\n");
 }
 
 const tokenLogin = (prefix: string, url: string): Config => ({
@@ -119,8 +119,8 @@ it("denies the files that list the worker's environment and arguments", withProc
 it.each(["rest.readers", "rest.write.users", "REST_WRITERS", "files.deny", "env.deny"])(
   "does not start with logins and the unknown restriction %s",
   async (key) => {
-    await expect(loadWorkerFacts({ "rest.password.file": secret, [key]: "bob" })).rejects.toThrow(key);
-    await expect(loadWorkerFacts({ [key]: "bob" })).resolves.toBeDefined();
+    await expect(loadWorkerContext({ "rest.password.file": secret, [key]: "bob" })).rejects.toThrow(key);
+    await expect(loadWorkerContext({ [key]: "bob" })).resolves.toBeDefined();
   },
 );
 
