@@ -5,8 +5,7 @@ import { Command, CommanderError, Help } from "commander";
 import { messageOf } from "../base/message-of.ts";
 import { version } from "../base/version.ts";
 import { examples } from "./help/examples.ts";
-import { endWithParent } from "./launch/end-signals.ts";
-import { endWithClosedOutput } from "./output/closed-output.ts";
+import { endWithClosedOutput, endWithParent } from "./launch/end-signals.ts";
 import { visibleText } from "./output/visible.ts";
 import { isUsageError } from "./usage-error.ts";
 

@@ -1,5 +1,6 @@
 // core: declares the options of connectors, transforms and the worker. One table provides the TypeScript
 // types, the parsing of Kafka's string configurations, the REST API's definitions and the documentation.
+import { splitList } from "../base/text.ts";
 import { ConfigError } from "./errors.ts";
 
 /** The type names of Kafka Connect's REST API. */
@@ -172,11 +173,6 @@ export function flag(
   return option({ type: "BOOLEAN", parse }, help, fallback, details);
 }
 
-export function splitList(given: string): string[] {
-  const items = given.split(",").map((item) => item.trim());
-  return items.filter((item) => item !== "");
-}
-
 /** Declares an option that takes a comma-separated list of strings. */
 export function list(
   help: string,
@@ -256,6 +252,30 @@ export interface Findings {
   readonly problems: ReadonlyMap<string, string>;
   /** Settings that have no effect. */
   readonly warnings: ReadonlyMap<string, string>;
+}
+
+/** Collects the problems and warnings that several readers find in a configuration. */
+export class Report implements Findings {
+  readonly problems = new Map<string, string>();
+  readonly warnings = new Map<string, string>();
+
+  add<T extends Findings>(findings: T): T {
+    for (const [key, message] of findings.problems) this.problems.set(key, message);
+    for (const [key, message] of findings.warnings) this.warnings.set(key, message);
+    return findings;
+  }
+
+  invalid(key: string, value: unknown, expected: string): void {
+    this.problems.set(key, `Invalid value ${value} for configuration ${key}: ${expected}`);
+  }
+
+  refuse(key: string, reason: string): void {
+    this.problems.set(key, `${key} cannot be honoured. ${reason}`);
+  }
+
+  ignore(key: string, reason: string): void {
+    this.warnings.set(key, `${key} has no effect. ${reason}`);
+  }
 }
 
 export interface ReadOptions<T extends OptionTable> extends Findings {

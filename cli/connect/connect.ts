@@ -6,7 +6,7 @@ import type { WorkerConnectionOptions } from "../../connect/worker.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "../options/connection.ts";
 import { withHttpAccess } from "../options/http-access.ts";
-import { configSetting, defaultBootstrap, wholeNumber } from "../options/options.ts";
+import { configSetting, defaultBootstrap, repeated, wholeNumber } from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -22,8 +22,6 @@ const exitMs = 1_000;
 const loadCatalog = () => import("./new-connector.ts");
 const loadFiles = () => import("./connector-files.ts");
 const loadPlan = () => import("./plan.ts");
-
-const repeated = (value: string, all: string[] = []): string[] => [...all, value];
 
 export function addConnectCommands(program: Command): void {
   const connect = program.command("connect").description("move data between topics and other systems");

@@ -150,7 +150,7 @@ export async function logs(
   const targets = withPeers(worker, workers);
   const after = new Map<WorkerTarget, number>();
   const ending = new AbortController();
-  void signals.request.then(() => ending.abort());
+  void signals.received.then(() => ending.abort());
   do {
     const found = await Promise.all(
       targets.map(async (one) => {

@@ -18,8 +18,7 @@ import { print, progress } from "../output/print.ts";
 import { visibleText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import { startCanary } from "../watch/canary.ts";
-import { commandRunner, reportingKills } from "./children.ts";
-import { devControls } from "./dev-controls.ts";
+import { commandRunner, devControls, reportingKills } from "./dev-controls.ts";
 import { devLogin, listenerAccess, type WorkerFlags, withAbsolutePaths, workerLogin } from "./login-flags.ts";
 
 export interface ConsoleFlags extends Partial<ConnectionFlags>, HttpFlags, WorkerFlags {

@@ -8,9 +8,8 @@ import { freeFirstPort } from "../launch/ports.ts";
 import type { CommandConnection } from "../options/connection.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { dataFile } from "./data-file.ts";
 import { runFailover, Screen } from "./failover.ts";
-import { type DemoRecord, readSource } from "./source.ts";
+import { type DemoRecord, dataFile, readSource } from "./source.ts";
 import { runStreamsDemo } from "./streams-demo.ts";
 
 export interface DemoOptions {

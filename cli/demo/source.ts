@@ -4,6 +4,7 @@
 // A column or field named date, time, timestamp or ts gives the event time, and one named origin, key or id
 // the key. The key of a text line is its first word.
 
+import { fileURLToPath } from "node:url";
 import type { InputRecord } from "../../base/formats/lines.ts";
 import { defaultInput, openInput } from "../../base/formats/read-input.ts";
 import { timeOf } from "../../base/times.ts";
@@ -98,4 +99,11 @@ export function eventTime(text: string): number | null {
   if (/^\d{9,10}(\.\d+)?$/.test(value)) return Math.floor(Number(value) * 1_000);
   if (/^\d+$/.test(value)) return [12, 13].includes(value.length) ? Number(value) : null;
   return timeOf(value.replace(/^(\d{4})\/(\d{2})\/(\d{2})/, "$1-$2-$3"));
+}
+
+/** The sample files in data/. The built package is one folder deeper than the sources. */
+const dataFolder = import.meta.url.endsWith(".ts") ? "../../data/" : "../../../data/";
+
+export function dataFile(name: string): string {
+  return fileURLToPath(new URL(`${dataFolder}${name}`, import.meta.url));
 }

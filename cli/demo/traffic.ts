@@ -16,7 +16,7 @@ import type { CommandConnection } from "../options/connection.ts";
 import { print, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { dataFile } from "./data-file.ts";
+import { dataFile } from "./source.ts";
 import { defineSampleDelays } from "./traffic-application.ts";
 
 type Row = Readonly<Record<string, string>>;

@@ -3,12 +3,13 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { flagsForCluster } from "../launch/cluster-folder.ts";
+import { interruptedCode } from "../launch/end-signals.ts";
 import { type ConnectionFlags, connectionOf, withConnection } from "../options/connection.ts";
 import { type HttpFlags, httpAccessOf, withHttpAccess } from "../options/http-access.ts";
 import { wholeNumber } from "../options/options.ts";
 import { checkFiles, print, printJson, progress, table, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { Interruption, interruptedCode } from "./interruption.ts";
+import { Interruption } from "./interruption.ts";
 import type { FailoverReport, FailureKind } from "./report.ts";
 import { type KillChoice, killChoice } from "./round.ts";
 import type { FailoverTarget } from "./target.ts";

@@ -1,15 +1,10 @@
 // adapter: Ctrl-C during `ottla failover`. The first signal ends the run gracefully: no further broker is
 // made to fail, the current one is restored, and finished rounds are reported. A second signal ends the
 // process at once.
+import { interruptedCode, sameKeyMs, signals } from "../launch/end-signals.ts";
 import { progress } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import type { FailoverTarget } from "./target.ts";
-
-const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-/** The exit code that shells use for Ctrl-C. */
-export const interruptedCode = 130;
-/** One key press can arrive twice: from the terminal, and from a parent process such as npm. */
-const sameKeyMs = 300;
 
 export class Interruption implements Disposable {
   /** Null until the cluster is known. */

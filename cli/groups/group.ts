@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { GroupState, GroupType, MemberName } from "../../client/index.ts";
 import { listPartitions } from "../../operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
-import { type ConnectionFlags, oneOf, withAdmin, withCluster } from "../options/options.ts";
+import { type ConnectionFlags, oneOf, repeated, withAdmin, withCluster } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { groupName, groupNames, parseTopicPartitions } from "./group-arguments.ts";
@@ -110,8 +110,6 @@ interface RemoveOptions extends ConnectionFlags {
   all?: boolean;
   reason?: string;
 }
-
-const repeated = (text: string, before: string[] = []): string[] => [...before, text];
 
 function addGroupMembersCommand(group: Command): void {
   withCluster(group.command("remove-members"))

@@ -1,6 +1,6 @@
 // adapter: a broker as a child process: start, signals, stop, and checks whether it runs and is ready. The
 // child has an IPC channel to its parent and stops when the parent ends, so that no broker outlives a test.
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { get } from "node:http";
 import { fileURLToPath } from "node:url";
@@ -131,4 +131,35 @@ function isZombie(pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+export interface ProcessInfo {
+  readonly parentPid: number;
+  /** Stopped by a signal such as SIGSTOP. */
+  readonly isPaused: boolean;
+  /** Its arguments, as one text. */
+  readonly command: string;
+}
+
+/** Reads /proc on Linux, and runs `ps` elsewhere. Null if the process has ended. */
+export function describeProcess(pid: number): ProcessInfo | null {
+  try {
+    const [state = "", parent, ...command] = process.platform === "linux" ? fromProc(pid) : fromPs(pid);
+    if (state.startsWith("Z")) return null;
+    return { parentPid: Number(parent), isPaused: state.startsWith("T"), command: command.join(" ") };
+  } catch {
+    return null;
+  }
+}
+
+function fromProc(pid: number): string[] {
+  const stateAndParent = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ", 2);
+  return [...stateAndParent, ...readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")];
+}
+
+function fromPs(pid: number): string[] {
+  const columns = ["-o", "stat=", "-o", "ppid=", "-o", "args="];
+  return execFileSync("ps", ["-ww", ...columns, "-p", String(pid)], { encoding: "utf8", stdio: "pipe" })
+    .trim()
+    .split(/\s+/);
 }

@@ -6,8 +6,7 @@ import { join, resolve } from "node:path";
 import { pause } from "../../base/real/pause.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { isProcessAlive, notReady } from "./broker-process.ts";
-import { describeProcess } from "./process-facts.ts";
+import { describeProcess, isProcessAlive, notReady } from "./broker-process.ts";
 
 export interface BrokerEntry {
   id: number;

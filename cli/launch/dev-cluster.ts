@@ -264,7 +264,7 @@ export class DevCluster {
   }
 
   async #secure(): Promise<void> {
-    const { secureDevCluster } = await import("../security/init/dev-security.ts");
+    const { secureDevCluster } = await import("../security/init/secrets-folder.ts");
     const { settings, commandConfig } = await secureDevCluster(this.folder.path, this.bootstrap);
     this.#secureSettings = settings;
     this.#file.commandConfig = commandConfig;

@@ -1,11 +1,12 @@
-// adapter: stops a command on SIGINT, SIGTERM or SIGHUP, or when its parent is killed.
+// adapter: stops a command on SIGINT, SIGTERM or SIGHUP, when its parent is killed, or when its output
+// is closed.
 import { existsSync, readFileSync } from "node:fs";
 
-const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+export const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /** One key press can arrive twice: from the terminal, and from a parent process such as npm. */
-const sameKeyMs = 300;
+export const sameKeyMs = 300;
 /** The exit code that shells use for Ctrl-C. */
-const interruptedCode = 130;
+export const interruptedCode = 130;
 
 export class EndSignals implements Disposable {
   /** Resolves with the first signal. */
@@ -61,12 +62,12 @@ const depthMax = 6;
  * SIGTERM only to the shell between them and the command, and a killed `bash -c` does not pass it on either.
  * Without this the command would continue, and no signal would reach it.
  */
-export function endWithParent(environment: NodeJS.ProcessEnv = process.env): void {
-  if (environment.OTTLA_CHILD === childCommandMark && process.send !== undefined) {
+export function endWithParent(): void {
+  if (process.env.OTTLA_CHILD === childCommandMark && process.send !== undefined) {
     endWithChannel();
     return;
   }
-  const parents = parentsToWatch(environment);
+  const parents = parentsToWatch(process.env);
   if (parents.length === 0) return;
   const poll = (): void => {
     if (parents.every((pid, at) => pid === (at === 0 ? process.ppid : parentOf(parents[at - 1]!)))) return;
@@ -121,4 +122,21 @@ function readProcess(pid: number, file: string): string {
   } catch {
     return "";
   }
+}
+
+/** The exit code that shells use for SIGPIPE. */
+const brokenPipeCode = 141;
+
+function onOutputError(this: NodeJS.WriteStream, error: NodeJS.ErrnoException): void {
+  // A command that has to clean up first listens for the error itself.
+  if (this.listenerCount("error") > 1) return;
+  if (error.code !== "EPIPE") throw error;
+  // Without an exit code, the command was cut short and must not report success.
+  process.exit(process.exitCode ?? brokenPipeCode);
+}
+
+/** Ends the command quietly when the reader of its output has gone, as with `| head`. */
+export function endWithClosedOutput(): void {
+  for (const stream of [process.stdout, process.stderr])
+    stream.off("error", onOutputError).on("error", onOutputError);
 }

@@ -92,6 +92,9 @@ export function oneOf<Name extends string>(
   ];
 }
 
+/** Collects the values of a repeatable option. */
+export const repeated = (value: string, before: string[] = []): string[] => [...before, value];
+
 /** Parses a duration. Returns milliseconds. */
 export function duration(text: string): number {
   const ms = parseDuration(text);

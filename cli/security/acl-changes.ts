@@ -19,8 +19,6 @@ export async function readAcls(admin: Admin, filter: AclFilter = {}): Promise<Ac
   );
 }
 
-export const repeated = (value: string, before: string[] = []): string[] => [...before, value];
-
 export const rolesHelp = [
   "\nRoles (options may be repeated; a name that ends in * is a prefix):",
   ...roleHelp.map(({ usage, about }) => `  ${usage}\n      ${about}`),

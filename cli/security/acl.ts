@@ -22,7 +22,14 @@ import { decisionLines, explainAccess } from "../../operations/access/why.ts";
 import type { Acl, AclFilter } from "../../proto/security/acl.ts";
 import { canonicalAddress } from "../../proto/security/host-address.ts";
 import { connectionArguments } from "../options/connection.ts";
-import { type ConnectionFlags, withAdmin, withCluster, withExecute, withReader } from "../options/options.ts";
+import {
+  type ConnectionFlags,
+  repeated,
+  withAdmin,
+  withCluster,
+  withExecute,
+  withReader,
+} from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -33,7 +40,6 @@ import {
   forceHelp,
   noteUnknownUser,
   readAcls,
-  repeated,
   rolesHelp,
   warn,
   warnAbout,

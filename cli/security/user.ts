@@ -18,20 +18,19 @@ import { BrokerError } from "../../proto/errors.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { type ScramMechanism, scramMechanismCodes } from "../../proto/security/scram-credential.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
-import { type ConnectionFlags, oneOf, withAdmin, withCluster, withReader } from "../options/options.ts";
+import {
+  type ConnectionFlags,
+  oneOf,
+  repeated,
+  withAdmin,
+  withCluster,
+  withReader,
+} from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import {
-  changeLines,
-  checkNoLockOut,
-  readAcls,
-  repeated,
-  rolesHelp,
-  warn,
-  warnAbout,
-} from "./acl-changes.ts";
+import { changeLines, checkNoLockOut, readAcls, rolesHelp, warn, warnAbout } from "./acl-changes.ts";
 import { clientProperties } from "./client-properties.ts";
 import { type NewPassword, newPassword, type PasswordFlags, withNewPassword } from "./new-password.ts";
 

@@ -1,7 +1,7 @@
 // adapter: `ottla config describe | set | delete`, for topics, one broker, or all brokers.
 
 import type { Command } from "commander";
-import type { ConfigSubject } from "../../client/index.ts";
+import type { ConfigChange, ConfigSubject } from "../../client/index.ts";
 import { silentText } from "../../operations/status/cluster-problems.ts";
 import { checkReachability } from "../../operations/status/reachability.ts";
 import { connectionOf } from "../options/connection.ts";
@@ -91,20 +91,18 @@ async function set(pairs: string[], options: ChangeOptions): Promise<void> {
       return [pair.slice(0, at).trim(), pair.slice(at + 1)];
     }),
   );
-  const validateOnly = options.validateOnly ?? false;
-  await withAdmin(options, async (admin) => {
-    await admin.alterConfigs([{ subject, set: values }], { validateOnly });
-    if (options.json) printJson({ subject, set: values, validateOnly });
-    else print(validateOnly ? "the change is valid" : `set ${Object.keys(values).join(", ")}`);
-  });
+  await alter({ subject, set: values }, `set ${Object.keys(values).join(", ")}`, options);
 }
 
 async function remove(names: string[], options: ChangeOptions): Promise<void> {
-  const subject = subjectOf(options);
+  await alter({ subject: subjectOf(options), delete: names }, `removed ${names.join(", ")}`, options);
+}
+
+async function alter(change: ConfigChange, done: string, options: ChangeOptions): Promise<void> {
   const validateOnly = options.validateOnly ?? false;
   await withAdmin(options, async (admin) => {
-    await admin.alterConfigs([{ subject, delete: names }], { validateOnly });
-    if (options.json) printJson({ subject, delete: names, validateOnly });
-    else print(validateOnly ? "the change is valid" : `removed ${names.join(", ")}`);
+    await admin.alterConfigs([change], { validateOnly });
+    if (options.json) printJson({ ...change, validateOnly });
+    else print(validateOnly ? "the change is valid" : done);
   });
 }

@@ -2,7 +2,7 @@
 // every problem that can be found without contacting the external system.
 
 import { ConfigError, DataError } from "../errors.ts";
-import { type Config, type Findings, readOptions } from "../options.ts";
+import { type Config, type Findings, Report, readOptions } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
 import { frameworkTable } from "./framework-options.ts";
 import {
@@ -13,7 +13,6 @@ import {
   topicNameRule,
 } from "./framework-settings.ts";
 import { readRecordSteps, type StepsContext } from "./record-steps.ts";
-import { Report } from "./report.ts";
 import { deliverySettingFor, undeclaredOptions } from "./undeclared-options.ts";
 
 export interface ConnectorSettings extends FrameworkSettings {

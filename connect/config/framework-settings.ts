@@ -2,12 +2,11 @@
 // topics, exactly-once and clients.
 
 import { ConfigError } from "../errors.ts";
-import { type Config, type Findings, integer, list, readOptions } from "../options.ts";
+import { type Config, type Findings, integer, list, Report, readOptions } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
 import { type ClientSettings, clientKinds, readClientSettings, sinkGroupOf } from "./client-settings.ts";
 import { commonOptions, sinkOptions, sourceOptions } from "./framework-options.ts";
 import { subConfig } from "./record-steps.ts";
-import { Report } from "./report.ts";
 import { readTaskPolicy, type TaskPolicy } from "./task-policy.ts";
 
 /** Each task is a thread, and a record in the config topic. */

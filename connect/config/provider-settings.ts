@@ -5,12 +5,12 @@ import {
   type Findings,
   list,
   type OptionTable,
+  Report,
   readOptions,
   requireOptions,
   text,
 } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
-import { Report } from "./report.ts";
 import { hasLogins } from "./rest-settings.ts";
 import { undeclaredOptions } from "./undeclared-options.ts";
 

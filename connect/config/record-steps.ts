@@ -1,5 +1,6 @@
 // core: builds the converters, transforms and predicates that a connector's configuration names.
 import { nearestName } from "../../base/nearest-name.ts";
+import { splitList } from "../../base/text.ts";
 import {
   type Converter,
   type ConverterPart,
@@ -9,15 +10,7 @@ import {
 } from "../data/converters.ts";
 import { defaultKeyConverter, defaultValueConverter } from "../data/default-converters.ts";
 import { ConfigError } from "../errors.ts";
-import {
-  type Config,
-  flag,
-  type OptionTable,
-  readOptions,
-  splitList,
-  text,
-  throwFirstProblem,
-} from "../options.ts";
+import { type Config, flag, type OptionTable, readOptions, text, throwFirstProblem } from "../options.ts";
 import type { Predicate, Transform } from "../record.ts";
 import { findClass, predicates, transforms } from "../transforms/known-transforms.ts";
 import { maskOf } from "../transforms/masking.ts";

@@ -1,9 +1,8 @@
 // core: the settings of a worker that apply to the tasks of all its connectors.
 
-import { type Config, type Findings, readOptions } from "../options.ts";
+import { type Config, type Findings, Report, readOptions } from "../options.ts";
 import { readClientSettings } from "./client-settings.ts";
 import { taskWorkerOptions } from "./framework-options.ts";
-import { Report } from "./report.ts";
 
 export interface TaskPolicy {
   /** Null means that each connector decides. */

@@ -1,7 +1,7 @@
 // core: strict conversions between bytes and text. Node's own replace or skip whatever is invalid.
 import { asBuffer } from "../../base/as-buffer.ts";
+import { quoted } from "../../base/quoted.ts";
 import { DataError } from "../errors.ts";
-import { quoted } from "./quoted.ts";
 
 /** Throws DataError. Padding is optional. */
 export function fromBase64(text: string): Buffer {
@@ -77,4 +77,11 @@ export function findCharset(name: string): Charset | null {
   if (bare(name) === "latin1") return latin1;
   if (bare(name) === "ascii") return ascii;
   return charsets.find((charset) => bare(charset.name) === bare(name)) ?? null;
+}
+
+/** Java's `UUID.nameUUIDFromBytes`, given the MD5 digest of the bytes. */
+export function nameUuid(digest: Buffer): string {
+  digest[6] = (digest[6]! & 0x0f) | 0x30;
+  digest[8] = (digest[8]! & 0x3f) | 0x80;
+  return digest.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }

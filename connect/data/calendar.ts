@@ -1,7 +1,7 @@
 // core: exact conversions between dates and times as text and as counts since 1970, for any year. The
 // calendar is the proleptic Gregorian one of ISO 8601 and SQL, in which year 0 is 1 BC.
+import { quoted } from "../../base/quoted.ts";
 import { DataError } from "../errors.ts";
-import { quoted } from "./quoted.ts";
 
 export const dayMs = 86_400_000;
 export const secondNanos = 1_000_000_000n;

@@ -2,6 +2,7 @@
 // truncate or wrap a value that does not fit its type, these functions throw DataError.
 import { javaDoubleText } from "../../base/java-double-text.ts";
 import { setField } from "../../base/objects.ts";
+import { quoted } from "../../base/quoted.ts";
 import { DataError } from "../errors.ts";
 import { fromBase64 } from "./bytes.ts";
 import { dayMs } from "./calendar.ts";
@@ -9,7 +10,6 @@ import { jsonForm } from "./json-form.ts";
 import { exactJson, jsonNumber } from "./json-text.ts";
 import { asStruct, dateOrCount, epochMs, isHeldInDate } from "./logical-types.ts";
 import { fitFloat, fitInteger, isNumeric, toDecimal, typeMismatch } from "./numbers.ts";
-import { quoted } from "./quoted.ts";
 import {
   base64,
   checkDepth,

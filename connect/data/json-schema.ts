@@ -1,7 +1,7 @@
 // core: converts schemas to and from the JSON in the envelope of Kafka's JsonConverter.
+import { quoted } from "../../base/quoted.ts";
 import { DataError } from "../errors.ts";
 import { fromPayload, type PayloadFormat, toPayload } from "./json-payload.ts";
-import { quoted } from "./quoted.ts";
 import { checkDepth, type Field, isObject, kindOf, type Schema, type SchemaType } from "./schema.ts";
 
 const typeNames: Readonly<Record<SchemaType, string>> = {

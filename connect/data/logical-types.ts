@@ -2,6 +2,7 @@
 //
 // Kafka's Date, Time and Timestamp are held in a Date, or as the plain count if a Date cannot hold them.
 // Debezium's types are always plain numbers, bigints or strings that only their schema's name explains.
+import { quoted } from "../../base/quoted.ts";
 import { DataError } from "../errors.ts";
 import {
   dayNanos,
@@ -13,7 +14,6 @@ import {
   parseTimestamp,
   type TimeStyle,
 } from "./calendar.ts";
-import { quoted } from "./quoted.ts";
 import {
   Decimal,
   dateName,

@@ -1,6 +1,6 @@
 // core: fits numbers into Connect's numeric types, and prints them as Java does.
+import { quoted } from "../../base/quoted.ts";
 import { DataError } from "../errors.ts";
-import { quoted } from "./quoted.ts";
 import { Decimal, exactNumber, kindOf, type SchemaType } from "./schema.ts";
 
 export type Numeric = number | bigint | Decimal;

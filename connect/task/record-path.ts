@@ -10,8 +10,13 @@ import type { Data, Schema } from "../data/schema.ts";
 import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
 import { ConfigError, fullMessage, SchemaMissingError } from "../errors.ts";
 import type { ConnectRecord, Header, PartName, SinkRecord } from "../record.ts";
-import { type RecordPosition, type Stage, type StageDetails, StageError } from "./stage-error.ts";
-import { withoutValues } from "./without-values.ts";
+import {
+  type RecordPosition,
+  type Stage,
+  type StageDetails,
+  StageError,
+  withoutValues,
+} from "./stage-error.ts";
 
 interface RawHeader {
   readonly key: string;

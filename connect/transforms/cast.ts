@@ -1,10 +1,10 @@
 // core: the Cast transform, which changes the types of fields or of a whole key or value. Fractions are
 // cut off, as in Java. A value that the new type cannot hold is a bad record.
+import { quoted } from "../../base/quoted.ts";
 import { jsonFormText } from "../data/json-form.ts";
 import { dateCount } from "../data/json-payload.ts";
 import { decimalOf } from "../data/logical-types.ts";
 import { integerBits, isFloatType, isNumeric, type Numeric, roundToFloat32 } from "../data/numbers.ts";
-import { quoted } from "../data/quoted.ts";
 import { Decimal, exactNumber, kindOf, type Schema } from "../data/schema.ts";
 import { isStructured, valueText } from "../data/value-text.ts";
 import { DataError } from "../errors.ts";

@@ -1,8 +1,8 @@
 // core: Debezium's ExtractNewRecordState and outbox EventRouter transforms.
+import { quoted } from "../../base/quoted.ts";
 import { canOnlyBeMillis, floorDivide, tryParseTimestamp } from "../data/calendar.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { temporalNanos } from "../data/logical-types.ts";
-import { quoted } from "../data/quoted.ts";
 import { asOptional, getField, isObject, kindOf, type Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
 import { nanosPer, unixUnit } from "../data/unix-unit.ts";

@@ -1,7 +1,7 @@
 // core: takes a key or value apart into its fields and puts it together again, with or without a schema.
 import { setField } from "../../base/objects.ts";
+import { quoted } from "../../base/quoted.ts";
 import { jsonFormText } from "../data/json-form.ts";
-import { quoted } from "../data/quoted.ts";
 import { getField, isObject, kindOf, type Schema } from "../data/schema.ts";
 import { DataError } from "../errors.ts";
 import { flag, type OptionsOf } from "../options.ts";

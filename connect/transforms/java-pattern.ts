@@ -1,6 +1,6 @@
 // core: Java's regular expressions, for the patterns in users' configurations. JavaScript's own differ in
 // syntax and can backtrack for hours, and re2js lacks the lookarounds that topic patterns often use.
-import { quoted } from "../data/quoted.ts";
+import { quoted } from "../../base/quoted.ts";
 import type { ConfigError } from "../errors.ts";
 import { type Match, PatternMatcher } from "./pattern-matcher.ts";
 import { type PatternTree, parsePattern } from "./pattern-syntax.ts";

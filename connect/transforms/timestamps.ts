@@ -1,9 +1,9 @@
 // core: TimestampConverter and TimestampRouter.
+import { quoted } from "../../base/quoted.ts";
 import { dayNanos, floorDivide } from "../data/calendar.ts";
 import { type DateChoices, fullYear, JavaDateFormat } from "../data/java-date-format.ts";
 import { dateOrCount, temporalNanos, temporalText } from "../data/logical-types.ts";
 import { fitInteger, isNumeric, toDecimal } from "../data/numbers.ts";
-import { quoted } from "../data/quoted.ts";
 import { dateSchema, kindOf, type Schema, timeSchema, timestampSchema } from "../data/schema.ts";
 import { nanosPer, type UnixUnit, unitNanos, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { createAuthority, issueCertificate, type KeyPair } from "../../../base/real/tls/authority.ts";
 import { nodeCommonName } from "../../../services/security/secure-settings.ts";
 import { UsageError } from "../../usage-error.ts";
-import { clientJson, javaProperties, kcatProperties } from "./file-texts.ts";
+import { clientJson, javaProperties, kcatProperties, nodeSettings } from "./file-texts.ts";
 import type { CaStep } from "./targets.ts";
 
 const authorityDays = 3_650;
@@ -151,4 +151,24 @@ function expiryMs({ certificate }: KeyPair): number {
 function pemBlocks(text: string, label: string): string[] {
   const blocks = text.match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, "g")) ?? [];
   return blocks.map((block) => `${block}\n`);
+}
+
+export interface DevSecurity {
+  /** For every broker. */
+  readonly settings: Readonly<Record<string, string>>;
+  /** The admin's client.properties. */
+  readonly commandConfig: string;
+}
+
+/**
+ * Secures the cluster of `ottla dev --secure`. It keeps the CA and the password of an earlier start, and
+ * issues a new certificate each time, so that it never expires.
+ */
+export async function secureDevCluster(clusterPath: string, bootstrap: string): Promise<DevSecurity> {
+  const folder = new SecretsFolder(join(clusterPath, "security"));
+  const { node } = await folder.issue({ hosts: ["127.0.0.1", "localhost"], days: 365, bootstrap });
+  folder.write("node.pem", `${node.key}${node.certificate}`);
+  // Without a controller listener, this setting gives the connections between nodes mutual TLS.
+  const settings = { ...nodeSettings(folder.path), "inter.broker.listener.name": "SASL_SSL" };
+  return { settings, commandConfig: folder.at("client.properties") };
 }

@@ -1,8 +1,8 @@
 // core: the bulk API that Elasticsearch and OpenSearch share: a record's operation, and what its result
 // means.
+import { quoted } from "../../../base/quoted.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { parseJson } from "../../data/json-text.ts";
-import { quoted } from "../../data/quoted.ts";
 import { base64, Decimal, isObject, kindOf } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";

@@ -1,9 +1,9 @@
 // adapter: Kafka's FileStreamSink: appends each record to a file as a line of text, JSON or CSV.
 import { stat } from "node:fs/promises";
+import { quoted } from "../../../base/quoted.ts";
 import { type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { temporalText } from "../../data/logical-types.ts";
-import { quoted } from "../../data/quoted.ts";
 import { base64 } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
 import { filePath, type OptionsOf, oneOf } from "../../options.ts";

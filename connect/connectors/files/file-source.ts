@@ -12,9 +12,8 @@ import { type Source, type SourceContext, type SourceRecord, source } from "../.
 import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
-import { charset } from "./charset-option.ts";
 import { findWriters } from "./file-access.ts";
-import { formatProblem } from "./format-problem.ts";
+import { charset, formatProblem } from "./format-options.ts";
 import { contextBytes, type Line, LineDecoder } from "./line-decoder.ts";
 import { FolderChanged, headBytes, LogFile, type LogPosition, rotatedFiles } from "./log-file.ts";
 import {

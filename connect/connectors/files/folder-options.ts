@@ -16,7 +16,7 @@ import {
   text,
   unsupported,
 } from "../../options.ts";
-import { charset } from "./charset-option.ts";
+import { charset } from "./format-options.ts";
 import { readSpooldirSchema } from "./spooldir-schema.ts";
 
 const high = { importance: "HIGH" } as const;

@@ -7,16 +7,16 @@ import type { Format } from "../../../base/formats/format.ts";
 import { InputError } from "../../../base/formats/format-error.ts";
 import type { InputRecord } from "../../../base/formats/lines.ts";
 import { defaultInput, type InputOptions, openInput } from "../../../base/formats/read-input.ts";
+import { quoted } from "../../../base/quoted.ts";
 import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
 import { type DateChoices, fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { parseJson } from "../../data/json-text.ts";
-import { quoted } from "../../data/quoted.ts";
 import { Decimal, getField, isObject, type Schema, timestampName } from "../../data/schema.ts";
 import { unitNanos } from "../../data/unix-unit.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import type { FoundFile } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
-import { formatProblem } from "./format-problem.ts";
+import { formatProblem } from "./format-options.ts";
 import { type DateParser, structOf } from "./spooldir-schema.ts";
 
 export interface Row {

@@ -1,11 +1,11 @@
 // core: the schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
 // their types. An integer or a decimal that does not fit its type is an error.
 
+import { quoted } from "../../../base/quoted.ts";
 import { dayMs } from "../../data/calendar.ts";
 import { jsonText, parseJson } from "../../data/json-text.ts";
 import { isHeldInDate } from "../../data/logical-types.ts";
 import { integerBits } from "../../data/numbers.ts";
-import { quoted } from "../../data/quoted.ts";
 import {
   Decimal,
   dateName,

@@ -1,5 +1,6 @@
 // adapter: http-source polls an HTTP server for a JSON listing, follows its pages, and emits each new item.
 import { createHash } from "node:crypto";
+import { quoted } from "../../../base/quoted.ts";
 import { basicAuthorization } from "../../../base/text.ts";
 import {
   type Problems,
@@ -11,7 +12,6 @@ import {
 } from "../../connector.ts";
 import { dayMs } from "../../data/calendar.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { quoted } from "../../data/quoted.ts";
 import { ConfigError, RetriableError, retriable } from "../../errors.ts";
 import { directionOf, fingerprintLength, type Item, positionOf, SeenItems } from "./listing.ts";
 import { firstPageRequest, type Page, type PageRequest, pageOf, valueAt } from "./pages.ts";

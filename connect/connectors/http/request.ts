@@ -1,7 +1,7 @@
 // adapter: HTTP requests for connectors. It classifies failures as transient or permanent, and follows a
 // redirect only if the request stays the same.
+import { quoted } from "../../../base/quoted.ts";
 import { basicAuthorization, percentDecoded } from "../../../base/text.ts";
-import { quoted } from "../../data/quoted.ts";
 import { ConfigError, fullMessage, RetriableError } from "../../errors.ts";
 
 const transientStatuses = new Set([408, 425, 429, 500, 502, 503, 504]);

@@ -1,9 +1,9 @@
 // core: reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
 
+import { quoted } from "../../../base/quoted.ts";
 import { canOnlyBeMillis, dayMs, tryParseTimestamp } from "../../data/calendar.ts";
 import { fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { quoted } from "../../data/quoted.ts";
 import { nanosPer } from "../../data/unix-unit.ts";
 import { ConfigError } from "../../errors.ts";
 import type { HttpSourceOptions } from "./source-options.ts";

@@ -1,4 +1,5 @@
 // core: what the configuration says about a column: whether it is captured, masked or part of the key.
+import { nameUuid } from "../../data/bytes.ts";
 import { dateOrCount, debezium, isHeldInDate, variableScaleValue } from "../../data/logical-types.ts";
 import { Decimal, decimalName, type Schema } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
@@ -117,20 +118,12 @@ export class ColumnRules {
   }
 }
 
-/** Java's UUID.nameUUIDFromBytes. */
-function uuidOf(bytes: Uint8Array, digests: Digests): string {
-  const digest = digests.of("md5", bytes);
-  digest[6] = (digest[6]! & 0x0f) | 0x30;
-  digest[8] = (digest[8]! & 0x3f) | 0x80;
-  return digest.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
-}
-
 /** The placeholder for an unchanged TOAST value under this schema. Null would erase the value downstream. */
 export function placeholderFor(schema: Schema, placeholder: string, digests: Digests): unknown {
   const isHex = placeholder.startsWith("hex:");
   const bytes = isHex ? Buffer.from(placeholder.slice(4), "hex") : Buffer.from(placeholder);
   const text = bytes.toString();
-  if (schema.name === debezium.uuid.name) return uuidOf(bytes, digests);
+  if (schema.name === debezium.uuid.name) return nameUuid(digests.of("md5", bytes));
   if (schema.name === decimalName) return Decimal.fromBytes(bytes, Number(schema.parameters?.scale));
   if (schema.type === "struct") return variableScaleValue(Decimal.fromBytes(bytes, 0));
   if (schema.type === "string") return text;

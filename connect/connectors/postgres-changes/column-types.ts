@@ -1,5 +1,6 @@
 // core: maps PostgreSQL's types to Debezium's schemas, and their text output to values. The snapshot and the
 // stream both deliver text under the same session settings, so their values are identical.
+import { quoted } from "../../../base/quoted.ts";
 import { dayNanos, floorDivide, formatTime, parseTime, parseTimestamp } from "../../data/calendar.ts";
 import {
   bitsSchema,
@@ -9,7 +10,6 @@ import {
   temporalValue,
   variableScaleValue,
 } from "../../data/logical-types.ts";
-import { quoted } from "../../data/quoted.ts";
 import {
   asOptional,
   Decimal,

@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 import { promisify } from "node:util";
 import { crc32, deflateRaw, inflateRawSync, zstdCompress, zstdDecompressSync } from "node:zlib";
 import { limits } from "../../../base/limits.ts";
+import { quoted } from "../../../base/quoted.ts";
 import { snappyBlocks } from "../../../base/real/compressed-frames.ts";
-import { quoted } from "../../data/quoted.ts";
 
 const magic = Buffer.from("Obj\x01", "latin1");
 const syncBytes = 16;

@@ -2,8 +2,8 @@
 // it arrives, so one that does not fit is a single bad record and never corrupts a file.
 import { promisify } from "node:util";
 import { brotliCompressSync, constants, gzip, gzipSync, zstdCompressSync } from "node:zlib";
+import { quoted } from "../../../base/quoted.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { quoted } from "../../data/quoted.ts";
 import { type Data, isObject, type Schema } from "../../data/schema.ts";
 import { ConfigError } from "../../errors.ts";
 import { type OptionsOf, oneOf, text } from "../../options.ts";

@@ -1,7 +1,7 @@
 // core: the folders and names of files, which are those of Confluent's S3 and HDFS sinks.
+import { quoted } from "../../../base/quoted.ts";
 import { dayMs, floorDivide, tryParseTimestamp } from "../../data/calendar.ts";
 import { decimalOf, temporalNanos, temporalText, temporalType } from "../../data/logical-types.ts";
-import { quoted } from "../../data/quoted.ts";
 import { type Data, getField, isObject, kindOf } from "../../data/schema.ts";
 import { type UnixUnit, unitNanos, unixUnit } from "../../data/unix-unit.ts";
 import { ConfigError, DataError } from "../../errors.ts";

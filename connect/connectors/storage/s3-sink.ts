@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { unescape as unescaped } from "node:querystring";
 import type { PutObjectCommandInput } from "@aws-sdk/client-s3";
+import { quoted } from "../../../base/quoted.ts";
 import { type Sink, type SinkContext, sink } from "../../connector.ts";
-import { quoted } from "../../data/quoted.ts";
 import { ConfigError } from "../../errors.ts";
 import { flag, ignored, integer, list, type OptionsOf, oneOf, text, unsupported } from "../../options.ts";
 import { restoresTypes } from "./file-formats.ts";

@@ -2,14 +2,14 @@
 // read-objects.ts explains its offset, in which an Avro record counts as a line.
 import type { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
+import { quoted } from "../../../base/quoted.ts";
 import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import { parseJson } from "../../data/json-text.ts";
-import { quoted } from "../../data/quoted.ts";
 import type { Data } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, ignored, integer, list, type OptionsOf, text, unsupported } from "../../options.ts";
 import { javaPattern } from "../../transforms/java-pattern.ts";
-import { charset } from "../files/charset-option.ts";
+import { charset } from "../files/format-options.ts";
 import type { Line } from "../files/line-decoder.ts";
 import { avroRecords } from "./avro-files.ts";
 import { problemsOf } from "./file-layout.ts";

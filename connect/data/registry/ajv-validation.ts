@@ -1,11 +1,11 @@
 // core: validates records with the optional package ajv, for `json.fail.invalid.schema`. ajv generates
 // code from a schema, so nothing else uses it. Patterns run on RE2, which cannot backtrack.
 import type { Ajv, Options } from "ajv";
+import { quoted } from "../../../base/quoted.ts";
 import { compilePattern } from "../../../registry/formats/json/patterns.ts";
 import { type Draft, draftOf } from "../../../registry/formats/json/read-schema.ts";
 import { parseJson } from "../../../registry/formats/json-text.ts";
 import { ConfigError, DataError } from "../../errors.ts";
-import { quoted } from "../quoted.ts";
 import type { Validation } from "./json-schema-mapping.ts";
 
 function linearPattern(pattern: string): { test(text: string): boolean; toString(): string } {

@@ -31,7 +31,7 @@ import {
   timeSchema,
   timestampSchema,
 } from "../schema.ts";
-import { avroNames, defaultPrecision } from "./avro-names.ts";
+import { avroNames, defaultPrecision } from "./avro-options.ts";
 import { RecursiveTypes } from "./recursive-types.ts";
 
 export interface TypeReader {

@@ -1,5 +1,6 @@
 // core: builds the closures that write values of a Connect schema with an Avro schema. That is usually the
 // one made from it, but may be any that can hold its values: fields are matched by name.
+import { quoted } from "../../../base/quoted.ts";
 import type { AvroOutput } from "../../../registry/formats/avro/binary.ts";
 import { defaultWriter } from "../../../registry/formats/avro/json-values.ts";
 import { pad } from "../../../registry/formats/avro/logical.ts";
@@ -15,10 +16,8 @@ import { jsonForm } from "../json-form.ts";
 import { checkTime, dateCount, fitDecimal, listItems, mapEntries, orDefault } from "../json-payload.ts";
 import { asStruct, isEventEnvelope, isEventSource, isHeldInDate, temporalType } from "../logical-types.ts";
 import { fitFloat, fitInteger, typeMismatch } from "../numbers.ts";
-import { quoted } from "../quoted.ts";
 import { decimalName, getField, isNull, isObject, type Schema } from "../schema.ts";
-import { avroNames, scrubbedName, simpleAvroName } from "./avro-names.ts";
-import type { AvroOptions } from "./avro-options.ts";
+import { type AvroOptions, avroNames, scrubbedName, simpleAvroName } from "./avro-options.ts";
 import { avroScale, inField, isMapEntry } from "./avro-reader.ts";
 import { nullFormat } from "./registry-options.ts";
 

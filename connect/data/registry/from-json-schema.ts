@@ -3,6 +3,7 @@
 import { countDecoded } from "../../../base/decoding-budget.ts";
 import { limits } from "../../../base/limits.ts";
 import { setField } from "../../../base/objects.ts";
+import { quoted } from "../../../base/quoted.ts";
 import {
   annotation,
   anything,
@@ -18,7 +19,6 @@ import { fromPayload, inField, orDefault, type PayloadFormat } from "../json-pay
 import { jsonText, parseJson } from "../json-text.ts";
 import { debezium } from "../logical-types.ts";
 import { isPrintOfDouble, typeMismatch } from "../numbers.ts";
-import { quoted } from "../quoted.ts";
 import { Decimal, decimalName, getField, isObject, type Schema, type SchemaType } from "../schema.ts";
 import { oneOfName } from "./to-json-schema.ts";
 

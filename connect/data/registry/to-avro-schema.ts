@@ -1,10 +1,10 @@
 // core: the Avro schema of a Connect schema. The attributes and their order are those of Confluent's
 // converter, so that a connector that moves to Ottla keeps its ids, and its keys their partitions.
+import { quoted } from "../../../base/quoted.ts";
 import { DataError } from "../../errors.ts";
 import { fromBase64 } from "../bytes.ts";
 import { scaleOf, toPayload } from "../json-payload.ts";
 import { schemaToJson } from "../json-schema.ts";
-import { quoted } from "../quoted.ts";
 import {
   checkSchemaDepth,
   dateName,
@@ -15,8 +15,7 @@ import {
   timeName,
   timestampName,
 } from "../schema.ts";
-import { avroName, avroNames, defaultPrecision, simpleAvroName } from "./avro-names.ts";
-import type { AvroOptions } from "./avro-options.ts";
+import { type AvroOptions, avroName, avroNames, defaultPrecision, simpleAvroName } from "./avro-options.ts";
 
 type Json = Record<string, unknown>;
 

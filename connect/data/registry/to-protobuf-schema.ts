@@ -1,6 +1,7 @@
 // core: the .proto text for a Connect schema, as Confluent's converter generates it.
 import type { DescMessage } from "@bufbuild/protobuf";
 import { limits } from "../../../base/limits.ts";
+import { quoted } from "../../../base/quoted.ts";
 import { printProto } from "../../../registry/formats/protobuf/print.ts";
 import {
   emptyFile,
@@ -16,7 +17,6 @@ import {
 } from "../../../registry/formats/protobuf/syntax.ts";
 import { DataError } from "../../errors.ts";
 import { scaleOf } from "../json-payload.ts";
-import { quoted } from "../quoted.ts";
 import { checkSchemaDepth, decimalName, entrySchema, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
 import {

@@ -1,13 +1,13 @@
 // core: turns Connect's values into the fields of a Protobuf message. Fields match by name, so the message
 // may be one that somebody else has registered.
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
+import { quoted } from "../../../base/quoted.ts";
 import { isWrapper, scalarProblem } from "../../../registry/formats/protobuf/check-value.ts";
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { inField, listItems, mapEntries, orDefault } from "../json-payload.ts";
 import { isEventEnvelope, isEventSource } from "../logical-types.ts";
-import { quoted } from "../quoted.ts";
 import { entrySchema, getField, isObject, kindOf, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
 import type { ProtobufOptions } from "./protobuf-options.ts";

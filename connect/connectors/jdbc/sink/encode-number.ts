@@ -1,7 +1,7 @@
 // core: encodes values for numeric columns. Servers round silently, so every limit is checked here.
+import { quoted } from "../../../../base/quoted.ts";
 import { fromBase64 } from "../../../data/bytes.ts";
 import { bitsText, debezium, decimalOf, temporalNanos, temporalType } from "../../../data/logical-types.ts";
-import { quoted } from "../../../data/quoted.ts";
 import { type Data, Decimal, isObject, kindOf } from "../../../data/schema.ts";
 import { DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";

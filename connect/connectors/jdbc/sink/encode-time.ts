@@ -1,4 +1,5 @@
 // core: encodes values for date, time, timestamp and interval columns.
+import { quoted } from "../../../../base/quoted.ts";
 import {
   canOnlyBeMillis,
   dayNanos,
@@ -16,7 +17,6 @@ import {
   temporalText,
   temporalType,
 } from "../../../data/logical-types.ts";
-import { quoted } from "../../../data/quoted.ts";
 import { type Data, kindOf } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";

@@ -1,8 +1,8 @@
 // core: encodes a value for its target column, so that it is stored unchanged or not at all.
+import { quoted } from "../../../../base/quoted.ts";
 import { jsonFormText } from "../../../data/json-form.ts";
 import { parseJson } from "../../../data/json-text.ts";
 import { bitsText, debezium, decimalOf, temporalType } from "../../../data/logical-types.ts";
-import { quoted } from "../../../data/quoted.ts";
 import { base64, type Data, Decimal, isObject, kindOf, type Schema } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import { type ColumnType, type DynamicType, integerType, type TemporalColumnType } from "./column-type.ts";

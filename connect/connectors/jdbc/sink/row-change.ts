@@ -1,6 +1,6 @@
 // core: works out what a record asks for: which table, which operation, and which fields and key.
+import { quoted } from "../../../../base/quoted.ts";
 import { decimalOf } from "../../../data/logical-types.ts";
-import { quoted } from "../../../data/quoted.ts";
 import { type Data, isObject, kindOf, type Schema } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";

@@ -1,5 +1,5 @@
 // core: matches the fields of changes with a table's columns, and encodes them.
-import { quoted } from "../../../data/quoted.ts";
+import { quoted } from "../../../../base/quoted.ts";
 import type { Data } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";

@@ -1,5 +1,5 @@
 // shell: writes encoded rows through one connection, and finds the ones that the database refuses.
-import { quoted } from "../../../data/quoted.ts";
+import { quoted } from "../../../../base/quoted.ts";
 import { ConfigError, DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";

@@ -2,7 +2,7 @@
 //
 // A missing table or column fails the task with a plain Error. The task then restarts by itself, and
 // continues as soon as someone has changed the database.
-import { quoted } from "../../../data/quoted.ts";
+import { quoted } from "../../../../base/quoted.ts";
 import { ConfigError, fullMessage } from "../../../errors.ts";
 import type { Database, TableName } from "../database.ts";
 import { parseTable, tableText } from "../sql.ts";

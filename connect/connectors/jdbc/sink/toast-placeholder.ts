@@ -1,14 +1,8 @@
 // core: recognizes Debezium's placeholder for an unchanged TOAST value, which has a form for each type.
+import { nameUuid } from "../../../data/bytes.ts";
 import { base64, Decimal, isObject } from "../../../data/schema.ts";
 
 export type Md5 = (bytes: Uint8Array) => Buffer;
-
-/** Java's `UUID.nameUUIDFromBytes`. */
-function uuidOf(digest: Buffer): string {
-  digest[6] = (digest[6]! & 0x0f) | 0x30;
-  digest[8] = (digest[8]! & 0x3f) | 0x80;
-  return digest.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
-}
 
 /** An array of numbers, dates or booleans has one element for each byte of the placeholder. */
 function standsFor(item: unknown, byte: number): boolean {
@@ -22,7 +16,7 @@ export function placeholderTest(placeholder: string, md5: Md5): (value: unknown)
   if (bytes.length === 0) return () => false;
   const text = bytes.toString();
   const texts = [text, base64(bytes), bytes.toString("hex"), JSON.stringify({ [text]: text })];
-  const uuid = uuidOf(md5(bytes));
+  const uuid = nameUuid(md5(bytes));
   const { unscaled } = Decimal.fromBytes(bytes, 0);
   const double = Number(unscaled);
   const test = (value: unknown): boolean => {

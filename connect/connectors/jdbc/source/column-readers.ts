@@ -1,8 +1,8 @@
 // core: turns the values of a column into the values and the schema of a record's field. A value arrives
 // unchanged or is refused, unless the user has asked for a lossy mapping.
+import { quoted } from "../../../../base/quoted.ts";
 import { floorDivide, formatTimestamp, parseTime, parseTimestamp } from "../../../data/calendar.ts";
 import { debezium, temporalValue } from "../../../data/logical-types.ts";
-import { quoted } from "../../../data/quoted.ts";
 import {
   asOptional,
   Decimal,

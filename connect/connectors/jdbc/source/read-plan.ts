@@ -1,7 +1,7 @@
 // core: how to read one table or query: its columns, the order of its rows, and the SQL for a range of them.
 import { duplicatesOf } from "../../../../base/duplicates.ts";
+import { quoted } from "../../../../base/quoted.ts";
 import { formatTimestamp, tryParseTimestamp } from "../../../data/calendar.ts";
-import { quoted } from "../../../data/quoted.ts";
 import { ConfigError } from "../../../errors.ts";
 import type { RawRow, TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";

@@ -1,2 +1,0 @@
-// core: quotes a user's text in an error message.
-export { quoted } from "../../base/quoted.ts";
