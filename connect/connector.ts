@@ -126,10 +126,15 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   readonly sample?: SourceDefinition<T, Offset>["read"];
 }
 
-/** All tasks of the connector have been given the records that its topics had `ageMs` ago. */
+/**
+ * How far a sink has caught up: all of its tasks have received the records that its topics had `ageMs` ago.
+ */
 export interface CaughtUp {
   readonly ageMs: number;
-  /** That leaves out the partitions of these topics that are paused, because their sink `isFull`. */
+  /**
+   * Topics with partitions that are paused because the sink `isFull`. `ageMs` does not cover those
+   * partitions.
+   */
   readonly pausedTopics: readonly string[];
 }
 
@@ -149,7 +154,10 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * commit fails transiently or is fenced, so check `noteOf` afterwards.
    */
   readonly commit: () => Promise<void>;
-  /** For a sink with `isFull`. Poll it: each call checks the end offsets that an earlier one noted. */
+  /**
+   * For a sink with `isFull`. Call it repeatedly: each call checks whether the group has reached the end
+   * offsets that an earlier call recorded.
+   */
   readonly caughtUp: () => Promise<CaughtUp>;
   /** The tables that the sources of this worker group read. */
   readonly feeds: () => Promise<readonly Feed[]>;

@@ -26,9 +26,7 @@ import { warn } from "../security/acl-changes.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
 
-/**
- * Brokers can answer from stale metadata, so a drain is verified up to this many times.
- */
+/** Brokers can respond with stale metadata, so a drain is verified up to this many times. */
 const checksMax = 25;
 const checkIntervalMs = 200;
 
@@ -99,7 +97,7 @@ async function drained(admin: Admin, ids: readonly number[], { stuck }: BalanceP
   const held = async (): Promise<ClusterSnapshot["partitions"][number] | undefined> =>
     (await clusterSnapshot(admin)).partitions.find(({ replicas }) => replicas.some(isDrained));
   let left = await held();
-  // The answer can come from metadata that is slightly old.
+  // The response can come from slightly stale metadata.
   for (let checks = 0; left !== undefined && checks < checksMax; checks++) {
     await setTimeout(checkIntervalMs);
     left = await held();

@@ -58,7 +58,7 @@ function heldBy({ topics }: ClusterReport, id: number): { leads: number; replica
 }
 
 function countsOf({ topics }: ClusterReport) {
-  // These counts are those of the metadata, whoever answers.
+  // These counts come from the metadata alone, whichever brokers respond.
   const { outOfSync, underMinIsr, leaderless } = partitionsByCondition(topics, []);
   const internalTopics = topics.filter(({ isInternal }) => isInternal).length;
   return {

@@ -1,4 +1,5 @@
-// adapter: `ottla connect snapshot`: asks for the backfill of a table, and follows it in the source's offset.
+// adapter: `ottla connect snapshot`: requests the backfill of a table, and follows its progress in the
+// source's offset.
 
 import { pause } from "../../base/real/pause.ts";
 import { EndSignals } from "../launch/end-signals.ts";

@@ -55,7 +55,10 @@ function withWorkerLogin(command: Command): Command {
   return command;
 }
 
-/** Refuses flags that would have no effect. Variables may be meant for other commands, so they pass. */
+/**
+ * Refuses flags that would have no effect. Environment variables are tolerated: they may be for other
+ * commands.
+ */
 function checkFlags(command: Command): void {
   const given = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")

@@ -74,7 +74,7 @@ async function optionsOf(flags: ConsoleFlags, token: string): Promise<ConsoleOpt
   const cluster = dev?.flags ?? { ...flags, bootstrap: flags.bootstrap ?? (await defaultBootstrap(flags)) };
   const connection = connectionOf({ ...registryFlagsOf(flags), ...cluster });
   await checkLoginBriefly(cluster);
-  // The folder gives power over the whole cluster. Everything that uses it must depend on `data`.
+  // Access to the folder means control of the whole cluster, so everything must reach it through `data`.
   const data = dev?.isAdmin ? flags.data : undefined;
   if (dev?.isAdmin === false)
     progress("note: with a login of its own, the console does not control the brokers of --data");
@@ -125,7 +125,7 @@ async function tlsOf({ listenCert, listenKey }: ConsoleFlags): Promise<ServerTls
   }
 }
 
-/** A broker that works refuses a login within this time. One that hangs must not hold up the start. */
+/** A healthy broker refuses a login within this time. One that hangs must not delay the start. */
 const loginCheckMs = 2_000;
 
 async function checkLoginBriefly(cluster: ConnectionFlags): Promise<void> {

@@ -87,14 +87,14 @@ async function createTopics(admin: Admin): Promise<string[]> {
     await createTopicIfMissing(admin, { name, partitions, replicationFactor, configs: marked });
     await admin.waitForTopic(name);
   }
-  // Someone else may have been faster.
+  // Another process may have created the topic first.
   await refuseForeign();
   return (await admin.describeTopics(shapes.map(({ name }) => name))).map(({ topicId }) => topicId);
 }
 
 /** Rejects when a topic has been deleted, so that nothing is written to a new one of the same name. */
 async function watchTopics(admin: Admin, ids: readonly string[], signal: AbortSignal): Promise<void> {
-  // One answer could come from a broker whose metadata is behind.
+  // A single response could come from a broker with stale metadata.
   for (let misses = 0; !signal.aborted; await rest(1_000, signal)) {
     const listed = await admin.listTopics().catch(() => null);
     const gone = ids.findIndex((id) => listed?.every(({ topicId }) => topicId !== id));

@@ -86,7 +86,7 @@ interface Described {
   readonly groupId: string;
   /** Null if the group has only committed offsets. */
   readonly group: GroupDescription | null;
-  /** Null if not asked for. */
+  /** Null unless requested. */
   readonly lag: GroupLag | null;
 }
 

@@ -302,7 +302,7 @@ function checkExisting(
   { brokers, secure }: DevClusterOptions,
 ): void {
   if (existing === null) return;
-  // Its metadata version may be too low for users, and without a user nobody could raise it.
+  // The folder's metadata version may be too low for SCRAM users, and without a user nobody could raise it.
   if (secure && existing.formatted && existing.commandConfig === undefined) {
     throw new UsageError(
       `${folder.path} holds a cluster that was created without --secure; use another --data folder`,

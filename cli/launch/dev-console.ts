@@ -41,7 +41,7 @@ export class DevConsole {
       graceMs,
       onMessage: (message) => this.#killed.add((message as { killedPid?: number }).killedPid),
       onOutput: (output) => this.#announce(output),
-      // Its last words are reported below.
+      // Its final error message is reported below.
       onErrorText: (text) => text.startsWith("ottla: ") || progress(text.trimEnd()),
     });
     void this.#child.ended.then(({ reason }) => {

@@ -124,7 +124,9 @@ export function configSetting(
   return { ...before, [text.slice(0, at).trim()]: text.slice(at + 1) };
 }
 
-/** Waits until a bootstrap server answers. Rejects after some seconds with an error that says what to do. */
+/**
+ * Waits until a bootstrap server responds. Rejects after a few seconds with an error that says what to do.
+ */
 export async function reachCluster(options: ConnectionFlags): Promise<void> {
   const { wait } = options;
   const { realClientEnv } = await import("../../base/real/client-env.ts");
@@ -167,10 +169,10 @@ export async function withAdmin<T>(options: ConnectionFlags, work: (admin: Admin
   return await connected(options, work);
 }
 
-/** A running broker answers within this time. */
+/** A running broker responds within this time. */
 const readerMs = 10_000;
 
-/** For requests that any broker answers itself: works without an active controller. */
+/** For requests that any broker can serve by itself: works without an active controller. */
 export async function withReader<T>(
   options: ConnectionFlags,
   work: (admin: Admin) => Promise<T>,
@@ -179,7 +181,7 @@ export async function withReader<T>(
   try {
     return await connected(options, work, { apiTimeoutMs: readerMs });
   } catch (error) {
-    // A broker that started while no controller was active has no metadata and does not answer.
+    // A broker that started while no controller was active has no metadata and does not respond.
     if ((error as { code?: unknown }).code === "TIMED_OUT") await reachController(options);
     throw error;
   }

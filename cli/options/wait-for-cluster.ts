@@ -29,7 +29,7 @@ import {
 import { devDefaults, portsOf } from "../launch/ports.ts";
 import { ClusterFailure } from "../usage-error.ts";
 
-/** A broker that was just started needs some time before it answers. */
+/** A broker that has just started takes a moment to respond. */
 const defaultWaitMs = 5_000;
 /** Pause between two rounds of attempts. */
 const pauseMs = 250;
@@ -70,7 +70,7 @@ interface Failure extends ConnectFailure {
   readonly error: unknown;
 }
 
-/** Null if one of them answered. */
+/** Null if one of the servers responded. */
 async function failuresAt(
   env: ClientEnv,
   config: ConnectionConfig,
@@ -109,13 +109,13 @@ function failureOf(failures: readonly Failure[]): ClusterFailure {
   return new ClusterFailure(`no bootstrap server can be reached: ${texts}. What to do: ${whatToDo}.`);
 }
 
-/** A healthy cluster answers within milliseconds. An election takes a second or two. */
+/** A healthy cluster responds within milliseconds. An election takes a second or two. */
 const quickMs = 1_500;
 
 /**
  * Resolves when a controller is active, or if the cluster does not report one. Otherwise rejects with
  * ClusterFailure after some seconds, or after `waitMs`. A client would retry for a minute and then name only
- * the request that had no answer.
+ * the request that timed out.
  */
 export async function waitForController(env: ClientEnv, config: ConnectionConfig, waitMs = 0): Promise<void> {
   const deadlineMs = env.clock.monotonicMs() + waitMs;
@@ -163,7 +163,7 @@ async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Pro
     const fault = await checkAddress(check, { id, host, port });
     return fault === null ? Promise.reject(new Error(`broker ${id} answers`)) : { id, host, port, fault };
   });
-  // The first broker that answers ends the wait for the others.
+  // The first broker that responds ends the wait for the others.
   const faulty = await Promise.all(checks).catch(() => []);
   if (!faulty.some(({ fault }) => isMisconfigured(fault))) return [];
   return faulty.map(({ fault, ...broker }) => {
@@ -177,7 +177,7 @@ async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Pro
 
 /**
  * How long to wait for the first server before trying the others. A paused broker accepts connections but
- * does not answer.
+ * does not respond.
  */
 const headStartMs = 400;
 const requestTimeoutMs = 2_000;
@@ -208,7 +208,7 @@ export async function findBootstrap(
   return (found.flat().length > 0 ? found.flat() : [first]).map(addressText).join(",");
 }
 
-/** Null if the server does not answer. */
+/** Null if the server does not respond. */
 async function brokersKnownAt(
   env: ClientEnv,
   config: ConnectionConfig,

@@ -178,7 +178,7 @@ async function write(topic: string, options: ProduceOptions, encoders: Encoders)
     shared: { topic, headers, ...(partition === undefined ? {} : { partition }) },
     stop: stop.signal,
     onProgress: (count) => {
-      // While the input is still on its way, a count of 0 would read like the result.
+      // Before any input has arrived, a count of 0 would look like the final result.
       if (count > 0) progress(`${count} written so far`);
     },
   }).finally(() => {

@@ -79,7 +79,7 @@ async function withCandidate<T>(
     for (const reference of schema.references ?? []) {
       const references = [{ ...reference, subject: qualified(reference.subject, contextOf(subject)) }];
       const found = await client.withImports({ ...schema, references }).catch((error: unknown) => {
-        // The registry is about to say what is wrong.
+        // The registry reports the problem when it gets the schema.
         if (error instanceof RegistryError) return { imports: [{ name: reference.name, text: "" }] };
         throw error;
       });

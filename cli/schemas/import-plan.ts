@@ -22,7 +22,7 @@ import { placeholders } from "./reserved-ids.ts";
 import type { ScopeSettings, Snapshot, SnapshotVersion } from "./snapshot.ts";
 
 export interface ImportChoices {
-  /** Who wins where the registry has another setting, or has deleted or replaced a version. */
+  /** Which side wins if the registry has a different setting, or has deleted or replaced a version. */
   readonly prefer?: "file" | "registry" | undefined;
   readonly skipValidation?: boolean | undefined;
   /** The lowest id that a new schema may get. */
@@ -35,7 +35,7 @@ export interface VersionStep {
 }
 
 export interface ImportPlan {
-  /** Nothing may be changed if there are any. */
+  /** If there are any, the import changes nothing. */
   readonly problems: readonly string[];
   readonly steps: readonly VersionStep[];
   readonly configs: readonly { readonly subject: string | null; readonly config: WholeConfig }[];
@@ -95,7 +95,7 @@ export function planImport(file: Snapshot, registry: Snapshot, choices: ImportCh
 class Planner {
   readonly #versions: readonly SnapshotVersion[];
   readonly #displaced: readonly SnapshotVersion[];
-  /** Placeholders that can go, because the registry remembers its highest ids. */
+  /** Placeholders that can be deleted, because the registry remembers its highest ids. */
   readonly #temporary: readonly SnapshotVersion[];
   readonly #file: Index;
   readonly #registry: Index;
@@ -306,7 +306,7 @@ class Planner {
 
   #settings(): Pick<ImportPlan, "configs" | "modes"> {
     const subjects = new Set(this.#versions.map(({ subject }) => subject));
-    // The defaults of a registry are a choice only if it has subjects of its own that depend on them.
+    // A registry's defaults count as deliberate only if it has subjects of its own that depend on them.
     const isShared = [...this.#registry.places.values()].some(({ subject }) => !subjects.has(subject));
     const configs: ImportPlan["configs"][number][] = [];
     const modes: ImportPlan["modes"][number][] = [];

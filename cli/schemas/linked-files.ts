@@ -26,7 +26,7 @@ export interface LinkedSchema {
   readonly root: LinkedFile;
   /** The other files, each after those that it uses. */
   readonly files: readonly LinkedFile[];
-  /** Says what was not found, to be appended to an error. Empty if everything was. */
+  /** Describes what was not found, to be appended to an error. Empty if nothing is missing. */
   readonly hint: string;
 }
 

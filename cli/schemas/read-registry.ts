@@ -9,7 +9,7 @@ import { type ScopeSettings, type Snapshot, type SnapshotVersion, snapshotText }
 
 export interface Transfer {
   readonly client: RegistryClient;
-  /** Repeats a request a few times while the registry does not answer. */
+  /** Retries a request a few times while the registry does not respond. */
   retry<T>(request: () => Promise<T>): Promise<T>;
   onProgress(activity: string, done: number, total: number): void;
 }

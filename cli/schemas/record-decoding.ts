@@ -31,7 +31,7 @@ export class RecordDecoding {
   #registry: SchemaCache | null = null;
   #decoder: RecordDecoder | null = null;
   #hasRegistry = true;
-  /** Why the brokers have not said whether they have a registry. */
+  /** Why it is unknown whether the brokers have a registry. */
   #refusal: Decoded | null = null;
   #notes = 0;
 
@@ -49,7 +49,7 @@ export class RecordDecoding {
     return this.#hasRegistry && !isPlainDecoder(decoderOf(this.decoders, part));
   }
 
-  /** Waits while the registry is away, and rejects when the signal aborts. One call at a time. */
+  /** Waits while the registry is unavailable, and rejects when the signal aborts. One call at a time. */
   async decode(record: ConsumerRecord, part: PartName): Promise<Decoded | null> {
     const name = decoderOf(this.decoders, part);
     if (!this.applies(record, part)) return this.unregistered(record, part);
@@ -67,7 +67,7 @@ export class RecordDecoding {
     }
   }
 
-  /** Like `decode`, for a part to which `applies` does not apply. */
+  /** Like `decode`, for a key or value that does not need the registry (see `applies`). */
   unregistered(record: ConsumerRecord, part: PartName): Decoded | null {
     const name = decoderOf(this.decoders, part);
     return name === "schema" && !this.#hasRegistry ? null : decodeUnregistered(name, record[part]);

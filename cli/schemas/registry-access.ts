@@ -9,7 +9,7 @@ import { ClusterFailure } from "../usage-error.ts";
 /** A command gives up on a registry after this many attempts, where a program would wait. */
 const attemptsMax = 5;
 
-/** Runs `work`, and closes the registry afterwards. Rejects within seconds if it does not answer. */
+/** Runs `work`, and closes the registry afterwards. Rejects within seconds if it does not respond. */
 export async function usingRegistry<T>(
   options: ConnectionFlags,
   work: (registry: SchemaCache) => Promise<T>,

@@ -71,9 +71,9 @@ class Import {
   readonly #transfer: Transfer;
   readonly #client: RegistryClient;
   readonly #plan: ImportPlan;
-  /** The places of the versions that the registry is known to have. */
+  /** The subject and version number of each version that the registry is known to have. */
   readonly #known: Set<string>;
-  /** The modes that subjects get back. */
+  /** The modes to restore when the import ends. */
   readonly #ownModes: Map<string | null, string | null>;
   /** The subjects that may be in IMPORT mode, although they should not stay so. */
   readonly #open = new Set<string>();
@@ -171,7 +171,7 @@ class Import {
     try {
       for (const subject of this.#open) await this.#leave(subject);
     } catch {
-      // The message names those that are left.
+      // The message names the subjects that are still in IMPORT mode.
     }
     const text = `${error.message}; the import is incomplete. Run it again to finish it`;
     const stuck = `${text}. Until then these may be in IMPORT mode, in which they refuse new schemas:`;

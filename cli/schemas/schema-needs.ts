@@ -10,7 +10,7 @@ import { SchemaError } from "../../registry/formats/schema-error.ts";
 export interface SchemaNames {
   /** The full names of Avro types, the outermost first. */
   readonly defined: readonly string[];
-  /** Each need lists the names that would meet it, the best first. */
+  /** For each missing name, the names that would satisfy it, the best first. */
   readonly needs: readonly (readonly string[])[];
 }
 

@@ -22,9 +22,9 @@ export interface ScopeSettings {
 }
 
 export interface Snapshot {
-  /** The registry has said that ACLs hide some of it. */
+  /** The registry reported that ACLs hide some of its content. */
   readonly isPartial: boolean;
-  /** By context, including permanently deleted ids. Null if the registry cannot say. */
+  /** The highest id of each context, permanently deleted ones included. Null if not reported. */
   readonly highestIds: Readonly<Record<string, number>> | null;
   readonly settings: readonly ScopeSettings[];
   readonly versions: readonly SnapshotVersion[];
@@ -33,7 +33,7 @@ export interface Snapshot {
 const format = "ottla-schemas/1";
 export const modes: readonly string[] = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"];
 
-/** One JSON value, so that a part of the file is invalid. Each version has a line, as the API returns it. */
+/** One JSON value, so a truncated file is invalid. Each version has a line, as the API returns it. */
 export function snapshotText({ isPartial, highestIds, settings, versions }: Snapshot): string {
   const list = (items: readonly object[]): string => {
     const lines = items.map((item) => {

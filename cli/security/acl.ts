@@ -202,7 +202,7 @@ async function remove(
     for (const line of aclLines(aclsWithout(named.map(withCanonicalHost), extra.map(withCanonicalHost)))) {
       warn(`"${line}" did not exist`);
     }
-    // Whoever removes a DENY by name means to open something.
+    // Someone who explicitly removes a DENY intends to allow something.
     const revoked = extra.filter(({ permission }) => options.all || permission === "ALLOW");
     removalWarnings(revoked, aclsAfter(existing, changes)).forEach(warn);
   });

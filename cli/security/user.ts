@@ -212,7 +212,8 @@ async function remove(text: string, options: DeleteOptions): Promise<void> {
     const own = existing.filter(({ principal }) => principal === `User:${name}`);
     const allows = aclsOfUser(name, existing);
     if (!options.force) checkNoLockOut(existing, { missing: [], extra: allows });
-    // Whichever of its own login and its own ACLs the command removed first, it could not remove the other.
+    // A user that deletes itself keeps its ACLs: without its login it could not remove them, and without them
+    // it could not remove its login.
     const removed: Acl[] = options.keepAcls || isOwn ? [] : allows;
     const changes = { missing: [], extra: removed };
     // The login goes last: if the command fails before that, it can simply be run again.

@@ -70,7 +70,7 @@ async function describe(options: DescribeOptions): Promise<void> {
   });
 }
 
-/** Only the broker itself knows its settings, so it has to answer. */
+/** Only the broker itself knows its settings, so it has to be reachable. */
 async function checkAnswers(options: ConnectionFlags, id: number): Promise<void> {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
   const { brokers, controller } = await checkReachability(realClientEnv(), connectionOf(options));

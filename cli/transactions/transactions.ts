@@ -1,5 +1,5 @@
 // adapter: `ottla transactions list | describe | producers`: transactional producers and their open
-// transactions. The other subcommands are in transactions-abort.ts.
+// transactions. The other subcommands are in abort.ts.
 import type { Command } from "commander";
 import type { TransactionDescription, TransactionState } from "../../client/index.ts";
 import { listPartitions } from "../../operations/reset/look-up.ts";

@@ -52,7 +52,7 @@ function layerOf(config: Config, prefix: string, inheritedBootstrap: string): La
   return { prefix, properties: new Map(entries), bootstrap };
 }
 
-/** One foreign address among the right ones is enough to receive the login. */
+/** Every address must belong to the cluster: a single foreign one would receive the login. */
 function isWithin(bootstrap: string, cluster: string): boolean {
   const addresses = (list: string): Set<string> =>
     new Set(parseBootstrap(list).map(({ host, port }) => `${host.toLowerCase()}:${port}`));
@@ -64,7 +64,7 @@ function isWithin(bootstrap: string, cluster: string): boolean {
   }
 }
 
-/** `withheld` is true if a login was left behind. */
+/** `withheld` is true if a login was not inherited. */
 function merge(layers: readonly Layer[], bootstrap: string) {
   const properties = new Map<string, string>();
   let withheld = false;

@@ -16,10 +16,10 @@ const frameworkOption = new RegExp(
     "config\\.action\\.reload|exactly\\.once\\.support|transaction\\.boundary|offsets\\.storage\\.topic)$",
 );
 
-/** Text that is passed on as it is. Kafka Connect's option types do not tell it from names. */
+/** Text that is passed on as it is. Kafka Connect's option types do not distinguish it from names. */
 const freeFormOption = /(body|headers?|params|parameters|query|statement|literal|salt|static\.value)(\.|$)/i;
 
-/** Names, numbers, paths and simple patterns. It has no room for a login, a query, JSON or a sentence. */
+/** Matches names, numbers, paths and simple patterns, but never a login, a query, JSON or a sentence. */
 const plainItem = /^[\p{L}\p{N}_.:/\\*+^$|()[\]-]*$/u;
 
 /** The path of a webhook is its password. */
@@ -36,7 +36,9 @@ export function isHidden(types: OptionTypes, name: string, value: string): boole
   return items.some((item) => !plainItem.test(item.trim()) || httpPath.test(item));
 }
 
-/** Each value is judged by itself. Hiding a user name because it equals the password would reveal both. */
+/**
+ * Each value is masked independently. Hiding a user name because it equals the password would reveal both.
+ */
 export function masked(types: OptionTypes, config: Config): Config {
   const entries = Object.entries(config);
   return Object.fromEntries(
@@ -60,7 +62,7 @@ export function readersRedactor(
     const own = types.get(name) === "PASSWORD" ? "password" : name;
     return [[own, value], ...long.map((word): [string, string] => ["password", word])];
   });
-  // The redactor goes by the end of a name.
+  // The redactor recognizes a secret by the end of its name, so the prefix only keeps the keys unique.
   return redactorFor(
     Object.fromEntries(secrets.map(([name, text], at) => [`${at}.${name}`, text])),
     {},

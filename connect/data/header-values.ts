@@ -22,7 +22,9 @@ const temporalForms: readonly (readonly [RegExp, Schema])[] = [
   [/^\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timeSchema],
   [/^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}\.\d{3}Z$/, timestampSchema],
 ];
-/** As JSON or Java prints numbers. `007`, `+4930` and `12e4` are identifiers as often as not. */
+/**
+ * Numbers as JSON or Java prints them. `007`, `+4930` and `12e4` do not match: they are often identifiers.
+ */
 const numberPattern = /^-?(?:0|[1-9]\d{0,999})(?:\.\d{1,1000})?(?:(?:[eE][+-]|(?<=\.\d+)E)\d{1,3})?$/;
 const numberTypes: readonly SchemaType[] = ["int8", "int16", "int32", "int64", "float32", "float64"];
 const stringSchema: Schema = { type: "string" };

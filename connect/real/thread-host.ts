@@ -16,7 +16,7 @@ import type {
 } from "../runtime/task-host.ts";
 import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
 
-/** What a thread can ask its worker for. */
+/** The calls that a thread can make to its worker. */
 export interface WorkerCalls extends Pick<TaskEvents, "loadOffsets" | "loadFeeds"> {
   readonly loadToken: () => Promise<OAuthBearerToken>;
 }

@@ -117,7 +117,7 @@ export class ConnectorsApi {
     if (problems.size > 0) throw new ApiError(400, problemText(problems));
   }
 
-  /** Removes a connector's hidden values from what a status, report or log line says in words. */
+  /** Removes a connector's hidden values from the text of a status, report or log line. */
   #forCaller<T extends object>({ isReader }: Caller, name: string, fields: T): T {
     if (!isReader) return fields;
     const { context, herder } = this.#deps;

@@ -1,5 +1,5 @@
 // shell: what a worker is assigned in its group. Members report what they run, the leader assigns the
-// connectors and tasks, and each rebalance also tells them whether outdated tasks are still running anywhere.
+// connectors and tasks, and each rebalance also shows them whether outdated tasks are still running anywhere.
 //
 // Anyone who may read the group can join it. A member counts as a worker only once it has written to the
 // status topic. Until then it gets no work, requests or probes, and its assignments are not followed.

@@ -56,7 +56,7 @@ export class StatusReporter {
         generation: generation(),
         version,
         warnings: warnings.map((warning) => warning.slice(0, warningLengthMax)),
-        // It outlasts restarts and moves, so that a task that keeps failing does not look new.
+        // The time survives restarts and reassignments, so that a task that keeps failing does not look new.
         lastProgressMs: lastProgressMs ?? before?.lastProgressMs ?? null,
       };
       void this.#write([statusRecord(work, owned.status)]);

@@ -10,7 +10,10 @@ import type { ConnectorTaskFailure, HostedTask, TaskHost, TaskSpec } from "./tas
 
 /** Warnings, and a reason whose wording keeps changing, go to the status topic at most this often. */
 const rewordMs = 3_000;
-/** The same for the time of progress. Every worker reads the whole topic when it starts. */
+/**
+ * The same limit for the time of the last progress. It is longer, because every worker reads the whole topic
+ * when it starts.
+ */
 const progressMs = 60_000;
 
 export interface TaskJobDeps extends JobDeps, Omit<WorkerLink, "onRunning"> {
@@ -48,7 +51,7 @@ export class TaskJob {
 
   get metrics(): TaskMetrics | null {
     const metrics = this.#hosted?.metrics ?? null;
-    // Only a task that reads keeps its lag up to date.
+    // The lag of a paused or failed task is stale, so it is left out.
     return metrics === null || (this.#isAlive && !this.#isPaused) ? metrics : { ...metrics, lag: null };
   }
 

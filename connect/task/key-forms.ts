@@ -98,7 +98,10 @@ const isForeign = (earlier: KeyForm, form: KeyForm): boolean =>
 
 const isUuid = (value: unknown): boolean => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(String(value));
 
-/** Plain JSON keys with the same fields can be those of two tables. A UUID was never a number. */
+/**
+ * Plain JSON keys with the same fields can belong to two tables. A field that is a UUID in one and a number
+ * in the other shows that they do.
+ */
 function isSameType(one: KeyForm, other: KeyForm): boolean {
   const isApart = (a: KeyForm, b: KeyForm): boolean =>
     a.fields.some(([name, value]) => isUuid(value) && typeof new Map(b.fields).get(name) === "number");
@@ -116,7 +119,7 @@ export function isSameForm(one: KeyForm, other: KeyForm): boolean {
   return one.fields.length === other.fields.length && one.fields.every(isAlike);
 }
 
-/** The form that this key would have had among the earlier ones, or undefined if its type is new. */
+/** The earlier form that corresponds to this key, or undefined if no earlier key had its type. */
 export function earlierForm(form: KeyForm, earlier: readonly KeyForm[]): KeyForm | undefined {
   return (
     earlier.find((one) => isSameForm(one, form)) ??
@@ -133,7 +136,7 @@ const structName = (schema: Schema | null | undefined): string | undefined =>
 export const tableOf = (key: Schema | null | undefined, value?: Schema | null): string | undefined =>
   structName(key) ?? structName(value);
 
-/** Does not ask a registry. */
+/** Makes no request to a registry. */
 export function valueSchemaOf(record: Keyed, converter: Converter): Schema | null {
   if (converter.registry !== undefined) return null;
   const header = record.headers.findLast(({ key }) => key === valueSchemaHeader)?.value;

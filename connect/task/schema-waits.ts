@@ -1,5 +1,5 @@
 // shell: connects the converters of a task to their schema registries, and waits for them. Such a wait has no
-// timeout, and ends only with an answer or with the task.
+// timeout, and ends only when the registry responds or the task stops.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { type ConnectionConfig, hasClientCode } from "../../client/core.ts";
@@ -12,7 +12,10 @@ import type { TaskDeps } from "./task.ts";
 
 const checkMs = 1_000;
 
-/** Without an address, it asks the cluster that has the connector's records. The caller closes the cache. */
+/**
+ * Without an address, it uses the registry of the cluster that has the connector's records. The caller closes
+ * the cache.
+ */
 export function openRegistry(
   env: ClientEnv,
   worker: ConnectionConfig,

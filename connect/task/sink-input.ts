@@ -21,7 +21,7 @@ export const heldNote = ({ isFull, finished }: OwnedPartition): string =>
 /** One assignment of a partition. If it is revoked and assigned again, it gets a new object. */
 export interface OwnedPartition extends TopicPartition {
   isOwned: boolean;
-  /** True once the connector has been asked where to resume. Only then is the partition released to it. */
+  /** True from the call of the sink's `startOf` on. Only then does a revocation call its `release`. */
   isAnnounced: boolean;
   /** False until the task has determined where to resume. */
   isStarted: boolean;
@@ -64,7 +64,10 @@ export class SinkInput {
   /** Why a partition cannot continue. It fails the task once the backlog has been written. */
   #loss: Error | null = null;
   #subscribed: readonly string[] = [];
-  /** The end offsets that the group has yet to reach, and when the last ones that it reached were noted. */
+  /**
+   * For `caughtUp`: the end offsets that the group has yet to reach, and when they were recorded. `#reached`
+   * describes the last goal that it did reach.
+   */
   #goal: { readonly atMs: number; readonly ends: readonly (TopicPartition & { offset: number })[] } | null =
     null;
   #reached = { atMs: Number.NEGATIVE_INFINITY, pausedTopics: [] as string[] };
@@ -108,7 +111,7 @@ export class SinkInput {
   ): Promise<boolean> {
     const owner = this.find(at);
     if (owner === null || !owner.isStarted) return false;
-    // A sink's own offset stays behind the group's where records were filtered out.
+    // An offset that the sink stores itself lags behind the group's if records were filtered out.
     const from = Math.max(at.offset, owner.committed);
     const name = `${at.topic}-${at.partition}`;
     const setting = "consumer.override.auto.offset.reset=earliest";
@@ -308,7 +311,8 @@ export class SinkInput {
       const isAhead = owner?.isStarted === true && nextOffset > Math.max(owner.delivered, 0);
       return isAhead ? [{ owner, records: [], nextOffset, bytes: 0 }] : [];
     });
-    // The batches before those positions, and the others of the same fetch, arrive within this turn.
+    // The batches before those positions, and the others of the same fetch, arrive in this turn of the event
+    // loop.
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     const waiting = new Set(this.#backlog.map(({ owner }) => owner));
     this.#backlog.push(...moved.filter(({ owner }) => !waiting.has(owner)));
@@ -333,7 +337,7 @@ export class SinkInput {
     return taken;
   }
 
-  /** Returns the end of what was just taken to the backlog. */
+  /** Puts batches that were just taken back at the front of the backlog. */
   putBack(batches: readonly InputBatch[]): void {
     this.#backlog.unshift(...batches.map((batch) => ({ ...batch, bytes: 0 })));
     for (const { records } of batches) this.#size.records += records.length;

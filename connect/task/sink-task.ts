@@ -265,7 +265,8 @@ export class SinkTask implements RunningTask {
         const kept = new Set(this.#batches.map(({ owner }) => owner));
         records = records.filter(({ origin }) => kept.has(this.#input.find(origin)!));
       }
-      // Such a sink moves its own offsets past the bad records, without a commit that would wait for them.
+      // A sink with `startOf` stores its own offsets, which move past bad records without a commit. So their
+      // dead letters must be written first.
       if (writer.startOf !== undefined) await this.#deadLetters.flush();
       for (const { owner, nextOffset } of this.#batches) owner.delivered = nextOffset;
       if (records.length > 0) {
@@ -296,7 +297,8 @@ export class SinkTask implements RunningTask {
           return records;
         }
         this.#task.metrics.recordsRead++;
-        // The last check and the conversion share a turn, so that the cache cannot change between them.
+        // The last check and the conversion run in one turn of the event loop, so the cache cannot change
+        // between them.
         for (let ready = this.#path.readyToRead(read); ready; ready = this.#path.readyToRead(read)) {
           await this.#schemas.wait(ready, () => this.#commitIfDue());
           await this.#gate.passed();

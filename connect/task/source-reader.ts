@@ -270,7 +270,7 @@ export class SourceReader {
     } finally {
       this.#awaitsSchema = false;
     }
-    // The wait was not the source's time to yield an offset.
+    // The source could not yield an offset during the wait, so the wait does not count against it.
     if (this.#holdTimer !== null) {
       this.#holdTimer.cancel();
       this.#startHoldTimer();

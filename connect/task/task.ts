@@ -9,7 +9,7 @@ import type { Config } from "../options.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
 import type { TaskMetrics } from "./task-metrics.ts";
 
-/** What a task asks of its worker, and tells it. */
+/** A task's calls to its worker. */
 export interface WorkerLink {
   /**
    * Resolves with every offset of the connector that was stored in the worker's topic before the call.

@@ -10,7 +10,10 @@ import type { ElasticsearchOptions } from "./options.ts";
 
 const idBytesMax = 512;
 const timestampMaxMs = 9e12;
-/** The versions that a keyless record owns. Each update of its document, by anyone, uses one. */
+/**
+ * The size of the version range that a keyless record reserves. Each update of its document, by anyone, uses
+ * one version.
+ */
 const versionsPerRecord = 1_000_000;
 
 export interface Operation {
@@ -18,7 +21,7 @@ export interface Operation {
   readonly action: "index" | "update" | "delete";
   readonly index: string;
   readonly id: string;
-  /** JSON text. Null for a deletion, and for an update that only asks for the version. */
+  /** JSON text. Null for a deletion, and for an update that only reads the version. */
   readonly document: string | null;
   /** Keeps a task that has lost its partition from overwriting what its successor wrote. */
   readonly version: bigint | null;
@@ -79,7 +82,8 @@ export function operationOf(
     versionSource: "offset",
   } as const;
   if (!usesKey) {
-    // It falls with time, so a replay passes, but a later record at the same offset is refused.
+    // The version decreases as the timestamp grows. So a replay of this record is accepted, but a later
+    // record at the same offset, from a recreated topic, is refused.
     const msLeft = BigInt(Math.max(1, timestampMaxMs - Math.max(0, record.timestamp ?? 0)));
     return { ...operation, version: msLeft * BigInt(versionsPerRecord), versionSource: "timestamp" };
   }

@@ -149,7 +149,11 @@ export class AppendedFile {
     if (size === 0 && format.header !== "") await this.#write(Buffer.from(format.header), 0);
   }
 
-  /** Before the first commit there is no boundary, but then the same records are about to be written. */
+  /**
+   * Whether the partial last line comes from an interrupted write of this sink. Before the first commit there
+   * is no boundary to check, but the same records are about to be written again, so the line is compared with
+   * them.
+   */
   async #isTorn(from: number, size: number, format: LineFormat): Promise<boolean> {
     if (this.#boundary !== null && (await this.#endsLine(this.#boundary))) return true;
     const next = from === 0 && format.header !== "" ? format.header : await format.lines(() => this.#head());

@@ -167,7 +167,7 @@ class Poll {
   readonly #held: HeldFiles;
   readonly #opened: LogFile[];
   #offset: LogOffset;
-  /** The file that this poll has left last. */
+  /** The last file that this poll has finished reading. */
   #left: LogFile | null = null;
 
   constructor(path: string, context: Context) {
@@ -349,7 +349,8 @@ class Poll {
     const renamed = await this.#find(offset, listed, false);
     const { position, modifiedMs, previous } = offset;
     let first = renamed && { file: renamed, rotated: listed.find(({ inode }) => inode === renamed.inode)! };
-    // Logs that begin alike all contain an early offset, and can reuse its inode. The oldest one counts.
+    // Logs with the same beginning all match an early offset, and a new log can reuse the inode. The oldest
+    // match is taken.
     for (const rotated of modifiedMs === undefined ? [] : listed) {
       if (rotated === first?.rotated || !rotated.isCertain || !mayHaveChanged(rotated, modifiedMs)) continue;
       if (position === 0 && rotated.modifiedMs === modifiedMs) continue;

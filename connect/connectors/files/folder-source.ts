@@ -86,7 +86,8 @@ class Poll {
       let minimumAgeMs = options["file.minimum.age.ms"] ?? ageMs.ended;
       for (const file of files) {
         if (file.ageMs < minimumAgeMs) continue;
-        // Files that were ready before it was written pass it, or a steady supply would hold them for ever.
+        // Later files wait for this one, except those that were complete before its last write. Otherwise a
+        // steady supply of uploads would block them forever.
         if ((yield* this.#take(file)) === "wait") minimumAgeMs = file.ageMs + ageMs.ended;
         yield* this.#cleanUp();
       }

@@ -40,7 +40,10 @@ export function continuedUpload(path: string, problem: string, remedy: string): 
   );
 }
 
-/** A writer that opens the file again for each part creates a file without a header. Throws ConfigError. */
+/**
+ * Throws ConfigError if the file looks like the rest of an upload that was moved or deleted too early. A
+ * writer that reopens the file for each part then creates a file without a header.
+ */
 export async function checkHeader(
   file: FoundFile,
   options: FolderOptions,

@@ -55,7 +55,10 @@ export function readName(
 export const mayHaveChanged = ({ modifiedMs }: RotatedFile, sinceMs = 0): boolean =>
   modifiedMs + (modifiedMs % 1_000 === 0 ? 999 : 0) >= sinceMs;
 
-/** True if the times agree with this order. A file that is compressed before its successor has no say. */
+/**
+ * True if the files fit this order. Compression may change a file's time, so times are compared only between
+ * files that are both compressed or both not. Otherwise the compressed one must be the older.
+ */
 const fitsTimes = (oldestFirst: readonly RotatedFile[]): boolean =>
   oldestFirst.slice(1).every((newer, index) => {
     const older = oldestFirst[index]!;
@@ -93,7 +96,8 @@ export function filesAfter(
     falls = lower.every(isChanged) && higher.filter(isChanged).length <= older;
     rises = higher.every(isChanged) && lower.filter(isChanged).length <= older;
   }
-  // Alone, a file with a high number is the latest of a count whose other files were moved away.
+  // If it is the only rotated file, a high number means that the numbers count up, and that the older files
+  // were moved away.
   if (falls && rises && rising.length === 1) return { files: [], hasGap: own.mark === "2" && older === 0 };
   if (falls && rises) {
     // logrotate keeps the times when it compresses, so its older files do not look changed.

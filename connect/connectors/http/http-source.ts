@@ -243,7 +243,7 @@ class Poll {
     if (isFull(page)) {
       const { fields } = page.items.reduce((a, b) => ((a.position ?? 0n) > (b.position ?? 0n) ? a : b));
       const later = await this.#probe(this.#requestNear(fields, 1));
-      // Asking again rules out that the later items have only just arrived.
+      // A second request rules out that the later items have only just arrived.
       if (!later?.items.some(isNew) || !isFull(await this.#get(page.request))) return page;
     } else {
       if (!page.items.every((item) => (seen.distance(item) ?? 0n) > 0n)) return page;
@@ -261,7 +261,7 @@ class Poll {
     return firstRequest(this.#context.options, fields, this.#context.signal);
   }
 
-  /** The request for the nearest timestamp that makes a difference to it. */
+  /** Moves the timestamp by the smallest step, in the direction of `sign`, that changes the request. */
   #requestNear(fields: SourceOffset, sign: number): PageRequest {
     const own = this.#requestFor(fields);
     const moved = (ms: number): PageRequest =>

@@ -68,7 +68,7 @@ export function directionOf(items: readonly Item[], distinctMin = 2): Direction 
 const fingerprintsIn = (text: unknown): Set<string> =>
   new Set(String(text ?? "").match(new RegExp(`.{${fingerprintLength}}`, "g")));
 
-/** Lives for one poll. */
+/** The state of one poll: which items have been seen, and the newest of them. */
 export class SeenItems {
   /** The fields of the newest item so far. */
   newest: SourceOffset;
@@ -172,7 +172,7 @@ export class SeenItems {
     return ms !== null && Math.abs(this.startMs - ms) < timeStepsMs.findLast((it) => ms % it === 0)! + lagMs;
   }
 
-  /** Time has passed an item that the offset was held back from. */
+  /** Whether an item that was dated in the future, and so did not advance the offset, is past by now. */
   #isAhead(ordered: readonly Item[]): boolean {
     const past = ordered.findLast((item) => this.isPast(item));
     return past !== undefined && (this.distance(past) ?? 1n) > 0n;

@@ -17,7 +17,7 @@ const patternOption = "http.response.record.timestamp.parser.pattern";
 const dateMaxMs = 8.64e15;
 const numeric = /^(\d{1,19})(?:\.(\d+))?$/;
 const zoneless = /^\d{4}-\d\d-\d\d(?:[T ][\d:.,]+)?$/;
-/** A month name, a full year and a zone leave nothing to guess, as in the dates of HTTP and email. */
+/** A date with a month name, a full year and a zone is unambiguous, as in HTTP and email. */
 const spelledOut =
   /^(?=.*\b[a-z]{3,9},? +\d)(?!.*\d[-/.]\d+[-/.]\d)(?=.* \d{4}\b).*(?:GMT|UTC|[+-]\d\d:?\d\d)/i;
 

@@ -14,7 +14,7 @@ interface Holder {
 }
 
 export class DeferredKeys {
-  /** False if the transaction has too many keys to tell which rows are left, so that only a snapshot can. */
+  /** False if the transaction has too many keys to track. Only a snapshot can then show which rows remain. */
   isCertain = true;
   readonly #doubts = new Set<string>();
   readonly #holders = new Map<string, Holder[]>();

@@ -151,13 +151,16 @@ export class KnownTables {
     }
   }
 
-  /** Without a key, a row that is both read and streamed would be a second row downstream. */
+  /**
+   * Records the snapshot in which tables without a key were read. A row that is both read and streamed would
+   * otherwise appear twice downstream.
+   */
   noteSeen(oids: readonly number[], snapshot: string, lsn: bigint): void {
     const by = { ...this.#state.seen?.by, ...Object.fromEntries(oids.map((oid) => [oid, snapshot])) };
     if (oids.length > 0) this.#set({ seen: { lsn: String(lsn), by } });
   }
 
-  /** Whether the member's snapshot stands for the changes of this transaction. */
+  /** Whether the member's snapshot already includes the changes of this transaction. */
   hasRead(oid: number, xid: number): boolean {
     const snapshot = this.#state.seen?.by[oid];
     return snapshot !== undefined && hasSeen(snapshot, xid);
@@ -280,13 +283,15 @@ export class KnownTables {
             !survey.publication?.listed.has(table.oid)) ||
           (!survey.publication?.tables.get(publishedAs.oid)?.isListed &&
             (table === target || table.isBornPartition));
-        // All rows of a new table are changes, which the connector's own publication was too late for.
+        // Every row of a new table should appear as a change, but the connector published the table too late
+        // for these.
         if (!isBornPublished && isMaintained && table.deletes > 0 && table.oid > (state.firstOid ?? 0)) {
           const text =
             `rows of the new table ${fullName(table)} seem to have been deleted before it was ` +
             "published, so their events are missing (a publication created with " +
             "publication.autocreate.mode=all_tables has no such gap); send them again if they are needed";
-          // The snapshot makes a copy whole, but not the events of a queue, whose rows do not stay.
+          // A snapshot repairs a copy of the table, but cannot recover the events of a queue table, whose
+          // rows are deleted soon after they are inserted.
           if (table.deletes * 2 > table.inserts) this.#stopUnlessAccepted(name, table.oid, text);
           else warn(`${text}.`);
         }
@@ -301,7 +306,7 @@ export class KnownTables {
       const table = survey.tables.get(entry.oid);
       const isEmptied = table?.isPartitioned && fullName(table) === name && selection.isSelected(table);
       if (isEmptied) for (const oid of entry.members) this.#left(name, oid);
-      // Should it return, a snapshot could not tell which rows have been deleted meanwhile.
+      // If the table is captured again later, a snapshot cannot show which rows were deleted in between.
       for (const oid of entry.members) {
         const inserts = survey.tables.get(oid)?.inserts;
         if (inserts !== undefined) entry.unsent = { ...entry.unsent, [oid]: [0, inserts] };

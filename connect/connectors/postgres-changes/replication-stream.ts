@@ -108,7 +108,7 @@ export class ReplicationStream implements Disposable {
     const silentMs = nowMs - this.#lastMessageMs;
     const timeoutMs = options["database.query.timeout.ms"] || Number.POSITIVE_INFINITY;
     const reason = `the server has sent nothing for ${Math.round(silentMs / 1_000)} s`;
-    // The server answers each status, so only the time since the previous one counts as silence.
+    // The server responds to each status, so only the time since the previous one counts as silence.
     if (silentMs - this.#intervalMs > timeoutMs) this.#fail(retriable(reason));
     else if (silentMs - this.#intervalMs > silenceMs) {
       this.#isSilent = true;

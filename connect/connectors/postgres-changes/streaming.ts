@@ -16,7 +16,10 @@ import { beginLateSnapshot, mayHaveKeys, readSnapshot } from "./snapshot.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, type Survey } from "./table-selection.ts";
 
-/** With more doubtful keys in a transaction, the table is read again without looking them up. */
+/**
+ * If more keys of a transaction may have been deleted wrongly, the table is read again instead of looking
+ * them up.
+ */
 const doubtsMax = 1_000;
 
 class ChangeReader {

@@ -239,7 +239,10 @@ async function startingOffset(
   return fromNameOffset(offset.object, offset.lines ?? 0, last, bucket.nowMs);
 }
 
-/** Other settings select other objects, so the count restarts. Throws if that would skip old ones. */
+/**
+ * Restarts the count of objects if the settings that select them have changed. Throws if the new selection
+ * has old objects that would be skipped.
+ */
 async function withSelection(
   { options: given }: Context,
   bucket: S3Bucket,

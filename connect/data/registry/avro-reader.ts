@@ -297,7 +297,8 @@ export class AvroReaders {
       return typeof value === "string" ? value : undefined;
     };
     const given = text("connect.name") ?? (isNamed(type) ? type.name : undefined);
-    // Kafka's logical types promise a class of value, which only Avro's `logicalType` brings about.
+    // Kafka's logical types imply a class of value, such as Date. Only Avro's `logicalType` produces those,
+    // so the name alone is not taken over.
     const isUsable = given !== undefined && !given.startsWith(avroNames.unnamed) && !isKafkaType(given);
     const name = base.name ?? (isUsable ? given : undefined);
     const doc = text("connect.doc");

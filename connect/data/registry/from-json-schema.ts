@@ -31,7 +31,10 @@ interface Mapped {
 const enumName = "io.confluent.connect.json.Enum";
 /** References let a short text describe billions of fields. */
 const nodesMax = 100_000;
-/** A struct has all its fields even if the JSON is `{}`. Each byte allows four more, as in Avro. */
+/**
+ * Limits the fields that one record can expand to, because a struct has all its fields even if the JSON is
+ * `{}`. Each byte of the record allows four more, as in Avro.
+ */
 const fieldsMax = 4 * limits.schemaItemsMax;
 
 const asText: Mapped = { schema: { ...debezium.json, optional: true }, read: jsonText };

@@ -1,7 +1,7 @@
 // core: the part that the converters for Avro, JSON Schema and Protobuf share: subjects, ids and caches.
 //
 // `read` and `write` are synchronous, so a task first awaits the matching `ready` call until it returns
-// undefined. Those calls wait for as long as the registry is away, and never fail because of a bad record.
+// undefined. Those calls wait for as long as the registry is down, and never fail because of a bad record.
 // That keeps an outage away from `errors.tolerance`. A SchemaMapping does the rest, and is loaded lazily.
 import { limits } from "../../../base/limits.ts";
 import { hasClientCode, type SchemaSource, type WriterRequest } from "../../../client/core.ts";
@@ -68,7 +68,7 @@ function inConnectTerms(error: unknown): string {
     .replace("set useLatest", "set use.latest.version=true");
 }
 
-/** Calls `use` at once if the answer is cached. */
+/** Calls `use` at once if the result is cached. */
 function whenKnown<T>(result: T | Promise<T>, use: (value: T) => void): Promise<void> | undefined {
   if (result instanceof Promise) return result.then(use);
   use(result);
@@ -92,7 +92,9 @@ class RegistryConverter implements Converter {
   readonly #identity: Identity;
   readonly #options: RegistryOptions;
   readonly #writers = new WeakMap<Schema, Writers>();
-  /** By subject, the schema that was used last, because the source caches its answer for the latest. */
+  /**
+   * By subject, the schema that was used last, because the source caches its response for the latest version.
+   */
   readonly #registered = new Map<string, SchemaText>();
   /** By topic, because the version depends on the subject. */
   readonly #readers = new Map<string, Map<SchemaKey, Reader>>();

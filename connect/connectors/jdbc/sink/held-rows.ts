@@ -1,6 +1,6 @@
 // core: rows that the database refuses because of other rows, such as a child whose parent has not arrived,
 // or a replayed row whose unique value has since passed to another. They are held back, uncommitted, until
-// other records make room for them or a later record of their key supersedes them.
+// other records resolve the conflict or a later record of their key supersedes them.
 import type { SinkRecord } from "../../../record.ts";
 import type { TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
@@ -142,8 +142,8 @@ export class HeldRows {
   }
 
   /**
-   * The records that have waited in vain: all tasks have tried the records that existed when they were held,
-   * and those of another `waitMs`. `ageMs` is that of CaughtUp.
+   * The records whose wait has expired: all tasks have tried the records that existed when they were held,
+   * and those of a further `waitMs`. `ageMs` is `CaughtUp.ageMs`.
    */
   expired(ageMs: number, waitMs: number, nowMs: number): Set<SinkRecord> {
     const expired = new Set<SinkRecord>();

@@ -24,7 +24,8 @@ export class OffsetsTable {
     const sql = `CREATE TABLE ottla_offsets (
       connector ${text} NOT NULL, topic ${text} NOT NULL, part INT NOT NULL, next_offset BIGINT NOT NULL,
       PRIMARY KEY (connector, topic, part))${isMysql ? " ENGINE = InnoDB" : ""}`;
-    // Looks first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create tables.
+    // Checks for the table first, because even CREATE TABLE IF NOT EXISTS needs the privilege to create
+    // tables.
     checkTransactional((await describeTable(database, name)) ?? (await define(database, name, sql)));
   }
 
@@ -51,7 +52,7 @@ export class OffsetsTable {
   /**
    * Moves the offsets past `records` in the current transaction, and returns a test for the records that are
    * not stored yet. The others were written by a commit whose response was lost, or by another task that
-   * owned the partition. The row locks make such tasks take turns.
+   * owned the partition. The row locks serialize such tasks.
    */
   async claim(database: Database, records: readonly SinkRecord[]): Promise<(record: SinkRecord) => boolean> {
     const { dialect } = database;

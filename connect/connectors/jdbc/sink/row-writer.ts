@@ -198,7 +198,7 @@ export class RowWriter {
           ? new ConfigError(`cannot empty the table ${table}: ${reason}. ${withoutKey}`)
           : new DataError(`${subject} refuses the record: ${reason}`, { cause });
       if (fault.key === "foreign") throw new Conflict(error, this.#relatives(row));
-      // If rows are only added, a duplicate stays one.
+      // Waiting helps only if a later update or delete can free the unique value.
       const mayFree = this.#settings.mode !== "insert" || this.#settings["delete.enabled"];
       throw fault.key === "unique" && mayFree ? new Conflict(error, [bareName(row.table.name)]) : error;
     }
@@ -245,7 +245,7 @@ export class RowWriter {
     for (let due = rows; ; ) {
       const blocked = await pass(due, () => false);
       const left = [...blocked.keys()];
-      // A row that was written may have made room for an earlier one.
+      // A row that was written may have resolved the conflict of an earlier one.
       if (left.length > 0 && left.length < due.length) due = left;
       else if (!left.some((row) => sorting.isExpired(row, blocked.get(row)!))) return blocked;
       else return await pass(left, sorting.isExpired);

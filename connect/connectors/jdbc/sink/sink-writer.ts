@@ -45,7 +45,7 @@ export class JdbcSinkWriter implements SinkWriter {
   readonly #held = new HeldRows();
   /** For each assigned topic, the tables that this task has written its records to since it started. */
   readonly #targets = new Map<string, Set<string>>();
-  /** Deletes that have waited in vain for their children, and tables that nothing seems to feed. */
+  /** Deletes whose wait for their children has expired, and tables that no topic seems to write to. */
   readonly #cascading = new WeakSet<SinkRecord>();
   readonly #unfed = new Set<string>();
   /**
@@ -136,7 +136,7 @@ export class JdbcSinkWriter implements SinkWriter {
         );
       }
     }
-    // Most of the time is left to the records that the held ones wait for.
+    // Retries take at most a fifth of the time. The rest is for new records, which may resolve the conflicts.
     this.#retryAtMs = performance.now() + Math.max(retryMs, 4 * (performance.now() - startMs));
   }
 
@@ -160,7 +160,10 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context.stalled(this.#held.reason);
   }
 
-  /** A topic without records so far counts by its name, unless `sample` shows that records are rerouted. */
+  /**
+   * Whether an assigned topic may write to `table`. A topic that has had no records yet is judged by its
+   * name, unless `sample` shows that records are rerouted.
+   */
   #mayFeed(table: string, sample: SinkRecord): boolean {
     return this.#targets.entries().some(([topic, tables]) => {
       if (tables.size > 0) return tables.has(table);
@@ -172,7 +175,10 @@ export class JdbcSinkWriter implements SinkWriter {
   readonly #awaitsChildren = (record: SinkRecord, child: string): boolean =>
     !this.#cascading.has(record) && (!this.#unfed.has(child) || this.#mayFeed(child, record));
 
-  /** Children that get no records are not fed from Kafka, or their source does not log its cascades. */
+  /**
+   * Decides whether a delete may cascade. If a child table gets no records, it is not written from Kafka, or
+   * its source does not log cascaded deletes.
+   */
   readonly #onCascade = (row: Row, { message, awaits }: Cascade): void => {
     const { record, operation } = row.change;
     const child = awaits[0]!;

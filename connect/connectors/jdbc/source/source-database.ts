@@ -76,7 +76,7 @@ export interface OpenTransaction {
   readonly isPrepared: boolean;
 }
 
-/** "outdated": the server answered from a cache; ask again. "hidden": the user may not see them. */
+/** "outdated": the server responded from a cache, so query again. "hidden": the user may not see them. */
 export type Listing = readonly OpenTransaction[] | "outdated" | "hidden";
 
 export interface SourceDatabase {

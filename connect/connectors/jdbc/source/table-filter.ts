@@ -50,7 +50,7 @@ export interface Selection {
   readonly ambiguity: string | null;
 }
 
-/** Tables of one name share a topic, which only qualified names or a pattern can ask for. */
+/** Tables of one name share a topic, which is allowed only if qualified names or a pattern select them. */
 function sameNameProblem(tables: readonly Table[], options: SourceOptions): Table[] {
   const whitelist = options["table.whitelist"];
   if (options["schema.pattern"] || options["table.include.list"].length > 0) return [];

@@ -115,7 +115,10 @@ export class TableReader {
     yield* this.#rowsBetween(start, top, !isSettled);
   }
 
-  /** `isDerived`: working it out again later could give another position, so it must be stored. */
+  /**
+   * `isDerived` is true if the position must be stored, because computing it again later could give another
+   * one.
+   */
   async #start(time: DatabaseTime | null): Promise<{ start: Position; isDerived: boolean }> {
     const { offset, options } = this.#context;
     // The stored instant needs no zone if the column has become one of instants.
@@ -184,7 +187,7 @@ export class TableReader {
     }
     const delay = BigInt(this.#context.options["timestamp.delay.interval.ms"]) * 1_000n;
     const { earliest, latest } = this.#clockRange(time.now - delay, time);
-    // The current second can be waited out, but not the current day.
+    // A poll can wait for the current second to end, but not for the current day.
     const date = floorTo(day, earliest);
     return { time: this.#resolution() === day ? date : latest + 1n, date };
   }
