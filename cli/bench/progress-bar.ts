@@ -1,7 +1,7 @@
 // adapter: shows the progress of a benchmark on standard error: a line that is updated on a terminal, or a
 // new line every five seconds. Messages appear above it.
 import type { ProgressListener } from "../../bench/run/run-types.ts";
-import { tellParent } from "../launch/child-command.ts";
+import { sendToParent } from "../launch/child-command.ts";
 import { type ProgressState, progressText } from "../output/amounts.ts";
 import { visibleText } from "../output/visible.ts";
 
@@ -18,14 +18,14 @@ export function parentListener(): ProgressListener {
     runEnds: ignore,
     log: ignore,
     end: ignore,
-    warming: (step) => tellParent({ step }),
+    warming: (step) => sendToParent({ step }),
     runBegins(name) {
       run = name;
-      tellParent({ step: run, recordsPerSecond: null });
+      sendToParent({ step: run, recordsPerSecond: null });
     },
-    phase: (phase) => tellParent({ step: `${run}: ${phase}` }),
-    rate: ({ recordsPerSecond }) => tellParent({ recordsPerSecond }),
-    measured: (point) => tellParent({ point }),
+    phase: (phase) => sendToParent({ step: `${run}: ${phase}` }),
+    rate: ({ recordsPerSecond }) => sendToParent({ recordsPerSecond }),
+    measured: (point) => sendToParent({ point }),
   };
 }
 

@@ -5,7 +5,7 @@ import { argumentsOf } from "../../console/commands/ottla-command.ts";
 import type { RunCommand } from "../../console/server/benchmark/runner.ts";
 import type { DevBroker, DevControls } from "../../console/server/dev-controls.ts";
 import { ProblemError } from "../../console/server/problem.ts";
-import { startCommand, tellParent } from "../launch/child-command.ts";
+import { sendToParent, startCommand } from "../launch/child-command.ts";
 import {
   brokerState,
   findBroker,
@@ -62,7 +62,7 @@ export function reportingKills(controls: DevControls, data: string): DevControls
   return {
     ...controls,
     signal(id, signal) {
-      if (signal === "SIGKILL") tellParent({ killedPid: findBroker(data, id).pid });
+      if (signal === "SIGKILL") sendToParent({ killedPid: findBroker(data, id).pid });
       return controls.signal(id, signal);
     },
   };

@@ -7,11 +7,11 @@ import { Deliveries, startFeed } from "./feed.ts";
 
 const source = Array.from({ length: 20 }, (_, number) => ({ number, key: "k", value: "v", timestamp: 1 }));
 
-function fed(answer: (number: number) => Error | null) {
+function fed(respond: (number: number) => Error | null) {
   const deliveries = new Deliveries();
   let next = 0;
   const enqueue: Producer["enqueue"] = (_record, onDelivered) => {
-    const error = answer(next++);
+    const error = respond(next++);
     queueMicrotask(() => onDelivered!(error, error === null ? delivery : null));
     return undefined;
   };

@@ -71,9 +71,9 @@ async function runCommand(options: FailoverCommandOptions): Promise<void> {
       progress(`${target.name}, bootstrap ${target.bootstrap}`);
       const { runFailovers } = await import("./run.ts");
       const { kill: choice, rounds, rate } = options;
-      const onStruck = (id: number | null): void => void (interruption.struck = id);
+      const onBrokerDown = (id: number | null): void => void (interruption.downBroker = id);
       const connection = connectionOf(flagsFor(options, target));
-      const run = { connection, httpAccess, choice, strike, rounds, rate, progress, signal, onStruck };
+      const run = { connection, httpAccess, choice, strike, rounds, rate, progress, signal, onBrokerDown };
       const report = await runFailovers(target, run);
       if (report.rounds.length > 0) await show(report, options);
       process.exitCode = report.held ? 0 : 1;

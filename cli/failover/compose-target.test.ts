@@ -129,8 +129,8 @@ describe("the containers of a compose file", () => {
     isReady = false;
     let isMended = false;
     const mending = target.repair(1, "kill").then(() => void (isMended = true));
-    const asked = new Promise((resolve) => readyz.once("request", resolve));
-    await asked;
+    const requested = new Promise((resolve) => readyz.once("request", resolve));
+    await requested;
     expect(isMended).toBe(false);
     isReady = true;
     await mending;

@@ -10,7 +10,7 @@ export class Interruption implements Disposable {
   /** Null until the cluster is known. */
   target: FailoverTarget | null = null;
   /** The broker that is down now, or null. */
-  struck: number | null = null;
+  downBroker: number | null = null;
   readonly #ends = new AbortController();
   #firstSignalMs = 0;
   readonly #onSignal = (): void => {
@@ -36,14 +36,14 @@ export class Interruption implements Disposable {
 
   #endGracefully(): void {
     this.#firstSignalMs = performance.now();
-    progress(this.struck === null ? "stopping" : `stopping, restoring broker ${this.struck}`);
+    progress(this.downBroker === null ? "stopping" : `stopping, restoring broker ${this.downBroker}`);
     this.#ends.abort(new ClusterFailure("interrupted by a signal"));
   }
 
   #endNow(): void {
     try {
       const left = this.target?.abandon() ?? [];
-      if (left.length > 0) progress(`broker ${this.struck} is not restored; run: ${left.join("; ")}`);
+      if (left.length > 0) progress(`broker ${this.downBroker} is not restored; run: ${left.join("; ")}`);
     } finally {
       process.exit(interruptedCode);
     }

@@ -32,7 +32,7 @@ import {
   type TopicVerdict,
 } from "./report.ts";
 import { type KillChoice, planFailover } from "./round.ts";
-import { judgeTopic, SteadyLoad } from "./steady-load.ts";
+import { SteadyLoad, verifyTopic } from "./steady-load.ts";
 import type { FailoverTarget } from "./target.ts";
 
 export interface FailoverOptions {
@@ -48,7 +48,7 @@ export interface FailoverOptions {
   /** When it is aborted, no further broker is stopped and the current one is restored. */
   readonly signal: AbortSignal;
   /** Called with the id of the broker that is down, and with null when it is restored. */
-  readonly onStruck: (id: number | null) => void;
+  readonly onBrokerDown: (id: number | null) => void;
 }
 
 /** Time limit for reading the timelines of a round. Phases that are missing then are unknown. */
@@ -90,7 +90,7 @@ export async function runFailovers(
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-    const verdicts = rounds.length === 0 ? [] : await judgeAll(run);
+    const verdicts = rounds.length === 0 ? [] : await verifyAll(run);
     return {
       target: target.name,
       kill: String(options.choice),
@@ -125,10 +125,10 @@ async function runRounds(run: Run, rounds: FailoverRound[]): Promise<void> {
   }
 }
 
-async function judgeAll({ options, written, load }: Run): Promise<TopicVerdict[]> {
+async function verifyAll({ options, written, load }: Run): Promise<TopicVerdict[]> {
   const verdicts: TopicVerdict[] = [];
   for (const { topic, writes: numbered } of written)
-    verdicts.push(await judgeTopic(options.connection, topic, numbered.acknowledgedCount));
+    verdicts.push(await verifyTopic(options.connection, topic, numbered.acknowledgedCount));
   if (load !== null) verdicts.push(await load.judge());
   return verdicts;
 }
@@ -174,7 +174,7 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
     const wasController = victim === controller;
     const wasLeader = victim === replicas[0];
     const gapMs = await gapOf({ writer, watch, victim, strike: () => failure.begin(), signal });
-    const struck: FailedBroker = {
+    const downBroker: FailedBroker = {
       victim,
       topic,
       partition: 0,
@@ -182,8 +182,8 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
       wasController,
       wasLeader,
     };
-    const marks = await waitForMarks(struck, readers);
-    const phases = phasesOf(struck, marks, gapMs);
+    const marks = await waitForMarks(downBroker, readers);
+    const phases = phasesOf(downBroker, marks, gapMs);
     const beganMs = performance.now();
     await failure.repair();
     await inSync(admin, topic, { partitions: 1, replicas: replicas.length }, signal);
@@ -206,14 +206,14 @@ function askingWith({ httpAccess = openAccess }: FailoverOptions): NodeFetch {
     });
 }
 
-async function waitForMarks(struck: FailedBroker, readers: readonly TimelineReader[]) {
+async function waitForMarks(downBroker: FailedBroker, readers: readonly TimelineReader[]) {
   const events: NodeEvent[] = [];
   const deadline = performance.now() + marksMs;
   for (;;) {
     const found = await Promise.all(readers.map((reader) => reader.read().catch(() => [])));
     events.push(...found.flat());
-    const marks = marksOf(struck, events);
-    if (isComplete(struck, marks) || performance.now() > deadline) return marks;
+    const marks = marksOf(downBroker, events);
+    if (isComplete(downBroker, marks) || performance.now() > deadline) return marks;
     await pause(50);
   }
 }
@@ -252,35 +252,35 @@ class BrokerFailure {
   readonly #target: FailoverTarget;
   readonly #victim: number;
   readonly #kind: FailureKind;
-  readonly #onStruck: (id: number | null) => void;
-  #struck: Promise<void> | null = null;
+  readonly #onBrokerDown: (id: number | null) => void;
+  #downBroker: Promise<void> | null = null;
   #repaired: Promise<void> | null = null;
 
   constructor(
     target: FailoverTarget,
     victim: number,
-    { strike, onStruck }: { strike: FailureKind; onStruck: (id: number | null) => void },
+    { strike, onBrokerDown }: { strike: FailureKind; onBrokerDown: (id: number | null) => void },
   ) {
     this.#target = target;
     this.#victim = victim;
     this.#kind = strike;
-    this.#onStruck = onStruck;
+    this.#onBrokerDown = onBrokerDown;
   }
 
   begin(): Promise<void> {
-    this.#onStruck(this.#victim);
+    this.#onBrokerDown(this.#victim);
     this.wallMs = Date.now();
-    this.#struck = this.#target.fail(this.#victim, this.#kind);
-    return this.#struck;
+    this.#downBroker = this.#target.fail(this.#victim, this.#kind);
+    return this.#downBroker;
   }
 
   /** Resolves when the broker is ready again; at once if it was never stopped. */
   async repair(): Promise<void> {
-    if (this.#struck === null) return;
+    if (this.#downBroker === null) return;
     // A broker that is still shutting down could be mistaken for a running one.
-    await this.#struck.catch(() => undefined);
+    await this.#downBroker.catch(() => undefined);
     this.#repaired ??= this.#target.repair(this.#victim, this.#kind);
     await this.#repaired;
-    this.#onStruck(null);
+    this.#onBrokerDown(null);
   }
 }

@@ -96,7 +96,7 @@ export class SteadyLoad {
 }
 
 /** Numbers 0 to `acknowledged`, exclusive, were acknowledged; the next one may have been written too. */
-export async function judgeTopic(
+export async function verifyTopic(
   connection: ConnectionConfig,
   topic: string,
   acknowledged: number,

@@ -7,8 +7,8 @@ import { portsInUse } from "../../base/real/free-ports.ts";
 import { skipWhen } from "../../test/parts/missing.ts";
 import { notReady } from "./broker-process.ts";
 
-async function serve(answer: RequestListener): Promise<AsyncDisposable & { address: string }> {
-  const server = createServer(answer);
+async function serve(respond: RequestListener): Promise<AsyncDisposable & { address: string }> {
+  const server = createServer(respond);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   return {

@@ -61,7 +61,7 @@ export function startCommand(args: readonly string[], options: ChildOptions): St
 }
 
 /** Does nothing unless `startCommand` has started this process. */
-export function tellParent(message: object): void {
+export function sendToParent(message: object): void {
   // The callback takes the error if the parent has just ended.
   if (process.env.OTTLA_CHILD === childCommandMark && process.connected) process.send!(message, () => {});
 }

@@ -88,8 +88,8 @@ describe("the first contact", () => {
       host: "web",
       port: 80,
       onConnection: (socket) => {
-        const answer = (): void => void socket.write([Buffer.from("HTTP/1.1 400 Bad Request\r\n\r\n")]);
-        socket.start({ onData: answer, onDrain: () => {}, onClose: () => {} });
+        const respond = (): void => void socket.write([Buffer.from("HTTP/1.1 400 Bad Request\r\n\r\n")]);
+        socket.start({ onData: respond, onDrain: () => {}, onClose: () => {} });
       },
     });
     const { message, tookMs } = await attempt("web:80");

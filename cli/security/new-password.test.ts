@@ -11,18 +11,18 @@ function type(keys: string) {
   const writes = [process.stdout, process.stderr].map((stream) =>
     vi.spyOn(stream, "write").mockReturnValue(true),
   );
-  const answer = newPassword({ askPassword: true });
+  const result = newPassword({ askPassword: true });
   terminal.write(keys);
   return {
-    answer,
+    result,
     terminal,
     shown: () => writes.flatMap(({ mock }) => mock.calls.map(([text]) => text)).join(""),
   };
 }
 
 it("asks twice, shows nothing that is typed, and restores the terminal", async () => {
-  const { answer, terminal, shown } = type("secrex\u007ft\rsecret\r");
-  expect(await answer).toEqual({ password: "secret", isGenerated: false });
+  const { result, terminal, shown } = type("secrex\u007ft\rsecret\r");
+  expect(await result).toEqual({ password: "secret", isGenerated: false });
   expect(shown()).toBe("New password: \nRepeat it: \n");
   expect(terminal.setRawMode.mock.calls).toEqual([[true], [false]]);
 });
@@ -33,5 +33,5 @@ it.each([
   ["one\u0003", "no password was typed"],
   ["\u0004", "no password was typed"],
 ])("refuses the keys %j", async (keys, message) => {
-  await expect(type(keys).answer).rejects.toThrow(message);
+  await expect(type(keys).result).rejects.toThrow(message);
 });

@@ -13,12 +13,12 @@ import { hdfsAddress } from "./web-hdfs.ts";
 
 process.env.AWS_EC2_METADATA_DISABLED = "true";
 
-type Answer = readonly [status: number, body?: string, headers?: Record<string, string>];
+type StubResponse = readonly [status: number, body?: string, headers?: Record<string, string>];
 
-async function serve(answer: (method: string, url: URL) => Answer) {
+async function serve(respond: (method: string, url: URL) => StubResponse) {
   const server = createServer(async (request, response) => {
     await request.toArray();
-    const [status, body, headers] = answer(
+    const [status, body, headers] = respond(
       request.method!,
       new URL(request.url!, `http://${request.headers.host}`),
     );
@@ -38,7 +38,7 @@ const s3At = (url: string) => ({
 });
 
 describe("WebHDFS", () => {
-  const remote = (status: number, exception: string): Answer => [
+  const remote = (status: number, exception: string): StubResponse => [
     status,
     JSON.stringify({ RemoteException: { exception, message: "no" } }),
   ];
@@ -78,12 +78,12 @@ describe("WebHDFS", () => {
     await expect(write(standby.url)).rejects.toMatchObject({ name: "RetriableError" });
   });
 
-  it.each<[Answer, string]>([
+  it.each<[StubResponse, string]>([
     [[401, "<html>"], "Kerberos is not supported"],
     [[302, "", { location: "/login" }], "302"],
     [[200, "<html>Not WebHDFS</html>"], "instead of naming a DataNode"],
-  ])("does not take %j for a stored file", async (answer, text) => {
-    await using server = await serve(() => answer);
+  ])("does not take %j for a stored file", async (response, text) => {
+    await using server = await serve(() => response);
     await expect(write(server.url)).rejects.toMatchObject({
       name: "Error",
       message: expect.stringContaining(text),
@@ -100,7 +100,10 @@ describe("WebHDFS", () => {
 });
 
 describe("S3", { timeout: 30_000 }, () => {
-  const failure = (status: number, code: string): Answer => [status, `<Error><Code>${code}</Code></Error>`];
+  const failure = (status: number, code: string): StubResponse => [
+    status,
+    `<Error><Code>${code}</Code></Error>`,
+  ];
   const write = (url: string) => tryOut(s3Sink, { options: { ...s3At(url), "flush.size": 1 }, records });
 
   it.each([
