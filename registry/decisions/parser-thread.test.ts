@@ -16,8 +16,8 @@ const examine = (type: "AVRO" | "JSON" | "PROTOBUF", text: string): SchemaJob =>
 const job = examine("AVRO", '"int"');
 const done = { result: { text: '"int"', flaw: null } };
 
-/** Each call takes the next of `answers`. */
-function scripted(answers: ("done" | "full" | "never")[]) {
+/** Each call takes the next of `outcomes`. */
+function scripted(outcomes: ("done" | "full" | "never")[]) {
   const timers = new Set<() => void>();
   const after: Clock["after"] = (_delayMs, run) => {
     timers.add(run);
@@ -25,9 +25,9 @@ function scripted(answers: ("done" | "full" | "never")[]) {
   };
   const counts = { started: 0, stopped: 0 };
   const call = async (): Promise<never> => {
-    const answer = answers.shift();
-    if (answer === "full") throw Object.assign(new Error("full"), { code: "ERR_WORKER_OUT_OF_MEMORY" });
-    return answer === "done" ? (done as never) : await new Promise(() => {});
+    const outcome = outcomes.shift();
+    if (outcome === "full") throw Object.assign(new Error("full"), { code: "ERR_WORKER_OUT_OF_MEMORY" });
+    return outcome === "done" ? (done as never) : await new Promise(() => {});
   };
   const threads: Threads = {
     start() {
