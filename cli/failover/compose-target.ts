@@ -16,7 +16,7 @@ const readyMs = 120_000;
 export async function composeTarget(file: string, bootstrap: string | undefined): Promise<FailoverTarget> {
   if (!existsSync(file)) throw new UsageError(`--compose ${file}: there is no such file`);
   const cluster = composeCluster(file, await composeContainers(file));
-  const downBroker = new Map<number, FailureKind>();
+  const downBrokers = new Map<number, FailureKind>();
   const nodeOf = (id: number): ComposeNode => {
     const node = cluster.nodes.find((one) => one.id === id);
     if (node !== undefined) return node;
@@ -25,25 +25,25 @@ export async function composeTarget(file: string, bootstrap: string | undefined)
     );
   };
   const repair = async (id: number, kind: FailureKind): Promise<void> => {
-    if (!downBroker.has(id)) return;
+    if (!downBrokers.has(id)) return;
     for (const args of repairCommands(nodeOf(id), kind)) await docker(args);
     await ready(nodeOf(id));
-    downBroker.delete(id);
+    downBrokers.delete(id);
   };
   return {
     name: `the containers of ${file}`,
     bootstrap: bootstrap ?? cluster.bootstrap,
     nodes: cluster.nodes.map(({ id, http }) => ({ id, http })),
     fail: async (id, kind) => {
-      downBroker.set(id, kind);
+      downBrokers.set(id, kind);
       for (const args of failureCommands(nodeOf(id), kind)) await docker(args);
     },
     repair,
     close: async () => {
-      for (const [id, kind] of [...downBroker]) await repair(id, kind);
+      for (const [id, kind] of [...downBrokers]) await repair(id, kind);
     },
     abandon: () =>
-      [...downBroker].flatMap(([id, kind]) =>
+      [...downBrokers].flatMap(([id, kind]) =>
         repairCommands(nodeOf(id), kind).map((args) => ["docker", ...args].join(" ")),
       ),
   };

@@ -35,20 +35,20 @@ export function devTarget(path: string, kind: FailureKind): FailoverTarget {
     const command = ottlaCommand(`dev --data ${path}`);
     throw new ClusterFailure(`ottla dev is not running in ${path}; start it with: ${command}`);
   }
-  const downBroker = new Map<number, FailureKind>();
+  const downBrokers = new Map<number, FailureKind>();
   const fail = async (id: number, how: FailureKind): Promise<void> => {
     if (how === "isolate") throw new UsageError("a broker of a running `ottla dev` cannot be isolated");
     const { pid } = signalBroker(path, id, signals[how]);
-    downBroker.set(id, how);
+    downBrokers.set(id, how);
     if (how !== "pause") await gone(pid, id);
   };
   const repair = async (id: number, how: FailureKind): Promise<void> => {
-    if (!downBroker.has(id)) return;
+    if (!downBrokers.has(id)) return;
     if (how === "pause") signalBroker(path, id, "SIGCONT");
     // With --restart, `ottla dev` has already started the broker.
     else if (await isNoted(path, id)) await startBroker(path, id);
     await readyBroker(path, id);
-    downBroker.delete(id);
+    downBrokers.delete(id);
   };
   return {
     name: `the cluster of ottla dev in ${path}`,
@@ -57,10 +57,10 @@ export function devTarget(path: string, kind: FailureKind): FailoverTarget {
     fail,
     repair,
     close: async () => {
-      for (const [id, how] of [...downBroker]) await repair(id, how);
+      for (const [id, how] of [...downBrokers]) await repair(id, how);
     },
     abandon: () => {
-      for (const [id, how] of downBroker) {
+      for (const [id, how] of downBrokers) {
         if (how === "pause") signalBroker(path, id, "SIGCONT");
         else new ClusterFolder(path).requestStart(id);
       }
