@@ -1,6 +1,7 @@
 // core: encodes and decodes all messages between brokers, for gRPC and for the simulated network. An encoder
 // returns a new buffer. A decoder throws ProtocolError, and its byte strings are views into the input.
 import * as tables from "./generated/messages.ts";
+import type { PeerCaller } from "./peer-api.ts";
 import { decodePullData, decodePullPositions, encodePullData, encodePullPositions } from "./pull-codec.ts";
 import { decodeWithTable, encodeWithTable, type MessageTable } from "./table-codec.ts";
 
@@ -46,3 +47,30 @@ export const peerCodecs = {
   PullPositions: { encode: encodePullPositions, decode: decodePullPositions },
   PullData: { encode: encodePullData, decode: decodePullData },
 } as const;
+
+/** The codecs of each unary call, by the name of its method. */
+export const callCodecs = {
+  forward: { request: peerCodecs.ForwardRequest, response: peerCodecs.ForwardResponse },
+  registerBroker: { request: peerCodecs.RegisterBrokerRequest, response: peerCodecs.RegisterBrokerResponse },
+  alterPartition: { request: peerCodecs.AlterPartitionRequest, response: peerCodecs.AlterPartitionResponse },
+  allocateProducerIds: {
+    request: peerCodecs.AllocateProducerIdsRequest,
+    response: peerCodecs.AllocateProducerIdsResponse,
+  },
+  addTxnPartitions: { request: peerCodecs.TxnPartitionsRequest, response: peerCodecs.TxnPartitionsResponse },
+  writeTxnMarkers: { request: peerCodecs.TxnMarkersRequest, response: peerCodecs.TxnMarkersResponse },
+  readSchemas: { request: peerCodecs.SchemaReadRequest, response: peerCodecs.SchemaReadResponse },
+  writeSchemas: { request: peerCodecs.SchemaWriteRequest, response: peerCodecs.SchemaWriteResponse },
+  leaderEpochs: { request: peerCodecs.LeaderEpochsRequest, response: peerCodecs.LeaderEpochsResponse },
+} as const;
+
+export type CallName = keyof typeof callCodecs;
+export const callNames = Object.keys(callCodecs) as CallName[];
+
+/** The unary methods of a PeerCaller, all of which go to `call`. */
+export function unaryMethods(
+  call: (name: CallName, request: object, options: { timeoutMs: number }) => Promise<object>,
+): Pick<PeerCaller, CallName> {
+  const methods = callNames.map((name) => [name, call.bind(null, name)]);
+  return Object.fromEntries(methods) as Pick<PeerCaller, CallName>;
+}

@@ -10,7 +10,7 @@ import { InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
-import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
+import { callCodecs, unaryMethods } from "../../proto/peer/codec.ts";
 import type {
   CallRequest,
   CallRequests,
@@ -29,21 +29,12 @@ const messageBytesTarget = 256 * 1024;
 const noBytes = new Uint8Array(0);
 
 /** Peers reject other methods, so a release that adds one must announce it in its greeting. */
-const methods = {
-  addTxnPartitions: { request: peerCodecs.TxnPartitionsRequest, response: peerCodecs.TxnPartitionsResponse },
-  writeTxnMarkers: { request: peerCodecs.TxnMarkersRequest, response: peerCodecs.TxnMarkersResponse },
-  leaderEpochs: { request: peerCodecs.LeaderEpochsRequest, response: peerCodecs.LeaderEpochsResponse },
-} as const;
+const methods = ["addTxnPartitions", "writeTxnMarkers", "leaderEpochs"] as const;
 
-type Method = keyof typeof methods;
+type Method = (typeof methods)[number];
 export type StreamedApi = Pick<PeerApi, Method>;
 
-interface MethodCodecs<Req, Res> {
-  readonly request: MessageCodec<Req>;
-  readonly response: MessageCodec<Res>;
-}
-
-type Call<Req, Res> = (request: Req, options: { timeoutMs: number }) => Promise<Res>;
+const isStreamed = (name: string): name is Method => methods.includes(name as Method);
 
 /** Returns the same peers, whose frequent calls use a stream where possible. */
 export function withCallStreams(peers: Peers, clock: Clock): Peers {
@@ -60,33 +51,24 @@ function streamingCaller(caller: PeerCaller, nodeId: number, clock: Clock): Peer
     stream?.retire();
     stream = new CallStream(caller.openCalls(), nodeId, clock);
   };
-  const streamed =
-    <Req, Res>(method: Method, codecs: MethodCodecs<Req, Res>, unary: Call<Req, Res>): Call<Req, Res> =>
-    async (request, options) => {
-      if (stream?.isReady !== true) reopen();
-      else if (stream.hasRoom) {
-        const body = codecs.request.encode(request);
-        if (body.length <= limits.peerStreamCallBytesMax)
-          return codecs.response.decode(await stream.call(method, body, options.timeoutMs));
-      }
-      return await unary(request, options);
-    };
+  const streamed = async (
+    method: Method,
+    request: object,
+    options: { timeoutMs: number },
+  ): Promise<object> => {
+    if (stream?.isReady !== true) reopen();
+    else if (stream.hasRoom) {
+      const codecs = callCodecs[method];
+      const body = codecs.request.encode(request as never);
+      if (body.length <= limits.peerStreamCallBytesMax)
+        return codecs.response.decode(await stream.call(method, body, options.timeoutMs));
+    }
+    return await caller[method](request as never, options);
+  };
   return {
-    forward: (request, options) => caller.forward(request, options),
-    registerBroker: (request, options) => caller.registerBroker(request, options),
-    alterPartition: (request, options) => caller.alterPartition(request, options),
-    allocateProducerIds: (request, options) => caller.allocateProducerIds(request, options),
-    addTxnPartitions: streamed("addTxnPartitions", methods.addTxnPartitions, (request, options) =>
-      caller.addTxnPartitions(request, options),
+    ...unaryMethods((name, request, options) =>
+      isStreamed(name) ? streamed(name, request, options) : caller[name](request as never, options),
     ),
-    writeTxnMarkers: streamed("writeTxnMarkers", methods.writeTxnMarkers, (request, options) =>
-      caller.writeTxnMarkers(request, options),
-    ),
-    leaderEpochs: streamed("leaderEpochs", methods.leaderEpochs, (request, options) =>
-      caller.leaderEpochs(request, options),
-    ),
-    readSchemas: (request, options) => caller.readSchemas(request, options),
-    writeSchemas: (request, options) => caller.writeSchemas(request, options),
     openSession: () => caller.openSession(),
     openRaft: () => caller.openRaft(),
     openPull: () => caller.openPull(),
@@ -194,10 +176,10 @@ export function serveCalls(
     try {
       if (running > limits.peerStreamCallsMax)
         throw new Error(`${limits.peerStreamCallsMax} calls are already in flight on this stream`);
-      if (!Object.hasOwn(methods, method)) throw new Error(`there is no method "${method.slice(0, 100)}"`);
-      const codecs = methods[method as Method] as MethodCodecs<unknown, unknown>;
-      const response = await api[method as Method](codecs.request.decode(body) as never);
-      outbox.add({ id, body: codecs.response.encode(response), error: null });
+      if (!isStreamed(method)) throw new Error(`there is no method "${method.slice(0, 100)}"`);
+      const codecs = callCodecs[method];
+      const response = await api[method](codecs.request.decode(body) as never);
+      outbox.add({ id, body: codecs.response.encode(response as never), error: null });
     } catch (error) {
       if (error instanceof InvariantError) host.halt(`${method}: ${error.message}`);
       log.warn({ method: method.slice(0, 100), error: String(error) }, "a call from a peer failed");

@@ -12,9 +12,9 @@ import {
 } from "@grpc/grpc-js";
 import { limits } from "../../base/limits.ts";
 import { hostText } from "../../base/text.ts";
-import { peerCodecs } from "../../proto/peer/codec.ts";
+import { type CallName, peerCodecs, unaryMethods } from "../../proto/peer/codec.ts";
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
-import { type AnyMethod, methodOf, peerDefinitions } from "./definitions.ts";
+import { type AnyMethod, methodOf, peerDefinitions, serviceWith } from "./definitions.ts";
 import type { PeerTls } from "./peer-tls.ts";
 import { clientStream, followerCodecs, isMisplaced, type StreamCodecs, targetMetadata } from "./stream.ts";
 import { PeerCredentials } from "./tls.ts";
@@ -47,7 +47,23 @@ const channelOptions = {
 export function grpcPeers(tls: PeerTls | null = null): Peers {
   const credentialsFor = ({ host, port }: PeerAddress): ChannelCredentials =>
     tls?.client ? new PeerCredentials({ host, port }, tls, tls.client) : credentials.createInsecure();
-  return { connect: (address) => new GrpcCaller(address, credentialsFor(address)) };
+  return { connect: (address) => callerOver(new GrpcConnections(address, credentialsFor(address))) };
+}
+
+function callerOver(connections: GrpcConnections): PeerCaller {
+  const { control, consensus, replication, calls } = peerDefinitions();
+  const { SessionBeat, SessionAnswer, RaftMessage, CallRequests, CallResponses } = peerCodecs;
+  return {
+    ...unaryMethods((name, request, options) => connections.unary(name, request, options)),
+    openSession: () =>
+      connections.stream("control", methodOf(control, "Session"), { out: SessionBeat, in: SessionAnswer }),
+    openRaft: () =>
+      connections.stream("control", methodOf(consensus, "Raft"), { out: RaftMessage, in: RaftMessage }),
+    openPull: () => connections.stream("pull", methodOf(replication, "Pull"), followerCodecs),
+    openCalls: () =>
+      connections.stream("control", methodOf(calls, "Exchange"), { out: CallRequests, in: CallResponses }),
+    close: () => connections.close(),
+  };
 }
 
 type ConnectionKind = "control" | "pull";
@@ -61,12 +77,11 @@ const optionsOf: Readonly<Record<ConnectionKind, ChannelOptions>> = {
   },
 };
 
-class GrpcCaller implements PeerCaller {
+class GrpcConnections {
   private readonly clients: Record<ConnectionKind, Client>;
   private readonly nodeId: number;
   private readonly target: string;
   private readonly credentials: ChannelCredentials;
-  private readonly definitions = peerDefinitions();
   /** Each ends one running call or stream. */
   private readonly active = new Set<() => void>();
   private isClosed = false;
@@ -89,52 +104,6 @@ class GrpcCaller implements PeerCaller {
     client.close();
   }
 
-  forward: PeerCaller["forward"] = (request, options) => this.unary("Forward", request, options);
-
-  registerBroker: PeerCaller["registerBroker"] = (request, options) =>
-    this.unary("RegisterBroker", request, options);
-
-  alterPartition: PeerCaller["alterPartition"] = (request, options) =>
-    this.unary("AlterPartition", request, options);
-
-  allocateProducerIds: PeerCaller["allocateProducerIds"] = (request, options) =>
-    this.unary("AllocateProducerIds", request, options);
-
-  addTxnPartitions: PeerCaller["addTxnPartitions"] = (request, options) =>
-    this.unary("AddTxnPartitions", request, options, this.definitions.transactions);
-
-  writeTxnMarkers: PeerCaller["writeTxnMarkers"] = (request, options) =>
-    this.unary("WriteTxnMarkers", request, options, this.definitions.transactions);
-
-  readSchemas: PeerCaller["readSchemas"] = (request, options) =>
-    this.unary("ReadSchemas", request, options, this.definitions.schemas);
-
-  writeSchemas: PeerCaller["writeSchemas"] = (request, options) =>
-    this.unary("WriteSchemas", request, options, this.definitions.schemas);
-
-  leaderEpochs: PeerCaller["leaderEpochs"] = (request, options) =>
-    this.unary("LeaderEpochs", request, options, this.definitions.replication);
-
-  openSession: PeerCaller["openSession"] = () => {
-    const method = methodOf(this.definitions.control, "Session");
-    return this.stream("control", method, { out: peerCodecs.SessionBeat, in: peerCodecs.SessionAnswer });
-  };
-
-  openRaft: PeerCaller["openRaft"] = () => {
-    const method = methodOf(this.definitions.consensus, "Raft");
-    return this.stream("control", method, { out: peerCodecs.RaftMessage, in: peerCodecs.RaftMessage });
-  };
-
-  openPull: PeerCaller["openPull"] = () => {
-    const method = methodOf(this.definitions.replication, "Pull");
-    return this.stream("pull", method, followerCodecs);
-  };
-
-  openCalls: PeerCaller["openCalls"] = () => {
-    const method = methodOf(this.definitions.calls, "Exchange");
-    return this.stream("control", method, { out: peerCodecs.CallRequests, in: peerCodecs.CallResponses });
-  };
-
   close(): void {
     this.isClosed = true;
     for (const end of [...this.active]) end();
@@ -142,13 +111,9 @@ class GrpcCaller implements PeerCaller {
     this.clients.pull.close();
   }
 
-  private unary<Req, Res>(
-    name: string,
-    request: Req,
-    options: { timeoutMs: number },
-    service = this.definitions.control,
-  ): Promise<Res> {
-    const method = methodOf(service, name);
+  unary(callName: CallName, request: object, options: { timeoutMs: number }): Promise<object> {
+    const name = callName[0]!.toUpperCase() + callName.slice(1);
+    const method = methodOf(serviceWith(name), name);
     const deadline = Date.now() + options.timeoutMs;
     const { path, requestSerialize, responseDeserialize } = method;
     const client = this.clients.control;
@@ -157,7 +122,7 @@ class GrpcCaller implements PeerCaller {
         this.active.delete(cancel);
         if (error !== null) this.onError("control", client, error);
         const text = `${name} to ${this.target}: ${error?.details || error?.message}`;
-        if (error === null) resolve(response as Res);
+        if (error === null) resolve(response as object);
         else reject(new Error(text, { cause: error }));
       };
       const call = client.makeUnaryRequest(
@@ -174,7 +139,7 @@ class GrpcCaller implements PeerCaller {
     });
   }
 
-  private stream<Out, In>(
+  stream<Out, In>(
     kind: ConnectionKind,
     method: AnyMethod,
     codecs: StreamCodecs<Out, In>,

@@ -80,3 +80,10 @@ export function methodOf(service: ServiceDefinition, name: string): AnyMethod {
   assert(method !== undefined, `the service should have a method ${name}`);
   return method as AnyMethod;
 }
+
+/** No two services have a method of the same name. */
+export function serviceWith(methodName: string): ServiceDefinition {
+  const service = Object.values(peerDefinitions()).find((one) => methodName in one);
+  assert(service !== undefined, `a service should have a method ${methodName}`);
+  return service;
+}

@@ -6,8 +6,15 @@
 import { InvariantError } from "../../base/assert.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Link, Links } from "../../base/ports/links.ts";
-import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
-import type { PeerApi, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
+import {
+  type CallName,
+  callCodecs,
+  callNames,
+  type MessageCodec,
+  peerCodecs,
+  unaryMethods,
+} from "../../proto/peer/codec.ts";
+import type { PeerApi, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
 
 /** Called with each message when it is sent. */
 export type PeerTap = (message: { from: string; to: string; service: string; value: unknown }) => void;
@@ -21,23 +28,6 @@ const streams = {
   calls: { up: peerCodecs.CallRequests, down: peerCodecs.CallResponses },
 } as const;
 
-const calls = {
-  forward: { request: peerCodecs.ForwardRequest, response: peerCodecs.ForwardResponse },
-  registerBroker: { request: peerCodecs.RegisterBrokerRequest, response: peerCodecs.RegisterBrokerResponse },
-  alterPartition: { request: peerCodecs.AlterPartitionRequest, response: peerCodecs.AlterPartitionResponse },
-  allocateProducerIds: {
-    request: peerCodecs.AllocateProducerIdsRequest,
-    response: peerCodecs.AllocateProducerIdsResponse,
-  },
-  addTxnPartitions: { request: peerCodecs.TxnPartitionsRequest, response: peerCodecs.TxnPartitionsResponse },
-  writeTxnMarkers: { request: peerCodecs.TxnMarkersRequest, response: peerCodecs.TxnMarkersResponse },
-  readSchemas: { request: peerCodecs.SchemaReadRequest, response: peerCodecs.SchemaReadResponse },
-  writeSchemas: { request: peerCodecs.SchemaWriteRequest, response: peerCodecs.SchemaWriteResponse },
-  leaderEpochs: { request: peerCodecs.LeaderEpochsRequest, response: peerCodecs.LeaderEpochsResponse },
-} as const;
-
-type CallName = keyof typeof calls;
-
 interface LinkWiring {
   readonly links: Links;
   readonly env: Pick<Env, "clock" | "host" | "log">;
@@ -48,10 +38,23 @@ interface LinkWiring {
 
 /** Returns the peers as one process reaches them. Addresses are names of machines; ports are ignored. */
 export function peersOver(wiring: LinkWiring): Peers {
-  return { connect: ({ host }) => new LinkCaller(wiring, host) };
+  return {
+    connect: ({ host }) => {
+      const caller = new LinkCaller(wiring, host);
+      const { session, raft, pull, calls } = streams;
+      return {
+        ...unaryMethods((name, request, options) => caller.call(name, request, options)),
+        openSession: () => caller.open("session", session.up, session.down),
+        openRaft: () => caller.open("raft", raft.up, raft.down),
+        openPull: () => caller.open("pull", pull.up, pull.down),
+        openCalls: () => caller.open("calls", calls.up, calls.down),
+        close: () => caller.close(),
+      };
+    },
+  };
 }
 
-class LinkCaller implements PeerCaller {
+class LinkCaller {
   readonly #wiring: LinkWiring;
   readonly #to: string;
   readonly #active = new Set<() => void>();
@@ -61,45 +64,11 @@ class LinkCaller implements PeerCaller {
     this.#to = to;
   }
 
-  forward: PeerCaller["forward"] = (request, options) => this.#call("forward", request, options);
-
-  registerBroker: PeerCaller["registerBroker"] = (request, options) =>
-    this.#call("registerBroker", request, options);
-
-  alterPartition: PeerCaller["alterPartition"] = (request, options) =>
-    this.#call("alterPartition", request, options);
-
-  allocateProducerIds: PeerCaller["allocateProducerIds"] = (request, options) =>
-    this.#call("allocateProducerIds", request, options);
-
-  addTxnPartitions: PeerCaller["addTxnPartitions"] = (request, options) =>
-    this.#call("addTxnPartitions", request, options);
-
-  writeTxnMarkers: PeerCaller["writeTxnMarkers"] = (request, options) =>
-    this.#call("writeTxnMarkers", request, options);
-
-  readSchemas: PeerCaller["readSchemas"] = (request, options) => this.#call("readSchemas", request, options);
-
-  writeSchemas: PeerCaller["writeSchemas"] = (request, options) =>
-    this.#call("writeSchemas", request, options);
-
-  leaderEpochs: PeerCaller["leaderEpochs"] = (request, options) =>
-    this.#call("leaderEpochs", request, options);
-
-  openSession: PeerCaller["openSession"] = () =>
-    this.#open("session", streams.session.up, streams.session.down);
-
-  openRaft: PeerCaller["openRaft"] = () => this.#open("raft", streams.raft.up, streams.raft.down);
-
-  openPull: PeerCaller["openPull"] = () => this.#open("pull", streams.pull.up, streams.pull.down);
-
-  openCalls: PeerCaller["openCalls"] = () => this.#open("calls", streams.calls.up, streams.calls.down);
-
   close(): void {
     for (const end of [...this.#active]) end();
   }
 
-  #open<Out, In>(service: string, out: MessageCodec<Out>, into: MessageCodec<In>): PeerStream<Out, In> {
+  open<Out, In>(service: string, out: MessageCodec<Out>, into: MessageCodec<In>): PeerStream<Out, In> {
     const { links, name, tap } = this.#wiring;
     const to = this.#to;
     const link = links.open(to, service, { timeoutMs: connectTimeoutMs });
@@ -114,10 +83,10 @@ class LinkCaller implements PeerCaller {
     return stream;
   }
 
-  #call<Req, Res>(name: CallName, request: Req, { timeoutMs }: { timeoutMs: number }): Promise<Res> {
+  call<Req, Res>(name: CallName, request: Req, { timeoutMs }: { timeoutMs: number }): Promise<Res> {
     const { links, env, tap, name: from } = this.#wiring;
     const to = this.#to;
-    const codecs = calls[name] as unknown as { request: MessageCodec<Req>; response: MessageCodec<Res> };
+    const codecs = callCodecs[name] as unknown as { request: MessageCodec<Req>; response: MessageCodec<Res> };
     return new Promise((resolve, reject) => {
       const link = links.open(to, name, { timeoutMs: Math.min(timeoutMs, connectTimeoutMs) });
       const finish = (settle: () => void): void => {
@@ -140,26 +109,20 @@ class LinkCaller implements PeerCaller {
   }
 }
 
+interface LinkStreamOptions<Out, In> {
+  readonly out: MessageCodec<Out>;
+  readonly into: MessageCodec<In>;
+  sent(value: Out): void;
+  onOver(): void;
+}
+
 class LinkStream<Out, In> implements PeerStream<Out, In> {
   readonly #link: Link;
-  readonly #options: {
-    out: MessageCodec<Out>;
-    into: MessageCodec<In>;
-    sent: (value: Out) => void;
-    onOver: () => void;
-  };
+  readonly #options: LinkStreamOptions<Out, In>;
   #onClose: ((error: Error | null) => void) | null = null;
   #isOver = false;
 
-  constructor(
-    link: Link,
-    options: {
-      out: MessageCodec<Out>;
-      into: MessageCodec<In>;
-      sent: (value: Out) => void;
-      onOver: () => void;
-    },
-  ) {
+  constructor(link: Link, options: LinkStreamOptions<Out, In>) {
     this.#link = link;
     this.#options = options;
   }
@@ -215,14 +178,17 @@ export function servePeers(api: PeerApi, wiring: LinkWiring): void {
   serve("raft", { out: raft.down, into: raft.up }, (stream) => api.raft(stream));
   serve("pull", { out: pull.down, into: pull.up }, (stream) => api.pull(stream));
   serve("calls", { out: streams.calls.down, into: streams.calls.up }, (stream) => api.calls(stream));
-  for (const call of Object.keys(calls) as CallName[]) {
+  for (const call of callNames) {
     links.listen(call, (link) => serveCall(call, link, { ...wiring, api }));
   }
 }
 
 function serveCall(call: CallName, link: Link, wiring: LinkWiring & { api: PeerApi }): void {
   const { api, env, name, tap } = wiring;
-  const codecs = calls[call] as unknown as { request: MessageCodec<object>; response: MessageCodec<object> };
+  const codecs = callCodecs[call] as unknown as {
+    request: MessageCodec<object>;
+    response: MessageCodec<object>;
+  };
   const run = (api[call] as (request: object) => Promise<object>).bind(api);
   const failed = (error: unknown): void => {
     if (error instanceof InvariantError) env.host.halt(`${call}: ${error.message}`);

@@ -16,7 +16,7 @@ import type { Host } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { hostText } from "../../base/text.ts";
-import { peerCodecs } from "../../proto/peer/codec.ts";
+import { type CallName, callNames, peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerApi } from "../../proto/peer/peer-api.ts";
 import { peerDefinitions } from "./definitions.ts";
 import { HealthService } from "./health.ts";
@@ -72,42 +72,26 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
       if (refusal === null) open(call);
       else call.emit("error", refusal);
     };
-  const {
-    control,
-    transactions,
-    schemas,
-    calls,
-    consensus,
-    replication,
-    health: healthDefinition,
-  } = peerDefinitions();
+  const { health: healthDefinition, ...peerServices } = peerDefinitions();
   const services = ["Control", "Transactions", "Calls", "Consensus", "Replication"].map(
     (name) => `ottla.peer.v1.${name}`,
   );
   const health = new HealthService({ isServing: options.isServing, services });
-  const unary = unaryMethods(options);
-  server.addService(transactions, unary.transactions);
-  server.addService(schemas, unary.schemas);
-  server.addService(control, {
-    ...unary.control,
+  const handlers = {
+    ...unaryHandlers(options),
     session: streams((call) =>
       api.session(serverStream(call, { out: codecs.SessionAnswer, in: codecs.SessionBeat })),
     ),
-  });
-  server.addService(calls, {
     exchange: streams((call) =>
       api.calls(serverStream(call, { out: codecs.CallResponses, in: codecs.CallRequests })),
     ),
-  });
-  server.addService(consensus, {
     raft: streams((call) =>
       api.raft(serverStream(call, { out: codecs.RaftMessage, in: codecs.RaftMessage })),
     ),
-  });
-  server.addService(replication, {
-    ...unary.replication,
     pull: streams((call) => api.pull(serverStream(call, leaderCodecs))),
-  });
+  };
+  // Each service takes the handlers of its own methods, and ignores the others.
+  for (const service of Object.values(peerServices)) server.addService(service, handlers);
   server.addService(healthDefinition, health.implementation);
   const secure = options.tls ? await listenWithTls(server, options, options.tls) : null;
   const port = secure?.port ?? (await bind(server, options));
@@ -133,15 +117,10 @@ function bind(server: Server, { host, port }: { host: string; port: number }): P
   });
 }
 
-function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
-  control: UntypedServiceImplementation;
-  transactions: UntypedServiceImplementation;
-  schemas: UntypedServiceImplementation;
-  replication: UntypedServiceImplementation;
-} {
+function unaryHandlers({ api, nodeId, log, process }: PeerServerOptions): UntypedServiceImplementation {
   const unary =
-    <Req, Res>(name: string, run: (request: Req) => Promise<Res>) =>
-    (call: ServerUnaryCall<Req, Res>, respond: sendUnaryData<Res>): void => {
+    (name: CallName) =>
+    (call: ServerUnaryCall<never, object>, respond: sendUnaryData<object>): void => {
       const fail = (error: unknown): void => {
         if (error instanceof InvariantError) process.halt(`${name}: ${error.message}`);
         log.warn({ method: name, error: String(error) }, "a call from a peer failed");
@@ -153,45 +132,10 @@ function unaryMethods({ api, nodeId, log, process }: PeerServerOptions): {
         return;
       }
       try {
-        run(call.request).then((response) => respond(null, response), fail);
+        api[name](call.request).then((response) => respond(null, response), fail);
       } catch (error) {
         fail(error);
       }
     };
-  return {
-    control: {
-      forward: unary("forward", (request: Parameters<PeerApi["forward"]>[0]) => api.forward(request)),
-      registerBroker: unary("registerBroker", (request: Parameters<PeerApi["registerBroker"]>[0]) =>
-        api.registerBroker(request),
-      ),
-      alterPartition: unary("alterPartition", (request: Parameters<PeerApi["alterPartition"]>[0]) =>
-        api.alterPartition(request),
-      ),
-      allocateProducerIds: unary(
-        "allocateProducerIds",
-        (request: Parameters<PeerApi["allocateProducerIds"]>[0]) => api.allocateProducerIds(request),
-      ),
-    },
-    transactions: {
-      addTxnPartitions: unary("addTxnPartitions", (request: Parameters<PeerApi["addTxnPartitions"]>[0]) =>
-        api.addTxnPartitions(request),
-      ),
-      writeTxnMarkers: unary("writeTxnMarkers", (request: Parameters<PeerApi["writeTxnMarkers"]>[0]) =>
-        api.writeTxnMarkers(request),
-      ),
-    },
-    schemas: {
-      readSchemas: unary("readSchemas", (request: Parameters<PeerApi["readSchemas"]>[0]) =>
-        api.readSchemas(request),
-      ),
-      writeSchemas: unary("writeSchemas", (request: Parameters<PeerApi["writeSchemas"]>[0]) =>
-        api.writeSchemas(request),
-      ),
-    },
-    replication: {
-      leaderEpochs: unary("leaderEpochs", (request: Parameters<PeerApi["leaderEpochs"]>[0]) =>
-        api.leaderEpochs(request),
-      ),
-    },
-  };
+  return Object.fromEntries(callNames.map((name) => [name, unary(name)]));
 }
