@@ -17,8 +17,6 @@ export interface RequestContext {
   readonly clientHost: string;
   /** The listener that received the request. Responses name brokers by their address on the same listener. */
   readonly listenerName: string;
-  /** Unique in this process; for logs. */
-  readonly connectionId: number;
   /** For the few APIs where a version changes the meaning of a field and not only the layout. */
   readonly apiVersion: number;
   /** Cancelled when the client no longer waits; a waiting operation may then end early. */

@@ -4,8 +4,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { DiskError, isDiskFull } from "../base/disk-error.ts";
+import type { Env } from "../base/ports/env.ts";
 import { descriptorPool, openFilesLimit } from "../base/real/descriptor-pool.ts";
-import { type RealEnv, realEnv } from "../base/real/env.ts";
+import { realEnv } from "../base/real/env.ts";
 import { watchMainThread } from "../base/real/thread-watch.ts";
 import { RefusalLog } from "../base/refusal-log.ts";
 import { CleanerThread } from "./cleaning/cleaner-thread.ts";
@@ -150,7 +151,7 @@ function exit(extras: ExtraBrokers | null): never {
 }
 
 /** Null for a node that has only ever had one broker, which then loads none of that code. */
-async function extraBrokersOf(config: NodeConfig, env: RealEnv): Promise<ExtraBrokers | null> {
+async function extraBrokersOf(config: NodeConfig, env: Env): Promise<ExtraBrokers | null> {
   const hadExtras = config.logDirs.some((path) => existsSync(extraBrokersFolder(path)));
   if (config.values.need("ottla.brokers.per.node") === 1 && !hadExtras) return null;
   const { ExtraBrokers } = await import("./extra-brokers.ts");
@@ -179,7 +180,7 @@ function sourcesOf(options: NodeOptions): ConfigSources {
 /** Adds each listener to `opened` as soon as it is open. */
 async function openListeners(
   config: NodeConfig,
-  env: RealEnv,
+  env: Env,
   deps: {
     node: RunningNode;
     opened: { close(options: { drainMs: number }): Promise<void> }[];
@@ -250,7 +251,7 @@ async function openListeners(
 
 /** A stop does not wait for the recovery of the logs: the next start begins it again. */
 async function recoverOrStop(
-  env: RealEnv,
+  env: Env,
   node: RunningNode,
   { stopRequested, extras }: { stopRequested: Promise<string>; extras: ExtraBrokers | null },
 ): Promise<void> {
@@ -263,7 +264,7 @@ async function recoverOrStop(
 
 function openKafkaListeners(
   config: NodeConfig,
-  env: RealEnv,
+  env: Env,
   deps: { broker: NonNullable<RunningNode["broker"]>; security: BrokerSecurity; openFiles: OpenFiles },
 ): Promise<KafkaListeners> {
   const { broker, security, openFiles } = deps;

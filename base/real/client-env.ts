@@ -6,7 +6,7 @@ import { realClock } from "./clock.ts";
 import { realCodecs } from "./codecs.ts";
 import { realHashes } from "./hashes.ts";
 import { realHttpClient } from "./http-calls.ts";
-import { type LogFormat, realLog } from "./log.ts";
+import { realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
 import { realRandom } from "./random.ts";
@@ -15,8 +15,6 @@ import { realTokenSources } from "./token-sources.ts";
 interface RealClientEnvOptions {
   /** "warn" by default. */
   logLevel?: LogLevel;
-  /** "auto" by default: pretty on a terminal, JSON lines elsewhere. */
-  logFormat?: LogFormat;
 }
 
 /**
@@ -24,11 +22,7 @@ interface RealClientEnvOptions {
  * its cluster.
  */
 export function realClientEnv(options: RealClientEnvOptions = {}): ClientEnv {
-  const { log } = realLog({
-    level: options.logLevel ?? "warn",
-    format: options.logFormat ?? "auto",
-    fields: {},
-  });
+  const log = realLog({ level: options.logLevel ?? "warn", format: "auto", fields: {} });
   return {
     clock: realClock({ keepsAlive: true }),
     random: realRandom(),

@@ -16,25 +16,20 @@ function runScript(body: string): { status: number | null; stdout: string; stder
 }
 
 describe("realLog", () => {
-  it("writes one JSON line for each event, and changes the level of all children", () => {
+  it("writes one JSON line for each event, and children keep the level", () => {
     const lines: Record<string, unknown>[] = [];
     const destination = { write: (line: string): void => void lines.push(JSON.parse(line)) };
-    const { log, control } = realLog({ level: "info", format: "json", fields: { nodeId: 3 }, destination });
+    const log = realLog({ level: "info", format: "json", fields: { nodeId: 3 }, destination });
     const child = log.child({ component: "raft" }).child({ term: 7 });
     child.debug({}, "unheard");
     child.info({ err: new Error("why") }, "heard");
-    control.level = "debug";
-    child.debug({}, "heard too");
-    control.level = "error";
-    log.warn({}, "unheard");
     log.error({ n: 1 }, "the end");
     expect(lines.map((line) => [line.level, line.msg])).toEqual([
       ["info", "heard"],
-      ["debug", "heard too"],
       ["error", "the end"],
     ]);
     expect(lines[0]).toMatchObject({ nodeId: 3, component: "raft", term: 7, err: { message: "why" } });
-    expect(lines[2]).not.toHaveProperty("component");
+    expect(lines[1]).not.toHaveProperty("component");
   });
 
   it("escapes control characters from clients", async () => {
@@ -45,7 +40,7 @@ describe("realLog", () => {
         done();
       },
     });
-    const { log } = realLog({ level: "info", format: "pretty", fields: {}, destination });
+    const log = realLog({ level: "info", format: "pretty", fields: {}, destination });
     log.info({ groupId: "a\u001b]0;b\u009bc" }, "joined");
     await vi.waitFor(() => expect(text).toContain("joined"));
     expect(text).toMatch(/a\\u001b\]0;b\\+u009bc/);

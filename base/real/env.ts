@@ -8,7 +8,7 @@ import { realDisk } from "./disk.ts";
 import { realHashes } from "./hashes.ts";
 import { realHost } from "./host.ts";
 import { realStores } from "./kv.ts";
-import { type LogControl, type LogFormat, realLog } from "./log.ts";
+import { type LogFormat, realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";
 import { realRandom } from "./random.ts";
@@ -25,13 +25,8 @@ interface RealEnvOptions {
   processMetrics?: boolean;
 }
 
-export interface RealEnv extends Env {
-  /** Set its `level` to change the log level at once, for all child loggers too. */
-  readonly logControl: LogControl;
-}
-
-export function realEnv(options: RealEnvOptions = {}): RealEnv {
-  const { log, control } = realLog({
+export function realEnv(options: RealEnvOptions = {}): Env {
+  const log = realLog({
     level: options.logLevel ?? "info",
     format: options.logFormat ?? "auto",
     fields: options.nodeId === undefined ? {} : { nodeId: options.nodeId },
@@ -46,7 +41,6 @@ export function realEnv(options: RealEnvOptions = {}): RealEnv {
     hashes: realHashes,
     threads: realThreads,
     log,
-    logControl: control,
     metrics: realMetrics({ withProcess: options.processMetrics ?? true }),
     host: realHost((reason) => log.error({ reason }, "stopping this process immediately")),
   };

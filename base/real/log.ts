@@ -1,6 +1,4 @@
-// adapter: the log of the process, written by pino: JSON lines on stderr, or coloured text on a terminal. All
-// child loggers share one level, which can change at any time.
-
+// adapter: the log of the process, written by pino: JSON lines on stderr, or coloured text on a terminal.
 import type { DestinationStream, Logger } from "pino";
 import type { Log, LogFields, LogLevel } from "../ports/log.ts";
 import { loadLibrary } from "./load-library.ts";
@@ -17,39 +15,32 @@ interface LogOptions {
   destination?: DestinationStream;
 }
 
-export interface LogControl {
-  level: LogLevel;
-}
-
 const order: Readonly<Record<LogLevel, number>> = { trace: 0, debug: 1, info: 2, warn: 3, error: 4 };
 
-export function realLog(options: LogOptions): { log: Log; control: LogControl } {
-  const control: LogControl = { level: options.level };
-  let root: Logger | null = null;
-  const log = new PinoLog(control, () => (root ??= openPino(options)));
-  return { log, control };
+export function realLog(options: LogOptions): Log {
+  return new PinoLog(options.level, () => openPino(options));
 }
 
 class PinoLog implements Log {
-  private readonly control: LogControl;
+  private readonly level: LogLevel;
   private readonly make: () => Logger;
   private made: Logger | null = null;
 
-  constructor(control: LogControl, make: () => Logger) {
-    this.control = control;
+  constructor(level: LogLevel, make: () => Logger) {
+    this.level = level;
     this.make = make;
   }
 
   debug(fields: LogFields, message: string): void {
-    if (order[this.control.level] <= order.debug) this.logger().debug(fields, message);
+    if (order[this.level] <= order.debug) this.logger().debug(fields, message);
   }
 
   info(fields: LogFields, message: string): void {
-    if (order[this.control.level] <= order.info) this.logger().info(fields, message);
+    if (order[this.level] <= order.info) this.logger().info(fields, message);
   }
 
   warn(fields: LogFields, message: string): void {
-    if (order[this.control.level] <= order.warn) this.logger().warn(fields, message);
+    if (order[this.level] <= order.warn) this.logger().warn(fields, message);
   }
 
   error(fields: LogFields, message: string): void {
@@ -57,7 +48,7 @@ class PinoLog implements Log {
   }
 
   child(fields: LogFields): Log {
-    return new PinoLog(this.control, () => this.logger().child(fields));
+    return new PinoLog(this.level, () => this.logger().child(fields));
   }
 
   private logger(): Logger {
@@ -70,7 +61,7 @@ function withoutC1(line: string): string {
   return line.replace(/[\u0080-\u009f]/g, (c) => `\\\\u00${c.charCodeAt(0).toString(16)}`);
 }
 
-/** pino itself logs all levels: its child loggers would keep the level with which they were created. */
+/** pino logs all levels. PinoLog filters them, so that pino is not loaded until a line is written. */
 function openPino(options: LogOptions): Logger {
   const { pino } = loadLibrary("pino") as typeof import("pino");
   const settings = {

@@ -73,34 +73,18 @@ export function withBrokers(image: MetadataImage, ...changed: readonly BrokerIma
   return { ...image, brokers };
 }
 
-/**
- * Brokers `ids` were fenced, shut down or lost a log directory, so they leave ISRs and stop leading.
- */
+/** Brokers `ids` were fenced, shut down or lost a log directory, so they leave ISRs and stop leading. */
 export function inactiveBrokerRecords(
   image: MetadataImage,
   ids: ReadonlySet<number>,
   topics: TopicSettings,
 ): NewRecord[] {
-  const settings = new ElectionSettings(image, topics);
-  const records: NewRecord[] = [];
-  for (const partition of allPartitions(image)) {
-    if (!partition.replicas.some((id) => ids.has(id))) continue;
-    const record = withoutOfflineReplicas(image, partition, settings);
-    if (record !== null) records.push(record);
-  }
-  return records;
+  return electionRecords(image, topics, ({ replicas }) => replicas.some((id) => ids.has(id)));
 }
 
 /** Broker `id` is active again: partitions without a leader may elect one. */
 export function activeBrokerRecords(image: MetadataImage, id: number, topics: TopicSettings): NewRecord[] {
-  const settings = new ElectionSettings(image, topics);
-  const records: NewRecord[] = [];
-  for (const partition of allPartitions(image)) {
-    if (partition.leader >= 0 || !partition.replicas.includes(id)) continue;
-    const record = withoutOfflineReplicas(image, partition, settings);
-    if (record !== null) records.push(record);
-  }
-  return records;
+  return electionRecords(image, topics, ({ leader, replicas }) => leader < 0 && replicas.includes(id));
 }
 
 /** The logs with which a broker registers. */
@@ -160,13 +144,18 @@ function mustWait(
 
 /** A topic setting that elections need has changed: ELRs may change, and leaders may be elected. */
 export function electionConfigRecords(image: MetadataImage, topics: TopicSettings): NewRecord[] {
+  return electionRecords(image, topics, () => true);
+}
+
+function electionRecords(
+  image: MetadataImage,
+  topics: TopicSettings,
+  isAffected: (partition: PartitionImage) => boolean,
+): NewRecord[] {
   const settings = new ElectionSettings(image, topics);
-  const records: NewRecord[] = [];
-  for (const partition of allPartitions(image)) {
-    const record = withoutOfflineReplicas(image, partition, settings);
-    if (record !== null) records.push(record);
-  }
-  return records;
+  return allPartitions(image)
+    .filter(isAffected)
+    .flatMap((partition) => withoutOfflineReplicas(image, partition, settings) ?? []);
 }
 
 function withoutOfflineReplicas(

@@ -4,7 +4,6 @@
 // Sources: kafka-protocol Fetch, ListOffsets, OffsetForLeaderEpoch; KIP-207 (OFFSET_NOT_AVAILABLE), KIP-392
 // (reads from followers), KIP-595 (diverging epoch in a fetch); Kafka, RackAwareReplicaSelector
 import { batch } from "../../proto/batch/header.ts";
-import { walkBatches } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { AbortedTransaction, EpochEnd, ReplicaLog } from "../log/replica-log.ts";
 import type { LeaderState } from "./leader-state.ts";
@@ -118,15 +117,15 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
   room?.take(records);
   const abortedTransactions =
     isCommitted && records.length > 0
-      ? log.abortedTransactions({ from: offset, upTo: endOfBatches(records) })
+      ? log.abortedTransactions({ from: offset, upTo: endOfBatches(records, offset) })
       : noTransactions;
   return { ...result, records, abortedTransactions, diverging: null };
 }
 
-/** The offset after the last of these batches. */
-export function endOfBatches(bytes: Uint8Array): number {
-  let end = 0;
-  for (const { at } of walkBatches(bytes)) end = batch.nextOffset(bytes, at);
+/** The offset after the last of these whole batches, which were read at offset `from`. */
+export function endOfBatches(bytes: Uint8Array, from: number): number {
+  let end = from;
+  for (let at = 0; at < bytes.length; at += batch.byteLength(bytes, at)) end = batch.nextOffset(bytes, at);
   return end;
 }
 

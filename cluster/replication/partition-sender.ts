@@ -3,10 +3,10 @@
 // rewind.
 import { assert } from "../../base/assert.ts";
 import type { Uuid } from "../../base/uuid.ts";
-import { batch } from "../../proto/batch/header.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { PullPart, PullPosition } from "../../proto/peer/peer-api.ts";
 import type { LeaderRole, RecordSender } from "./leader-role.ts";
+import { endOfBatches } from "./partition-reads.ts";
 
 const noRecords: Uint8Array = new Uint8Array(0);
 
@@ -186,13 +186,4 @@ export class PartitionSender implements RecordSender {
       purgedEnd: purgedEnd > this.#nextOffset ? purgedEnd : 0,
     };
   }
-}
-
-/** One past the last offset of these whole batches. */
-function endOfBatches(records: Uint8Array, from: number): number {
-  let end = from;
-  for (let at = 0; at < records.length; at += batch.byteLength(records, at)) {
-    end = batch.nextOffset(records, at);
-  }
-  return end;
 }

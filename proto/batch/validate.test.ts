@@ -59,19 +59,15 @@ describe("a good batch", () => {
     const bytes = made({ compression });
     const before = Buffer.from(bytes);
     for (const mode of ["full", "header"] as const) {
-      expect(validateProduced(bytes, { ...rules, mode })).toEqual({
-        recordCount: 3,
-        maxTimestamp: nowMs + 2,
-        maxTimestampOffsetDelta: 2,
-      });
+      validateProduced(bytes, { ...rules, mode });
       expect(Buffer.compare(bytes, before)).toBe(0);
     }
   });
 
   it("may have no timestamps", () => {
     const bytes = made({ records: [{ key: null, value: null, timestamp: -1 }] });
-    const facts = validateProduced(bytes, { ...rules, timestampBeforeMaxMs: 10 });
-    expect(facts).toMatchObject({ maxTimestamp: -1, maxTimestampOffsetDelta: 0 });
+    validateProduced(bytes, { ...rules, timestampBeforeMaxMs: 10 });
+    expect(batch.maxTimestamp(bytes, 0)).toBe(-1);
   });
 });
 
@@ -165,7 +161,7 @@ describe("the records", () => {
           writeInt32(made, 23, count - 1);
         });
         expectRefused("INVALID_RECORD", bytes);
-        expect(validateProduced(bytes, { ...rules, mode: "header" }).recordCount).toBe(count);
+        expect(() => validateProduced(bytes, { ...rules, mode: "header" })).not.toThrow();
       }
     }
   });
@@ -264,8 +260,7 @@ describe("timestamps", () => {
     const mixed = times.map((timestamp) => ({ key: null, value: null, timestamp }));
     for (const compression of compressionNames) {
       const bytes = changed(made({ records: mixed, compression }), (made) => writeInt64(made, 35, 12));
-      const facts = validateProduced(bytes, rules);
-      expect(facts).toEqual({ recordCount: 3, maxTimestamp: nowMs + 90, maxTimestampOffsetDelta: 1 });
+      validateProduced(bytes, rules);
       expect(batch.maxTimestamp(bytes, 0)).toBe(nowMs + 90);
       expect(verifyCrc(bytes, 0, codecs)).toBe(true);
     }
@@ -274,8 +269,7 @@ describe("timestamps", () => {
   it("become the append time with LogAppendTime", () => {
     for (const mode of ["full", "header"] as const) {
       const bytes = made({ compression: "lz4" });
-      const facts = validateProduced(bytes, { ...rules, mode, timestampType: "logAppendTime", nowMs: 77 });
-      expect(facts).toEqual({ recordCount: 3, maxTimestamp: 77, maxTimestampOffsetDelta: 2 });
+      validateProduced(bytes, { ...rules, mode, timestampType: "logAppendTime", nowMs: 77 });
       expect(batch.isLogAppendTime(bytes, 0)).toBe(true);
       const [read] = readBatches(bytes, codecs);
       expect(read!.records.map(({ timestamp }) => timestamp)).toEqual([77, 77, 77]);

@@ -32,17 +32,6 @@ export interface ProducedRules {
   readonly allowsZstd?: boolean;
 }
 
-export interface ProducedFacts {
-  readonly recordCount: number;
-  /** The batch's largest timestamp; with log append time, the append time. */
-  readonly maxTimestamp: number;
-  /**
-   * Offset of the first record with that timestamp, minus the base offset. With log append time and in mode
-   * "header" it is the last record's.
-   */
-  readonly maxTimestampOffsetDelta: number;
-}
-
 export interface RefusedRecord {
   /** In the batch, from 0. */
   readonly index: number;
@@ -159,20 +148,15 @@ class Refusals {
   }
 }
 
-interface Largest {
-  timestamp: number;
-  offsetDelta: number;
-}
-
 /** Checks all records. Returns their largest timestamp. */
-function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
+function checkRecords(bytes: Uint8Array, rules: ProducedRules): number {
   const count = batch.recordCount(bytes, 0);
   const baseTimestamp = batch.baseTimestamp(bytes, 0);
   const isCompressed = batch.compression(bytes, 0) !== 0;
   const plain = isCompressed ? plainRecords(bytes, 0, rules.codecs) : bytes;
   const cursor = new RecordCursor(plain, isCompressed ? 0 : batchHeaderBytes, plain.length);
   const checksTimestamps = rules.timestampType === "createTime";
-  const largest = { timestamp: -1, offsetDelta: 0 };
+  let largest = -1;
   let refusals: Refusals | null = null;
   let headers = 0;
   for (let index = 0; index < count && !refusals?.isFull; index += 1) {
@@ -196,17 +180,14 @@ function checkRecords(bytes: Uint8Array, rules: ProducedRules): Largest {
       refusals ??= new Refusals();
       refusals.add("INVALID_TIMESTAMP", index, problem);
     }
-    if (timestamp > largest.timestamp) {
-      largest.timestamp = timestamp;
-      largest.offsetDelta = index;
-    }
+    if (timestamp > largest) largest = timestamp;
   }
   refusals?.refuse(count);
   if (!cursor.atEnd) refuse("INVALID_RECORD", `the batch holds more than the ${count} records it declares`);
   return largest;
 }
 
-function checkRecordsSafely(bytes: Uint8Array, rules: ProducedRules): Largest {
+function checkRecordsSafely(bytes: Uint8Array, rules: ProducedRules): number {
   try {
     return checkRecords(bytes, rules);
   } catch (error) {
@@ -231,26 +212,16 @@ function stampTimestamps(bytes: Uint8Array, rules: ProducedRules, maxTimestamp: 
  * CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, INVALID_TIMESTAMP or UNSUPPORTED_COMPRESSION_TYPE, as
  * RecordsRefused when it is because of single records.
  */
-export function validateProduced(bytes: Uint8Array, rules: ProducedRules): ProducedFacts {
+export function validateProduced(bytes: Uint8Array, rules: ProducedRules): void {
   checkEnvelope(bytes, rules);
   checkHeader(bytes, rules);
-  const recordCount = batch.recordCount(bytes, 0);
   let maxTimestamp = batch.maxTimestamp(bytes, 0);
-  let maxTimestampOffsetDelta = recordCount - 1;
-  if (rules.mode === "full") {
-    const largest = checkRecordsSafely(bytes, rules);
-    maxTimestamp = largest.timestamp;
-    maxTimestampOffsetDelta = largest.offsetDelta;
-  } else if (rules.timestampType === "createTime") {
+  if (rules.mode === "full") maxTimestamp = checkRecordsSafely(bytes, rules);
+  else if (rules.timestampType === "createTime") {
     // Without the records, the header has the largest timestamp and that of the first record.
     const problem =
       timestampProblem(maxTimestamp, rules) ?? timestampProblem(batch.baseTimestamp(bytes, 0), rules);
     if (problem !== null) refuse("INVALID_TIMESTAMP", `a record of the batch: ${problem}`);
   }
-  if (rules.timestampType === "logAppendTime") {
-    maxTimestamp = rules.nowMs;
-    maxTimestampOffsetDelta = recordCount - 1;
-  }
-  stampTimestamps(bytes, rules, maxTimestamp);
-  return { recordCount, maxTimestamp, maxTimestampOffsetDelta };
+  stampTimestamps(bytes, rules, rules.timestampType === "logAppendTime" ? rules.nowMs : maxTimestamp);
 }

@@ -152,19 +152,15 @@ describe("requests of kafkajs", () => {
       expect(body).toMatchObject({ acks: -1, timeoutMs: 9, topicData: [{ name: "t" }] });
       const { index, records } = body.topicData[0]!.partitionData[0]!;
       expect(index).toBe(4);
-      const facts = validateProduced(records!, {
+      validateProduced(records!, {
         codecs: realCodecs,
         maxBytes: 10_000,
         mode: "full",
         timestampType: "createTime",
         nowMs: 1_700_000_000_000,
       });
-      expect(facts).toEqual({
-        recordCount: 3,
-        maxTimestamp: 1_700_000_000_123,
-        maxTimestampOffsetDelta: 1,
-      });
       const [batch] = readBatches(records!, realCodecs);
+      expect(batch).toMatchObject({ recordCount: 3, maxTimestamp: 1_700_000_000_123 });
       expect(batch!.records.map(({ value }) => value && Buffer.from(value).toString())).toEqual([
         "v",
         "w".repeat(500),

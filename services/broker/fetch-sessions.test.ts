@@ -167,7 +167,7 @@ describe("fetch with a session", () => {
     const moved = { ...fetchRequest({ offset: 1 }), sessionId, sessionEpoch: 1 };
     expect(await made.leader.fetch(moved, made.context())).toMatchObject({ sessionId, responses: [] });
     const waiting = { ...fetchRequest({ maxWaitMs: 10_000 }), sessionId, sessionEpoch: 2, topics: [] };
-    const fetching = made.leader.fetch(waiting, made.context({ connectionId: 2 }));
+    const fetching = made.leader.fetch(waiting, made.context());
     void made.leader.produce(produceRequest(-1, "b"), made.context());
     expect(values(await made.run(fetching))).toEqual(["b"]);
     const stale = await made.leader.fetch(waiting, made.context());

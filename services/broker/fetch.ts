@@ -301,7 +301,7 @@ class Reader {
     this.#bytes += bytes;
     this.#bytesCounted += bytes;
     // As in Kafka, a read that ended at its limit counts as `maxBytes`: waiting would not bring more.
-    if (!this.isEnough && !isUncached && endOf(records, requested.fetchOffset) < result.readableEnd)
+    if (!this.isEnough && !isUncached && endOfBatches(records, requested.fetchOffset) < result.readableEnd)
       this.#bytesCounted += Math.max(0, maxBytes - bytes);
     this.#bytesLeft = Math.max(0, this.#bytesLeft - records.length);
     if (diverging !== null || preferred !== null) this.#mustRespond = true;
@@ -325,11 +325,6 @@ class Reader {
     const reader = { image: metadata.image, listenerName: this.#listenerName, nodeId };
     return preferredReplica(replica, { ...reader, rack: this.#rack, offset });
   }
-}
-
-/** The offset after the last of `records`, which were read from `offset` on. */
-function endOf(records: Uint8Array, offset: number): number {
-  return records.length === 0 ? offset : endOfBatches(records);
 }
 
 /** Compaction leaves batches without records. When a read starts with one, it contains nothing else. */

@@ -3,11 +3,15 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { emptyImage } from "../../cluster/metadata/image.ts";
 import { configDoc } from "../../scripts/generate-config-doc.ts";
-import { brokerSettingProblem, dynamicNames } from "./dynamic-settings.ts";
-import { resolveConfig } from "./node-config.ts";
-import { topicSettings } from "./topic-settings.ts";
+import { brokerSettingProblem, dynamicNames, TopicConfigs } from "./dynamic-settings.ts";
+import { type NodeConfig, resolveConfig } from "./node-config.ts";
+import { type TopicSettingName, topicSettings } from "./topic-settings.ts";
 import { allSettings, parseProperties } from "./values.ts";
+
+const topicDefault = (config: NodeConfig, name: TopicSettingName) =>
+  new TopicConfigs(config, () => emptyImage).value("orders", name);
 
 function resolve(lines: string[], environment: Record<string, string> = {}, overrides: string[] = []) {
   const file = { name: "server.properties", text: ["node.id=1", ...lines].join("\n") };
@@ -124,8 +128,8 @@ describe("the configuration of a node", () => {
     expect(config.peerListener).toEqual({ host: "127.0.0.1", port: 9093 });
     expect(config.voters).toEqual([{ id: 1, host: "127.0.0.1", port: 9093, directoryId: null }]);
     expect(config.httpListener).toBeNull();
-    expect(config.topicDefaults.get("retention.ms")).toBe("604800000");
-    expect(config.topicDefaults.get("min.insync.replicas")).toBe("2");
+    expect(topicDefault(config, "retention.ms")).toBe(604_800_000);
+    expect(topicDefault(config, "min.insync.replicas")).toBe(2);
   });
 
   it("has the voters with their directories", () => {
@@ -205,7 +209,7 @@ describe("the configuration of a node", () => {
   });
 
   it("has Kafka's precedence of retention in milliseconds, minutes and hours", () => {
-    const of = (...lines: string[]) => resolve(lines).topicDefaults.get("retention.ms");
+    const of = (...lines: string[]) => String(topicDefault(resolve(lines), "retention.ms"));
     expect(of("log.retention.hours=1")).toBe("3600000");
     expect(of("log.retention.hours=1", "log.retention.minutes=2")).toBe("120000");
     expect(of("log.retention.minutes=2", "log.retention.ms=3")).toBe("3");

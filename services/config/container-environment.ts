@@ -5,6 +5,7 @@
 //
 // Source: docker/README and KafkaDockerWrapper of Apache Kafka (KIP-975)
 import { nearestName } from "../../base/nearest-name.ts";
+import { splitList } from "../../base/text.ts";
 import { uuidFromBytes, uuidToBytes } from "../../base/uuid.ts";
 import { withoutEffectHere } from "./kafka-settings.ts";
 import { parseHostPort, parseListeners, parseVoters } from "./listeners.ts";
@@ -290,6 +291,5 @@ function freePort(taken: readonly NamedPort[]): number {
 }
 
 function itemsOf(text: string | null): string[] {
-  const items = (text ?? "").split(",").map((item) => item.trim());
-  return items.filter((item) => item !== "");
+  return splitList(text ?? "");
 }

@@ -18,7 +18,6 @@ import { peerSecurityOf } from "./peer-security.ts";
 import { checkRestrictions } from "./restriction-check.ts";
 import { type SchemasListener, schemasListenerOf } from "./schemas-config.ts";
 import { ConfigError } from "./setting-types.ts";
-import { convertSynonym, topicSynonyms } from "./topic-settings.ts";
 import { type ConfigSources, ConfigValues } from "./values.ts";
 
 /** Throws ConfigError. */
@@ -62,7 +61,6 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
     partitionsDefault: values.need("num.partitions"),
     replicationFactorDefault: replicationFactorOf(values),
     logLevel: values.need("ottla.log.level"),
-    topicDefaults: topicDefaultsOf(values),
     values,
     warnings: [...values.warnings, ...peerSecurity.warnings],
   };
@@ -150,19 +148,6 @@ function replicationFactorOf(values: ConfigValues): number {
 
 // ---- Topics ----
 
-function topicDefaultsOf(values: ConfigValues): Map<string, string> {
-  const defaults = new Map<string, string>();
-  for (const [topicSetting, { from }] of Object.entries(topicSynonyms)) {
-    for (const { name, factor } of from) {
-      const text = values.entry(name)?.text ?? null;
-      if (text === null) continue;
-      defaults.set(topicSetting, convertSynonym(text, factor));
-      break;
-    }
-  }
-  return defaults;
-}
-
 export interface NodeConfig {
   readonly nodeId: number;
   /** Null: the id in the formatted folders is used. */
@@ -218,8 +203,6 @@ export interface NodeConfig {
   /** Records leave this many bytes free on each disk. */
   readonly diskReserveBytes: number;
   readonly logLevel: "trace" | "debug" | "info" | "warn" | "error";
-  /** Defaults of topic settings that come from the broker's settings, by the topic setting's name. */
-  readonly topicDefaults: ReadonlyMap<string, string>;
   /** All settings with their texts and sources, for DescribeConfigs. */
   readonly values: ConfigValues;
   /** To be logged once at the start. */

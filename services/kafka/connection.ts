@@ -333,7 +333,6 @@ export class KafkaConnection {
       clientId: head.clientId ?? "",
       clientHost: this.#clientHost,
       listenerName: this.#listenerName,
-      connectionId: this.id,
       apiVersion: head.apiVersion,
       signal: this.#signal,
       responseBuffers: started.lent ?? undefined,

@@ -161,7 +161,6 @@ export class Fixture {
       clientId: "c",
       clientHost,
       listenerName: "PLAINTEXT",
-      connectionId: 1,
       principal: "User:ANONYMOUS",
       apiVersion: 11,
       signal,

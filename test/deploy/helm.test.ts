@@ -294,7 +294,7 @@ describe("the chart", skipWhen(missingHelm), () => {
       electionTimeoutMs: 2000,
       warnings: [],
     });
-    expect(resolved.topicDefaults.get("retention.bytes")).toBe("107374182400");
+    expect(resolved.values.need("log.retention.bytes")).toBe(107374182400);
   });
 
   it.each<[string, Values, RegExp]>([

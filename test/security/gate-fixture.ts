@@ -178,7 +178,6 @@ export class GateFixture {
       clientId: "test",
       clientHost: "/10.0.0.1",
       listenerName: "PLAINTEXT",
-      connectionId: 0,
       apiVersion: apis[name].offered.max,
       signal: { cancelled: false, onCancel: () => () => {} },
       ...given,
