@@ -400,3 +400,11 @@ export class ProtocolError extends Error {
     this.name = "ProtocolError";
   }
 }
+
+/**
+ * True if a peer call or stream failed because the connection was refused. Unlike a timeout, that shows that
+ * the machine is up and that nothing listens on the port. gRPC names the system's error only in its message.
+ */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof Error && /\bECONNREFUSED\b/.test(error.message);
+}

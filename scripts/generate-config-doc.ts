@@ -3,12 +3,10 @@
 
 import { writeFileSync } from "node:fs";
 import { authorizerSettings } from "../services/config/authorizer-settings.ts";
-import { bootstrapUserSettings } from "../services/config/bootstrap-user-settings.ts";
 import { brokerSettings } from "../services/config/broker-settings.ts";
 import { dynamicNames } from "../services/config/dynamic-settings.ts";
 import { groupSettings } from "../services/config/group-settings.ts";
-import { httpSettings } from "../services/config/http-settings.ts";
-import { loginSettings } from "../services/config/login-settings.ts";
+import { bootstrapUserSettings, httpSettings, loginSettings } from "../services/config/login-settings.ts";
 import { quotaSettings } from "../services/config/quota-settings.ts";
 import { schemaSettings } from "../services/config/schema-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";

@@ -7,14 +7,13 @@ import type { Clock } from "./clock.ts";
 import type { Codecs } from "./codecs.ts";
 import type { Disk } from "./disk.ts";
 import type { Hashes } from "./hashes.ts";
-import type { HttpClient } from "./http.ts";
+import type { HttpClient, TokenSources } from "./http.ts";
 import type { KeyValueStores } from "./kv.ts";
 import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Network } from "./network.ts";
 import type { Random } from "./random.ts";
 import type { Threads } from "./threads.ts";
-import type { TokenSources } from "./token-sources.ts";
 
 export interface Host {
   /** Changes when the machine restarts, not when the process does. */

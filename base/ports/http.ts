@@ -1,4 +1,4 @@
-// port: HTTP requests with small text bodies, such as those to a schema registry.
+// port: HTTP requests with small text bodies, such as those to a schema registry or for OAuth tokens.
 import type { ClientTls } from "./tls.ts";
 
 export interface HttpCall {
@@ -21,4 +21,19 @@ export interface HttpAnswer {
 export interface HttpClient {
   /** Does not follow redirects. Rejects if no complete response arrives, or when the signal is aborted. */
   request(call: HttpCall): Promise<HttpAnswer>;
+}
+
+export interface FormPost {
+  readonly url: string;
+  readonly authorization: string;
+  readonly form: Readonly<Record<string, string>>;
+  readonly timeoutMs: number;
+}
+
+/** Where a client gets OAuth tokens: from an HTTP endpoint, or from a file. */
+export interface TokenSources {
+  /** Does not follow redirects. Rejects if no complete response of a reasonable size arrives in time. */
+  postForm(post: FormPost): Promise<{ status: number; body: string }>;
+  /** The error does not name the path, in case the token itself was given by mistake. */
+  readFile(path: string): Promise<string>;
 }

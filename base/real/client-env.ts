@@ -5,7 +5,7 @@ import type { LogLevel } from "../ports/log.ts";
 import { realClock } from "./clock.ts";
 import { realCodecs } from "./codecs.ts";
 import { realHashes } from "./hashes.ts";
-import { realHttpClient } from "./http-calls.ts";
+import { realHttpClient } from "./http-client.ts";
 import { realLog } from "./log.ts";
 import { realMetrics } from "./metrics.ts";
 import { realNetwork } from "./network.ts";

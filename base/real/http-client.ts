@@ -1,4 +1,6 @@
-// adapter: requests to Ottla's own HTTP servers, with TLS and a login if they need them.
+// adapter: HTTP requests with Node's fetch, or with its https module where certificates are given: to Ottla's
+// own servers, with TLS and a login if they need them, and to schema registries.
+import type { HttpClient } from "../ports/http.ts";
 import type { ClientTls } from "../ports/tls.ts";
 import type { HttpRequest } from "./http-tls.ts";
 
@@ -52,4 +54,31 @@ export async function getFromNode(
   const [line = ""] = (await response.text()).split("\n", 1);
   const reason = line.slice(0, 300).replace(/\p{Cc}|\.$/gu, "");
   throw new HttpAccessError(response.status, `${address} answers ${response.status}: ${reason}`);
+}
+
+export const realHttpClient: HttpClient = {
+  async request({ method, url, headers, body, tls, answerBytesMax, signal }) {
+    try {
+      const request = { method, headers, ...(body !== null && { body }), redirect: "error", signal } as const;
+      const response = await fetchWith({ tls, authorization: null }, new URL(url), request);
+      return { status: response.status, body: await boundedText(response, answerBytesMax) };
+    } catch (error) {
+      // The error of fetch says only "fetch failed".
+      const cause = error instanceof TypeError ? (error.cause ?? error) : error;
+      const { message, code } = cause as NodeJS.ErrnoException;
+      throw new Error(message || code);
+    }
+  },
+};
+
+/** The body of a response, or null if it has more than `bytesMax` bytes. */
+export async function boundedText(response: Response, bytesMax: number): Promise<string | null> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of response.body ?? []) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) return null;
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
 }

@@ -1,5 +1,6 @@
 // adapter: gets tokens with Node's fetch, or from a file.
-import type { TokenSources } from "../ports/token-sources.ts";
+import type { TokenSources } from "../ports/http.ts";
+import { boundedText } from "./http-client.ts";
 
 const bodyBytesMax = 1 << 20;
 
@@ -12,14 +13,9 @@ const postForm: TokenSources["postForm"] = async ({ url, authorization, form, ti
       redirect: "manual",
       signal: AbortSignal.timeout(timeoutMs),
     });
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
-    for await (const chunk of response.body ?? []) {
-      bytes += chunk.length;
-      if (bytes > bodyBytesMax) throw new Error("the response is larger than 1 MiB");
-      chunks.push(chunk);
-    }
-    return { status: response.status, body: Buffer.concat(chunks).toString() };
+    const body = await boundedText(response, bodyBytesMax);
+    if (body === null) throw new Error("the response is larger than 1 MiB");
+    return { status: response.status, body };
   } catch (error) {
     // The error itself says only "fetch failed".
     const { message, code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;

@@ -1,7 +1,7 @@
 // shell: gets the token for an OAUTHBEARER login, from the program's provider, from a file, or from an
 // OAuth token endpoint (RFC 6749, section 4.4).
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { TokenSources } from "../../base/ports/token-sources.ts";
+import type { TokenSources } from "../../base/ports/http.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, SuspectedRefusal } from "../errors.ts";
 import {

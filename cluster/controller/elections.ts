@@ -155,7 +155,9 @@ function electionRecords(
   const settings = new ElectionSettings(image, topics);
   return allPartitions(image)
     .filter(isAffected)
-    .flatMap((partition) => withoutOfflineReplicas(image, partition, settings) ?? []);
+    .map((partition) => withoutOfflineReplicas(image, partition, settings))
+    .filter((record) => record !== null)
+    .toArray();
 }
 
 function withoutOfflineReplicas(

@@ -5,10 +5,18 @@
 // same shape in V8. Writers replace missing fields by their defaults. Fields that the version lacks are
 // dropped from responses, which are built in one form for all versions. In requests and records they must
 // have their default or be ignorable: without them the receiver would do something else.
+import { assert } from "../../base/assert.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { BrokerError, ProtocolError } from "../errors.ts";
 import type { Reader } from "./reader.ts";
-import { type FieldSchema, inVersions, type Primitive, type StructSchema } from "./schema.ts";
+import {
+  type FieldSchema,
+  inVersions,
+  isFlexible,
+  type MessageSchema,
+  type Primitive,
+  type StructSchema,
+} from "./schema.ts";
 import { Writer } from "./writer.ts";
 
 const noBytes = new Uint8Array(0);
@@ -259,14 +267,8 @@ function sizedWrite(type: Primitive, compact: boolean): Write {
     : (writer, value) => writer.bytes(value as Uint8Array);
 }
 
-/** The elements of an array, already encoded. */
-export class EncodedItems {
-  count = 0;
-  readonly chunks: Uint8Array[] = [];
-}
-
 function writeEncoded(writer: Writer, value: unknown, compact: boolean, path: string): void {
-  if (!(value instanceof EncodedItems))
+  if (!(value instanceof EncodedList))
     throw new TypeError(`${path} is ${JSON.stringify(value)}, not an array`);
   if (compact) writer.uvarint(value.count + 1);
   else writer.int32(value.count);
@@ -381,4 +383,28 @@ export function structWrite(struct: StructSchema, context: WriteContext, path: s
     }
     if (context.flexible) writeTagged(writer, tagged, fields);
   };
+}
+
+/** A list of a response that is encoded piece by piece. It stands in the response in place of the array. */
+export class EncodedList {
+  count = 0;
+  readonly chunks: Uint8Array[] = [];
+  bytes = 0;
+  readonly #write: Write;
+
+  /** `name`: a list of structs among the fields of the response itself. */
+  constructor(response: MessageSchema, version: number, name: string) {
+    const type = response.fields.find((field) => field.name === name)?.type;
+    assert(typeof type === "object", `${response.name} has no list of structs named ${name}`);
+    const context = { version, flexible: isFlexible(response, version), strict: false };
+    this.#write = structWrite(type, context, `${response.name}.${name}`);
+  }
+
+  add(items: readonly unknown[]): void {
+    const writer = new Writer(16_384);
+    for (const item of items) this.#write(writer, item);
+    this.count += items.length;
+    this.bytes += writer.size;
+    for (const chunk of writer.finish()) this.chunks.push(chunk);
+  }
 }

@@ -1,4 +1,3 @@
-// core: the settings of SASL logins. login-config.ts derives each listener's configuration from them.
 import { boolean, int, list, long, password, setting, string } from "./setting-types.ts";
 
 const perListener = { per: "listener" } as const;
@@ -119,4 +118,59 @@ export const loginSettings = [
     perMechanism,
   ),
   setting("sasl.oauthbearer.sub.claim.name", string, "sub", "The claim that names the user.", perMechanism),
+] as const;
+
+/** They give a cluster its first SCRAM user. */
+export const bootstrapUserSettings = [
+  setting(
+    "ottla.bootstrap.user",
+    string,
+    null,
+    "A SCRAM user that the active controller creates, once in a cluster's life. Set it on all controllers, " +
+      "and list it in super.users to make it an administrator.",
+  ),
+  setting(
+    "ottla.bootstrap.password.file",
+    string,
+    null,
+    "A file with the first password of ottla.bootstrap.user. A final line break is ignored.",
+  ),
+  setting(
+    "ottla.bootstrap.password",
+    password,
+    null,
+    "The first password of ottla.bootstrap.user, instead of a file.",
+  ),
+] as const;
+
+/** TLS and logins on ottla.http.listener. */
+export const httpSettings = [
+  setting(
+    "ottla.http.tls",
+    boolean,
+    "false",
+    "Whether ottla.http.listener serves HTTPS, with the stores in listener.name.http.ssl.* or else ssl.*. " +
+      "Health checks still work without TLS on the same port.",
+  ),
+  setting(
+    "ottla.http.password.file",
+    string,
+    null,
+    "A file with a line user=password for each Basic login to /metrics and /timeline. Changes apply within " +
+      "a second.",
+  ),
+  setting(
+    "ottla.http.token.file",
+    string,
+    null,
+    "A file with a line name=token for each bearer token of /metrics and /timeline. Changes apply within a " +
+      "second.",
+  ),
+  setting(
+    "ottla.http.allow.anonymous",
+    boolean,
+    "false",
+    "Whether a node with a secured listener or an authorizer serves /metrics and /timeline beyond loopback " +
+      "although it has no HTTP logins.",
+  ),
 ] as const;

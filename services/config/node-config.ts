@@ -2,7 +2,6 @@
 // ConfigError.
 
 import { type Uuid, uuidToBytes } from "../../base/uuid.ts";
-import { checkAuthorizerSettings } from "./authorizer-check.ts";
 import {
   configuredVoter,
   defaultHostOf,
@@ -15,7 +14,7 @@ import {
 } from "./listeners.ts";
 import { type SaslConfig, saslConfigsOf } from "./login-config.ts";
 import { peerSecurityOf } from "./peer-security.ts";
-import { checkRestrictions } from "./restriction-check.ts";
+import { checkAuthorizerSettings, checkRestrictions } from "./restrictions.ts";
 import { type SchemasListener, schemasListenerOf } from "./schemas-config.ts";
 import { ConfigError } from "./setting-types.ts";
 import { type ConfigSources, ConfigValues } from "./values.ts";

@@ -3,7 +3,7 @@
 import { limits } from "../../base/limits.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { type ApiDefinition, replaceNewErrors } from "../../proto/kafka/api.ts";
-import { EncodedList } from "../../proto/kafka/encoded-list.ts";
+import { EncodedList } from "../../proto/kafka/compile.ts";
 import type { Slices } from "./request-items.ts";
 import type { ConnectionTurns } from "./turns.ts";
 

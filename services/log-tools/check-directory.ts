@@ -9,8 +9,8 @@ import { type AsideFolder, reasonOf } from "../../cluster/log/directories/set-as
 import { journaledFrom } from "../../cluster/log/durability/journal-replay.ts";
 import { folderName } from "../../cluster/log/file-names.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
-import { losesRecords, lossLines } from "../../cluster/log/salvage/loss-report.ts";
 import type { LostRange } from "../../cluster/log/salvage/repair-plan.ts";
+import { losesRecords, lossLines } from "../../cluster/log/salvage/repair-plan.ts";
 
 export interface LogFinding {
   /** As topic-partition. */

@@ -7,7 +7,7 @@ import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { type FoundLog, readTopicId } from "../../cluster/log/directories/partition-folders.ts";
 import { baseOffsetsOf, folderName, reasonFile } from "../../cluster/log/file-names.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
-import { lossLines } from "../../cluster/log/salvage/loss-report.ts";
+import { lossLines } from "../../cluster/log/salvage/repair-plan.ts";
 import { metadataLogConfig, metadataTopic } from "../storage/replica-logs.ts";
 import type { DirectoryReport, LogFinding, LogSelection } from "./check-directory.ts";
 

@@ -15,8 +15,8 @@ import { hostText } from "../../base/text.ts";
 import { type CallName, peerCodecs, unaryMethods } from "../../proto/peer/codec.ts";
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
 import { type AnyMethod, methodOf, peerDefinitions, serviceWith } from "./definitions.ts";
-import type { PeerTls } from "./peer-tls.ts";
 import { clientStream, followerCodecs, isMisplaced, type StreamCodecs, targetMetadata } from "./stream.ts";
+import type { PeerTls } from "./tls.ts";
 import { PeerCredentials } from "./tls.ts";
 
 const pullWindowBytes = 8 * 1024 * 1024;

@@ -6,8 +6,8 @@ import { Client, credentials, Server, ServerCredentials, type sendUnaryData, sta
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { limits } from "../../base/limits.ts";
 import { realClock } from "../../base/real/clock.ts";
+import { isRefusal } from "../../proto/errors.ts";
 import type { PeerApi, PeerCaller, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
-import { isRefusal } from "../../proto/peer/refusal.ts";
 import { bareRegistration } from "../../test/support/controller/registration.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import { serveCalls, withCallStreams } from "./call-stream.ts";

@@ -1,7 +1,7 @@
 // shell: checks whether a node's peer port accepts connections. A refusal suggests that its process is gone.
 import type { Clock } from "../../base/ports/clock.ts";
+import { isRefusal } from "../../proto/errors.ts";
 import type { PeerAddress, Peers } from "../../proto/peer/peer-api.ts";
-import { isRefusal } from "../../proto/peer/refusal.ts";
 
 const refusalTimeoutMs = 200;
 /** gRPC's status for a call that the peer does not know. */

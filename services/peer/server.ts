@@ -20,8 +20,8 @@ import { type CallName, callNames, peerCodecs } from "../../proto/peer/codec.ts"
 import type { PeerApi } from "../../proto/peer/peer-api.ts";
 import { peerDefinitions } from "./definitions.ts";
 import { HealthService } from "./health.ts";
-import type { PeerTls } from "./peer-tls.ts";
 import { leaderCodecs, refuseOtherTarget, serverStream } from "./stream.ts";
+import type { PeerTls } from "./tls.ts";
 import { listenWithTls } from "./tls.ts";
 
 interface PeerServerOptions {
@@ -120,7 +120,7 @@ function bind(server: Server, { host, port }: { host: string; port: number }): P
 function unaryHandlers({ api, nodeId, log, process }: PeerServerOptions): UntypedServiceImplementation {
   const unary =
     (name: CallName) =>
-    (call: ServerUnaryCall<never, object>, respond: sendUnaryData<object>): void => {
+    (call: ServerUnaryCall<unknown, object>, respond: sendUnaryData<object>): void => {
       const fail = (error: unknown): void => {
         if (error instanceof InvariantError) process.halt(`${name}: ${error.message}`);
         log.warn({ method: name, error: String(error) }, "a call from a peer failed");
@@ -132,7 +132,7 @@ function unaryHandlers({ api, nodeId, log, process }: PeerServerOptions): Untype
         return;
       }
       try {
-        api[name](call.request).then((response) => respond(null, response), fail);
+        api[name](call.request as never).then((response) => respond(null, response), fail);
       } catch (error) {
         fail(error);
       }

@@ -1,7 +1,3 @@
-// adapter: mutual TLS for the connections between nodes. Both ends do the handshake here and give grpc-js the
-// finished socket, since its own credentials neither reload, nor share a port with plain text, nor say why a
-// handshake failed. The other node's principal is checked before a byte of gRPC is exchanged, and cannot
-// change afterwards, so no call or stream gets past the check.
 import { createServer, type Socket } from "node:net";
 import {
   CallCredentials,
@@ -16,7 +12,6 @@ import type { ClientTls, ServerTls } from "../../base/ports/tls.ts";
 import { ignoreErrors, remoteOf } from "../../base/real/socket.ts";
 import { TlsAcceptor } from "../../base/real/tls/accept.ts";
 import { shakeHands } from "../../base/real/tls/connect.ts";
-import type { PeerTls } from "./peer-tls.ts";
 
 const alpn = "h2";
 
@@ -101,4 +96,16 @@ export class PeerCredentials extends ChannelCredentials {
       throw error;
     }
   }
+}
+
+/** How a node secures its connections with other nodes. */
+export interface PeerTls {
+  readonly server: ServerTls;
+  /** Null: this node still connects in plain text. */
+  readonly client: ClientTls | null;
+  readonly acceptsPlainText: boolean;
+  /** Why the holder of a verified certificate is not one of the nodes. Null: it is one. */
+  readonly refusalOf: (subject: string | null) => string | null;
+  onRefused(remote: Address, reason: string): void;
+  onConnectFailure(peer: Address, reason: string): void;
 }

@@ -14,9 +14,9 @@ import type {
   SchemaWriteResponse,
 } from "../../proto/peer/peer-api.ts";
 import type { RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
-import { noRecordsRead, nothingWritten } from "./no-results.ts";
 import type { RegistryService } from "./registry-service.ts";
 import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
+import { noRecordsRead, nothingWritten } from "./schemas-topic.ts";
 
 const registryOff = {
   errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,

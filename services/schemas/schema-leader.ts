@@ -23,10 +23,9 @@ import { errorResponse } from "../../registry/core/responses.ts";
 import type { SlicedDecisions } from "../../registry/decisions/sliced-decisions.ts";
 import { expectedError } from "../broker/lookups.ts";
 import { readCommitted } from "./committed-records.ts";
-import { noRecordsRead, nothingWritten } from "./no-results.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 import type { SchemaView } from "./schema-view.ts";
-import { usableTopic } from "./schemas-topic.ts";
+import { noRecordsRead, nothingWritten, usableTopic } from "./schemas-topic.ts";
 
 const queuedWritesMax = 1_024;
 const queuedBytesMax = 64 * limits.schemaBytesMax;

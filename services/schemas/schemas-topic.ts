@@ -1,10 +1,12 @@
 // shell: finds the topic _schemas and its leader, and creates it.
+
 import { InvariantError } from "../../base/assert.ts";
 import { messageOf } from "../../base/message-of.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../../cluster/metadata/image.ts";
 import { isRegistryOn, schemasTopic, unsafeSchemasConfig } from "../../cluster/metadata/schema-registry.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import type { SchemaReadResponse, SchemaWriteResponse } from "../../proto/peer/peer-api.ts";
 import { expectedMachines } from "../broker/find-coordinator.ts";
 import { forwardToController, waitForImage } from "../broker/forwarding.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
@@ -88,3 +90,14 @@ export async function createSchemasTopic(deps: SchemaDeps, timeoutMs: number): P
   if (topic !== null) return topic;
   throw new BrokerError("LEADER_NOT_AVAILABLE", errorMessage ?? `${schemasTopic} is being created`);
 }
+
+// The other fields of a response from the leader that reports an error.
+export const noRecordsRead = {
+  isFromStart: false,
+  records: [],
+  offset: 0,
+  lastEpoch: -1,
+  purgedEnd: 0,
+  isAtEnd: false,
+} satisfies Partial<SchemaReadResponse>;
+export const nothingWritten = { status: 0, contentType: "", body: "" } satisfies Partial<SchemaWriteResponse>;

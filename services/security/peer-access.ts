@@ -4,7 +4,7 @@ import type { Env } from "../../base/ports/env.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { ConfigError } from "../config/setting-types.ts";
-import type { PeerTls } from "../peer/peer-tls.ts";
+import type { PeerTls } from "../peer/tls.ts";
 import type { NodeTls } from "./node-tls.ts";
 
 /** Null: nodes talk in plain text. Throws ConfigError. */

@@ -8,8 +8,8 @@ import { epochFileName } from "../leader-epoch-cache.ts";
 import { removeIndexFiles } from "../segments/index-files.ts";
 import { type LogFacts, type SalvageEnv, segmentPath } from "./examine-log.ts";
 import { FileWindow } from "./intact-batches.ts";
-import { lossLines } from "./loss-report.ts";
 import type { CopiedRange, SegmentRepair } from "./repair-plan.ts";
+import { lossLines } from "./repair-plan.ts";
 
 const stepBytes = 1024 * 1024;
 const unsyncedBytesMax = 32 * 1024 * 1024;

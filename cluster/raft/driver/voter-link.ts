@@ -6,6 +6,7 @@
 import { Backoff } from "../../../base/backoff.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { Random } from "../../../base/ports/random.ts";
+import { isRefusal } from "../../../proto/errors.ts";
 import type {
   PeerAddress,
   PeerCaller,
@@ -13,7 +14,6 @@ import type {
   Peers,
   RaftMessage,
 } from "../../../proto/peer/peer-api.ts";
-import { isRefusal } from "../../../proto/peer/refusal.ts";
 
 export type RaftStream = PeerStream<RaftMessage, RaftMessage>;
 
