@@ -11,7 +11,7 @@ function start() {
   const { clock, random } = world.addNode("server").env;
   const gate = new GuessGate({ clock, random, hashes: realHashes });
   const checked: string[] = [];
-  const answers: (boolean | "busy")[] = [];
+  const responses: (boolean | "busy")[] = [];
   const send = (address: string, secret: string) => {
     const state: { answer: boolean | "busy" | "waiting" } = { answer: "waiting" };
     const verify = (): boolean => checked.push(secret) > 0 && secret.startsWith("right");
@@ -19,7 +19,7 @@ function start() {
       .check({ address, secret }, verify, (isRight) => isRight)
       .then((answer) => {
         state.answer = answer;
-        answers.push(answer);
+        responses.push(answer);
       });
     return state;
   };
@@ -32,18 +32,18 @@ function start() {
     await world.runFor(1);
     return state.answer;
   };
-  return { world, gate, send, guess, atOnce, checked, answers };
+  return { world, gate, send, guess, atOnce, checked, responses };
 }
 
 it("checks one guess per second, however many are sent at once", async () => {
-  const { world, guess, checked, answers } = start();
+  const { world, guess, checked, responses } = start();
   for (let round = 0; round < 20; round++) {
     guess("10.0.0.1", 100);
     await world.runFor(intervalMs / 2);
   }
   expect(checked.length).toBeGreaterThanOrEqual(free + 9);
   expect(checked.length).toBeLessThanOrEqual(free + 10);
-  expect(2_000 - answers.length).toBeLessThanOrEqual(slowedMax);
+  expect(2_000 - responses.length).toBeLessThanOrEqual(slowedMax);
 });
 
 it("lets a guesser delay only those who share its address and have not logged in", async () => {
@@ -80,15 +80,15 @@ it("takes a /64 of IPv6 for one address", async () => {
 });
 
 it("bounds the requests that wait, but always admits one from another address", async () => {
-  const { world, send, guess, atOnce, answers } = start();
+  const { world, send, guess, atOnce, responses } = start();
   const addresses = Array.from({ length: 6 }, (_, index) => `10.0.0.${index}`);
   for (const address of addresses) guess(address, free);
   await world.runFor(1);
-  answers.length = 0;
+  responses.length = 0;
   const sent = 2 * waitingPerAddressMax;
   for (const address of addresses) for (let count = 0; count < sent; count++) send(address, "the same");
   await world.runFor(1);
-  expect(addresses.length * sent - answers.length).toBeLessThanOrEqual(waitingMax + addresses.length);
+  expect(addresses.length * sent - responses.length).toBeLessThanOrEqual(waitingMax + addresses.length);
   expect(await atOnce("10.0.1.1", "right")).toBe(true);
 });
 

@@ -135,7 +135,7 @@ describe("logins", () => {
     const guesses = Array.from({ length: 60 }, (_, index) =>
       ask({ authorization: basic("ada", `${index}`) }),
     );
-    await Promise.any(guesses.map(async (answer) => expect(await answer).toMatch(/^429 Too many logins/)));
+    await Promise.any(guesses.map(async (result) => expect(await result).toMatch(/^429 Too many logins/)));
     expect([await ask({ authorization: basic("ada", "a") }), await ask({}, "GET", "/health")]).toEqual([
       "200 ada",
       "200 -",

@@ -12,7 +12,7 @@ import {
   type ListenerEntry,
   type NetworkView,
   networkError,
-} from "./network-parts.ts";
+} from "./network-ends.ts";
 
 export interface VirtualConnectionOptions {
   life: Life;

@@ -5,7 +5,7 @@
 //     push -> waiting --(window)--> moving --(delay)--> deliver -> events.onItem of the receiving end
 import { crc32 } from "node:zlib";
 import { assert } from "../assert.ts";
-import type { End, FirewallRule, NetworkView } from "./network-parts.ts";
+import type { End, FirewallRule, NetworkView } from "./network-ends.ts";
 
 /** Node hands a socket's bytes over in pieces of at most this size. */
 const chunkBytesMax = 64 * 1024;

@@ -4,7 +4,7 @@
 import { assert } from "../assert.ts";
 import { VirtualConnection } from "./connection.ts";
 import type { Life } from "./life.ts";
-import type { FirewallRule, NetworkHost, NetworkSettings, NetworkView, Range } from "./network-parts.ts";
+import type { FirewallRule, NetworkHost, NetworkSettings, NetworkView, Range } from "./network-ends.ts";
 import type { VirtualScheduler } from "./scheduler.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 import type { WorldStats } from "./stats.ts";

@@ -56,7 +56,7 @@ class VirtualStore implements KeyValueStore {
   private readonly life: Life;
   private readonly path: string;
   private readonly content: StoreContent;
-  private readonly underWay: (readonly KvChange[])[] = [];
+  private readonly inProgress: (readonly KvChange[])[] = [];
   private lastWriteMs = 0;
   private closed = false;
 
@@ -89,13 +89,13 @@ class VirtualStore implements KeyValueStore {
     if (this.life.revoked) return never();
     if (this.closed) return Promise.reject(refuse("ECLOSED", this.path, "write store"));
     const copy = [...changes];
-    this.underWay.push(copy);
+    this.inProgress.push(copy);
     const { random, scheduler, faults, stats } = this.disk;
     const delayMs = random.between(...faults.syncMs) * faults.slowFactor;
     this.lastWriteMs = Math.max(this.lastWriteMs, scheduler.nowMs + delayMs);
     return new Promise((resolve, reject) => {
       const run = (): void => {
-        this.underWay.shift();
+        this.inProgress.shift();
         const isFull = roomFor(copy) > faults.capacityBytes - this.disk.usedBytes;
         if (isFull) {
           stats.fullDiskRefusals++;
@@ -140,10 +140,10 @@ class VirtualStore implements KeyValueStore {
   }
 
   private crash(): void {
-    const kept = this.disk.random.below(this.underWay.length + 1);
-    for (const changes of this.underWay.slice(0, kept)) this.apply(changes);
-    this.disk.stats.kvWritesLost += this.underWay.length - kept;
-    this.underWay.length = 0;
+    const kept = this.disk.random.below(this.inProgress.length + 1);
+    for (const changes of this.inProgress.slice(0, kept)) this.apply(changes);
+    this.disk.stats.kvWritesLost += this.inProgress.length - kept;
+    this.inProgress.length = 0;
   }
 
   private apply(changes: readonly KvChange[]): void {

@@ -15,7 +15,7 @@ import type {
 import type { TlsSource, TlsSpec } from "../ports/tls.ts";
 import type { Fabric } from "./fabric.ts";
 import { type Life, never } from "./life.ts";
-import { type ConnectionHandle, type End, networkError } from "./network-parts.ts";
+import { type ConnectionHandle, type End, networkError } from "./network-ends.ts";
 import { loadVirtualTls, shakeHands, type VirtualHandshake } from "./tls.ts";
 
 const selfNames = new Set(["localhost", "127.0.0.1", "::1", "0.0.0.0", "::"]);

@@ -11,8 +11,8 @@ import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { PeerStreamEvents, SessionAnswer, SessionBeat } from "../../proto/peer/peer-api.ts";
 import { DecisionHarness, testSettings, uuid } from "../../test/support/controller/decision-harness.ts";
 import { ManualClock } from "../../test/support/controller/manual-clock.ts";
+import { MemoryJournal } from "../../test/support/controller/memory-journal.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
-import { MemoryJournal } from "../machine/memory-journal.ts";
 import { areEqual } from "../metadata/image.ts";
 import { Controller } from "./controller.ts";
 import type { ControllerEvent } from "./controller-events.ts";
@@ -48,8 +48,8 @@ class Session {
       start: (events) => {
         this.#events = events;
       },
-      send: (answer) => {
-        if (!this.isClosed) this.answers.push(answer);
+      send: (result) => {
+        if (!this.isClosed) this.answers.push(result);
       },
       close: () => this.close(),
     });
@@ -90,15 +90,15 @@ interface NewTopic {
 async function createTopic(controller: Controller, topic: NewTopic): Promise<string> {
   const { request, response, key } = apis.CreateTopics;
   const body = encodeMessage(request, 7, { topics: [topic] });
-  const answer = await controller.forward({
+  const result = await controller.forward({
     apiKey: key,
     apiVersion: 7,
     clientId: "",
     principal: null,
     body,
   });
-  if (answer.errorCode !== 0) return errorName(answer.errorCode);
-  return errorName(decodeMessage(response, 7, answer.body).topics[0]!.errorCode);
+  if (result.errorCode !== 0) return errorName(result.errorCode);
+  return errorName(decodeMessage(response, 7, result.body).topics[0]!.errorCode);
 }
 
 function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []) {
@@ -137,12 +137,12 @@ function setUp(nodes = 1, bootstrapUsers: readonly (BootstrapUser | null)[] = []
   const harness = new DecisionHarness();
   /** Registers a broker, which is then unfenced. */
   const start = async (controller: Controller, id: number) => {
-    const answer = await controller.registerBroker(harness.registration(id));
-    expect(errorName(answer.errorCode)).toBe("NONE");
+    const result = await controller.registerBroker(harness.registration(id));
+    expect(errorName(result.errorCode)).toBe("NONE");
     const session = new Session(controller, id);
-    session.heartbeat(answer.brokerEpoch);
+    session.heartbeat(result.brokerEpoch);
     await settle();
-    return { session, epoch: answer.brokerEpoch };
+    return { session, epoch: result.brokerEpoch };
   };
   const eventKinds = (): string[] => events.map(({ kind }) => kind);
   return {
@@ -299,9 +299,9 @@ describe("the active controller", () => {
     ];
     for (const apiVersion of [2, 7]) {
       const body = encodeMessage(request, apiVersion, { topics });
-      const answer = await first.forward({ apiKey: key, apiVersion, clientId: "", principal: null, body });
-      expect(answer.errorCode).toBe(0);
-      const decoded = decodeMessage(response, apiVersion, answer.body);
+      const result = await first.forward({ apiKey: key, apiVersion, clientId: "", principal: null, body });
+      expect(result.errorCode).toBe(0);
+      const decoded = decodeMessage(response, apiVersion, result.body);
       expect(decoded.topics.map(({ errorCode }) => errorName(errorCode))).toEqual([
         apiVersion === 2 ? "NONE" : "TOPIC_ALREADY_EXISTS",
         "INVALID_TOPIC_EXCEPTION",
@@ -309,14 +309,14 @@ describe("the active controller", () => {
     }
     const deletion = apis.DeleteTopics;
     const body = encodeMessage(deletion.request, 6, { topics: [{ name: "t", topicId: zeroUuid }] });
-    const answer = await first.forward({
+    const result = await first.forward({
       apiKey: deletion.key,
       apiVersion: 6,
       clientId: "",
       principal: null,
       body,
     });
-    expect(decodeMessage(deletion.response, 6, answer.body).responses[0]!.errorCode).toBe(0);
+    expect(decodeMessage(deletion.response, 6, result.body).responses[0]!.errorCode).toBe(0);
     expect(first.image.topics.size).toBe(0);
     const forwardMalformed = async (apiKey: number, apiVersion: number): Promise<string> => {
       const call = { apiKey, apiVersion, clientId: "", principal: null, body: Uint8Array.of(255, 255, 255) };

@@ -62,8 +62,8 @@ describe("heartbeats", () => {
     const sessions = new BrokerSessions({ ticks: 5, graceTicks: 1, missedTicks: 2 });
     const stale = beatOf(harness, 1, { brokerEpoch: 0 });
     expect(heartbeatRecords(harness.image, stale, harness.settings)).toEqual([]);
-    const answer = heartbeatResponse(harness.image, stale, sessions);
-    expect(errorName(answer.errorCode)).toBe("STALE_BROKER_EPOCH");
+    const response = heartbeatResponse(harness.image, stale, sessions);
+    expect(errorName(response.errorCode)).toBe("STALE_BROKER_EPOCH");
     const unknown = heartbeatResponse(harness.image, beatOf(harness, 7), sessions);
     expect(errorName(unknown.errorCode)).toBe("BROKER_ID_NOT_REGISTERED");
   });

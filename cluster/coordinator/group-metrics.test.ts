@@ -6,13 +6,13 @@ import { GroupMetrics, type ReadableOffsets } from "./group-metrics.ts";
 import type { GroupImage } from "./state/group-image.ts";
 
 function lagsOf(committed: number, log: ReadableOffsets | null, members: object = {}): number[] {
-  let look: () => Iterable<Observation> = () => [];
+  let readLags: () => Iterable<Observation> = () => [];
   const ignored = { add: () => {}, set: () => {}, observe: () => {} };
   const metrics: Pick<Metrics, "counter" | "histogram" | "observed"> = {
     counter: () => ignored,
     histogram: () => ignored,
     observed: (name, _help, _labels, observe) => {
-      if (name === "kafka_consumergroup_lag") look = observe;
+      if (name === "kafka_consumergroup_lag") readLags = observe;
     },
   };
   const offsets = new Map([["t", new Map([[0, { offset: committed }]])]]);
@@ -22,7 +22,7 @@ function lagsOf(committed: number, log: ReadableOffsets | null, members: object 
     states: () => [],
     readableOffsets: () => log,
   });
-  return [...look()].map(({ value }) => value);
+  return [...readLags()].map(({ value }) => value);
 }
 
 it("the lag does not include deleted records", () => {

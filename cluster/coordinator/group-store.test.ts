@@ -13,7 +13,7 @@ describe("commits of one turn", () => {
     const tooLarge = fixture.commit({}, 1, { metadata: "x".repeat(5_000) });
     await settle();
     expect(fixture.partition.batches.length - before).toBe(1);
-    for (const answer of await Promise.all(commits)) expect(answer[0]!.partitions[0]!.errorCode).toBe(0);
+    for (const response of await Promise.all(commits)) expect(response[0]!.partitions[0]!.errorCode).toBe(0);
     expect((await tooLarge)[0]!.partitions[0]!.errorCode).not.toBe(0);
     expect(Array.from({ length: 20 }, (_, n) => fixture.committed(`g${n}`))).toEqual([...Array(20).keys()]);
     expect(fixture.committed()).toBe(-1);
@@ -29,9 +29,9 @@ describe("commits of one turn", () => {
     const waiting = [fixture.commit({}, 3), fixture.commit({ group: "h" }, 4)];
     await settle();
     expect([fixture.committed(), fixture.committed("h")]).toEqual([-1, -1]);
-    const answers = waiting.map((one) => outcome(() => one));
+    const responses = waiting.map((one) => outcome(() => one));
     await fixture.failOver();
-    expect(await Promise.all(answers)).toEqual(["NOT_COORDINATOR", "NOT_COORDINATOR"]);
+    expect(await Promise.all(responses)).toEqual(["NOT_COORDINATOR", "NOT_COORDINATOR"]);
   });
 
   it("are in the log before later changes", async () => {

@@ -4,8 +4,8 @@ import { describe, expect, it, vi } from "vitest";
 import { InvariantError } from "../../base/assert.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { ManualClock } from "../../test/support/controller/manual-clock.ts";
+import { MemoryJournal } from "../../test/support/controller/memory-journal.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
-import { MemoryJournal } from "./memory-journal.ts";
 import { MachineRuntime, type RuntimeOptions } from "./runtime.ts";
 import type { MachineSnapshot, StateMachine } from "./state-machine.ts";
 
@@ -239,9 +239,10 @@ describe("the runtime of a machine", () => {
         memory.elect(0, 10);
         for (let turn = 0; turn < 10; turn++) await Promise.resolve();
         for (const name of ["a", "b"]) {
-          const answers = acknowledged[name]!;
-          expect(new Set(answers).size).toBe(answers.length);
-          for (const answer of answers) expect(answer).toBeLessThanOrEqual(runtimes[0]!.committed[name]!);
+          const responses = acknowledged[name]!;
+          expect(new Set(responses).size).toBe(responses.length);
+          for (const response of responses)
+            expect(response).toBeLessThanOrEqual(runtimes[0]!.committed[name]!);
         }
         for (const runtime of runtimes) expect(runtime.committed).toEqual(runtimes[0]!.committed);
       }),

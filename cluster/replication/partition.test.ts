@@ -65,9 +65,9 @@ describe("writing", () => {
   it("commits after one message to the followers and one back", async () => {
     const cluster = await startCluster();
     const { partition } = leaderOf(cluster);
-    const answer = partition.append({ batch: clientBatch(-1, -1), acks: -1 });
-    expect(answer).toMatchObject({ baseOffset: 0, end: 2, duplicate: false, logAppendTimeMs: -1 });
-    const committed = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 1000 }));
+    const response = partition.append({ batch: clientBatch(-1, -1), acks: -1 });
+    expect(response).toMatchObject({ baseOffset: 0, end: 2, duplicate: false, logAppendTimeMs: -1 });
+    const committed = settledError(partition.awaitCommitted({ ...response, timeoutMs: 1000 }));
     expect(partition.highWatermark).toBe(0);
     await cluster.world.runFor(30);
     expect(await committed).toBe("NONE");
@@ -115,8 +115,8 @@ describe("writing", () => {
   it("refuses acks=all below min.insync.replicas before the append, and fails waiting requests", async () => {
     const cluster = await startCluster({ min: 3 });
     const { partition, node } = leaderOf(cluster);
-    const answer = partition.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
-    const waiting = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 60_000 }));
+    const response = partition.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
+    const waiting = settledError(partition.awaitCommitted({ ...response, timeoutMs: 60_000 }));
     const victim = cluster.nodes.find((one) => one !== node)!;
     victim.crash({ keepsCache: true });
     cluster.controller.fence(victim.nodeId);
@@ -134,16 +134,16 @@ describe("writing", () => {
     const cluster = await startCluster();
     const { partition, node } = leaderOf(cluster);
     cluster.delayMs = [5000, 5000];
-    const answer = partition.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
-    const short = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 100 }));
-    const long = settledError(partition.awaitCommitted({ ...answer, timeoutMs: 60_000 }));
+    const response = partition.append({ batch: namedBatch(1, 1), acks: -1, origin: "internal" });
+    const short = settledError(partition.awaitCommitted({ ...response, timeoutMs: 100 }));
+    const long = settledError(partition.awaitCommitted({ ...response, timeoutMs: 60_000 }));
     await cluster.world.runFor(200);
     expect(await short).toBe("REQUEST_TIMED_OUT");
     const other = cluster.nodes.find((one) => one !== node)!;
     cluster.controller.moveLeader(topicId, 0, other.nodeId);
     await cluster.world.runFor(100);
     expect(await long).toBe("NOT_LEADER_OR_FOLLOWER");
-    expect(await settledError(partition.awaitCommitted({ ...answer, timeoutMs: 1 }))).toBe(
+    expect(await settledError(partition.awaitCommitted({ ...response, timeoutMs: 1 }))).toBe(
       "NOT_LEADER_OR_FOLLOWER",
     );
   });
@@ -173,15 +173,15 @@ describe("reading", () => {
     expect(errorOf(() => partition.read({ offset: 4, ...whole }))).toBe("OFFSET_OUT_OF_RANGE");
     await cluster.world.runFor(50);
     expect(woken).toBeGreaterThan(0);
-    const answer = partition.read({ offset: 1, ...whole });
-    expect(answer).toMatchObject({
+    const response = partition.read({ offset: 1, ...whole });
+    expect(response).toMatchObject({
       highWatermark: 3,
       lastStableOffset: 3,
       logStartOffset: 0,
       diverging: null,
     });
-    expect(batchId(answer.records)).toBe(41);
-    expect(batch.leaderEpoch(answer.records, 0)).toBe(partition.leaderEpoch);
+    expect(batchId(response.records)).toBe(41);
+    expect(batch.leaderEpoch(response.records, 0)).toBe(partition.leaderEpoch);
     unwatch();
   });
 

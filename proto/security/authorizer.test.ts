@@ -17,7 +17,7 @@ interface Case {
 const file = new URL("../../test/security/kafka-cases.json", import.meta.url);
 const { cases } = JSON.parse(readFileSync(file, "utf8")) as { cases: Case[] };
 const verdict = (isAllowed: boolean): string => (isAllowed ? "ALLOWED" : "DENIED");
-const answers: Record<string, (authorizer: Authorizer, access: Access) => string | number> = {
+const responses: Record<string, (authorizer: Authorizer, access: Access) => string | number> = {
   authorize: (authorizer, access) => {
     expect(authorizer.explain(access).isAllowed).toBe(authorizer.isAllowed(access));
     return verdict(authorizer.isAllowed(access));
@@ -27,7 +27,7 @@ const answers: Record<string, (authorizer: Authorizer, access: Access) => string
 };
 
 describe("Kafka's answers", () => {
-  test.each(cases.filter(({ kind }) => kind in answers))(
+  test.each(cases.filter(({ kind }) => kind in responses))(
     "$kind: $name",
     ({ kind, settings, acls, checks }) => {
       const authorizer = new Authorizer(
@@ -37,7 +37,9 @@ describe("Kafka's answers", () => {
           allowIfNoAcl: settings?.["allow.everyone.if.no.acl.found"] === "true",
         },
       );
-      const given = checks.map((check) => answers[kind]!(authorizer, { ...check, resourceName: check.name }));
+      const given = checks.map((check) =>
+        responses[kind]!(authorizer, { ...check, resourceName: check.name }),
+      );
       expect(given).toEqual(checks.map(({ expected }) => expected));
     },
   );

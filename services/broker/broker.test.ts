@@ -54,25 +54,25 @@ const fromMetadata: Record<string, Answer> = {
 };
 
 describe("a broker that has just started", () => {
-  it.each(Object.entries(fromMetadata))("responds to %s once it has the metadata", async (_, answer) => {
+  it.each(Object.entries(fromMetadata))("responds to %s once it has the metadata", async (_, response) => {
     const settled = await fixture();
     const { leaderId } = settled;
-    const expected = await settled.run(answer(settled.leader, settled.context()));
+    const expected = await settled.run(response(settled.leader, settled.context()));
     const made = await starting();
-    let isAnswered = false;
-    const asked = answer(made.brokers.get(leaderId)!, made.context()).finally(() => {
-      isAnswered = true;
+    let hasResponded = false;
+    const asked = response(made.brokers.get(leaderId)!, made.context()).finally(() => {
+      hasResponded = true;
     });
     await made.cluster.world.runFor(1_500);
-    expect(isAnswered).toBe(false);
+    expect(hasResponded).toBe(false);
     caughtUp(made);
     expect(await made.run(asked)).toEqual(expected);
   });
 
-  it.each(Object.entries(fromMetadata))("fails %s when it gets no metadata", async (_, answer) => {
+  it.each(Object.entries(fromMetadata))("fails %s when it gets no metadata", async (_, response) => {
     const made = await starting();
     const before = made.cluster.nowMs;
-    const refused = made.run(answer(made.brokers.get(1)!, made.context()));
+    const refused = made.run(response(made.brokers.get(1)!, made.context()));
     await expect(refused).rejects.toMatchObject({ errorName: "NETWORK_EXCEPTION" });
     expect(made.cluster.nowMs - before).toBeLessThan(5_000);
     expect(made.watchers.size).toBe(0);

@@ -152,14 +152,14 @@ describe("changes of topics", () => {
     topics: [{ name: "new", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
   });
 
-  function createdAnswer(errorCode: number): Uint8Array {
+  function createdResponse(errorCode: number): Uint8Array {
     const topics = [{ name: "new", errorCode, topicId: "BBBBBBBBBBBBBBBBBBBBBA" }];
     return encodeMessage(apis.CreateTopics.response, 7, { topics });
   }
 
   it("are made by the controller, and confirmed once this broker has applied them", async () => {
     const made = await fixture();
-    made.answer = async () => createdAnswer(0);
+    made.answer = async () => createdResponse(0);
     const creating = made.leader.createTopics(createRequest, made.context({ apiVersion: 7 }));
     await made.cluster.world.runFor(300);
     const before = made.cluster.nowMs;
@@ -181,7 +181,7 @@ describe("changes of topics", () => {
 
   it("are confirmed after the timeout when this broker has not applied them", async () => {
     const made = await fixture();
-    made.answer = async () => createdAnswer(0);
+    made.answer = async () => createdResponse(0);
     const response = await made.run(
       made.leader.createTopics(createRequest, made.context({ apiVersion: 7 })),
       1100,
@@ -191,7 +191,7 @@ describe("changes of topics", () => {
 
   it("that failed are reported at once", async () => {
     const made = await fixture();
-    made.answer = async () => createdAnswer(ErrorCode.TOPIC_ALREADY_EXISTS);
+    made.answer = async () => createdResponse(ErrorCode.TOPIC_ALREADY_EXISTS);
     const creating = made.leader.createTopics(createRequest, made.context({ apiVersion: 7 }));
     const response = await made.run(creating, 20);
     expect(errorName(response.topics[0]!.errorCode)).toBe("TOPIC_ALREADY_EXISTS");

@@ -89,9 +89,9 @@ describe("fetch sessions", () => {
     expect(id).toBeGreaterThan(0);
     const first = scope(cache.open(request(id, 1, []), false, 1, alice));
     const facts = [{ index: 0 }, { index: 1, highWatermark: 5 }, { index: 2, logStartOffset: 1 }];
-    const answer = first.respond(results(...facts, { index: 3, records: "x" }), 1);
-    expect(indexes(answer)).toEqual([1, 2, 3]);
-    expect(answer.sessionId).toBe(id);
+    const response = first.respond(results(...facts, { index: 3, records: "x" }), 1);
+    expect(indexes(response)).toEqual([1, 2, 3]);
+    expect(response.sessionId).toBe(id);
     const second = scope(cache.open(request(id, 2, []), false, 2, alice));
     expect(indexes(second.respond(results(...facts, { index: 3 }), 2))).toEqual([]);
   });
@@ -99,11 +99,11 @@ describe("fetch sessions", () => {
   it("repeat an error, and report once that it is gone", () => {
     const cache = sessions();
     const id = begin(cache, [0]);
-    const answers = [6, 6, 0, 0].map((errorCode, n) => {
+    const replies = [6, 6, 0, 0].map((errorCode, n) => {
       const opened = scope(cache.open(request(id, n + 1, []), false, n, alice));
       return indexes(opened.respond(results({ index: 0, errorCode }), n));
     });
-    expect(answers).toEqual([[0], [0], [0], []]);
+    expect(replies).toEqual([[0], [0], [0], []]);
   });
 
   it("add, change and remove partitions; those with records are read last the next time", () => {

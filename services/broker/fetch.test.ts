@@ -27,8 +27,8 @@ it("a fetch uses one buffer for its records, and returns it to the pool once", a
   const pool = new CountedBuffers({ bytes: 100_000, keptMax: 8 });
   const responseBuffers = new LentBuffers(pool);
   await made.run(made.leader.produce(produceRequest(-1, "first"), made.context()));
-  const answer = await made.leader.fetch(fetchRequest(), made.context({ responseBuffers }));
-  expect(values(answer)).toEqual(["first"]);
+  const response = await made.leader.fetch(fetchRequest(), made.context({ responseBuffers }));
+  expect(values(response)).toEqual(["first"]);
   expect([pool.taken.length, pool.given.length]).toEqual([1, 0]);
   responseBuffers.giveAllBack();
   responseBuffers.giveAllBack();

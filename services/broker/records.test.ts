@@ -41,11 +41,11 @@ describe("produce", () => {
     const written = Promise.withResolvers<void>();
     const log = made.cluster.nodes[made.leaderId - 1]!.log(0);
     log.whenWritten = () => written.promise;
-    let answer: ReturnType<typeof produced> | null = null;
+    let result: ReturnType<typeof produced> | null = null;
     const asked = made.leader.produce(produceRequest(1), made.context());
-    const answered = Promise.resolve(asked).then((response) => (answer = produced(response)));
+    const answered = Promise.resolve(asked).then((response) => (result = produced(response)));
     await made.cluster.world.runFor(100);
-    expect(answer).toBeNull();
+    expect(result).toBeNull();
     written.resolve();
     expect(await answered).toEqual({ error: "NONE", baseOffset: 0 });
     log.whenWritten = () => Promise.reject(new Error("EIO"));
@@ -198,8 +198,8 @@ describe("fetch", () => {
       [Math.floor(2.5 * oneBatch), ["a", "b"]],
       [1, ["a"]],
     ] as const) {
-      const answer = made.leader.fetch(fetchRequest({ ...wanted, maxBytes }), made.context());
-      expect(values(await made.run(answer, 100))).toEqual(given);
+      const result = made.leader.fetch(fetchRequest({ ...wanted, maxBytes }), made.context());
+      expect(values(await made.run(result, 100))).toEqual(given);
     }
     // One partition is at its limit, and the request is not: there may be more in others.
     const request = { ...fetchRequest({ ...wanted, maxBytes: oneBatch, maxWaitMs: 300 }), maxBytes: 1 << 20 };

@@ -93,12 +93,12 @@ describe("the life of a broker", () => {
   it("never settles a promise after its end", async () => {
     const { life } = newLife();
     const { promise, resolve } = Promise.withResolvers<number>();
-    let answer = 0;
-    void settled(life, promise).then((value) => (answer = value));
+    let response = 0;
+    void settled(life, promise).then((value) => (response = value));
     await life.end(killed);
     resolve(7);
     await nextTurn();
-    expect(answer).toBe(0);
+    expect(response).toBe(0);
   });
 
   it("ends at an uncaught error, and when the broker stops itself", async () => {

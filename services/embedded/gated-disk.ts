@@ -11,19 +11,19 @@ export function gatedDisk(inner: Disk, life: BrokerLife): Disk {
       life.check();
       return run(...args);
     };
-  const underWay = new PromiseSet(life);
+  const inProgress = new PromiseSet(life);
   return {
-    open: checked((path, options) => new GatedFile(inner.open(path, options), life, underWay)),
+    open: checked((path, options) => new GatedFile(inner.open(path, options), life, inProgress)),
     list: checked((path) => inner.list(path)),
     exists: checked((path) => inner.exists(path)),
     isDirectory: checked((path) => inner.isDirectory(path)),
     makeDirectory: checked((path) => inner.makeDirectory(path)),
     rename: checked((from, to) => inner.rename(from, to)),
-    replace: checked((from, to) => settled(life, underWay.watch(inner.replace(from, to)))),
+    replace: checked((from, to) => settled(life, inProgress.watch(inner.replace(from, to)))),
     remove: checked((path) => inner.remove(path)),
-    erase: checked((path) => settled(life, underWay.watch(inner.erase(path)))),
+    erase: checked((path) => settled(life, inProgress.watch(inner.erase(path)))),
     removeTree: checked((path) => inner.removeTree(path)),
-    syncDirectory: checked((path) => settled(life, underWay.watch(inner.syncDirectory(path)))),
+    syncDirectory: checked((path) => settled(life, inProgress.watch(inner.syncDirectory(path)))),
     lock: checked((path) => gatedLock(inner.lock(path), life)),
     modifiedMs: checked((path) => inner.modifiedMs(path)),
     freeBytes: checked((path) => inner.freeBytes(path)),
@@ -34,7 +34,7 @@ export function gatedDisk(inner: Disk, life: BrokerLife): Disk {
 }
 
 export function gatedStores(inner: KeyValueStores, life: BrokerLife): KeyValueStores {
-  const underWay = new PromiseSet(life);
+  const inProgress = new PromiseSet(life);
   return {
     open: (path) => {
       life.check();
@@ -42,7 +42,7 @@ export function gatedStores(inner: KeyValueStores, life: BrokerLife): KeyValueSt
         const unregister = life.onEnd(() => store.close());
         return new GatedStore(store, life, unregister);
       });
-      return settled(life, underWay.watch(opened));
+      return settled(life, inProgress.watch(opened));
     },
   };
 }
@@ -67,14 +67,14 @@ class GatedFile implements DiskFile {
   readonly path: string;
   readonly #inner: DiskFile;
   readonly #life: BrokerLife;
-  readonly #underWay: PromiseSet;
+  readonly #inProgress: PromiseSet;
   readonly #unregister: () => void;
 
-  constructor(inner: DiskFile, life: BrokerLife, underWay: PromiseSet) {
+  constructor(inner: DiskFile, life: BrokerLife, inProgress: PromiseSet) {
     this.path = inner.path;
     this.#inner = inner;
     this.#life = life;
-    this.#underWay = underWay;
+    this.#inProgress = inProgress;
     this.#unregister = life.onEnd(() => inner.close());
   }
 
@@ -90,7 +90,7 @@ class GatedFile implements DiskFile {
 
   writeInBackground(buffers: readonly Uint8Array[], position: number): Promise<void> {
     this.#life.check();
-    return settled(this.#life, this.#underWay.watch(this.#inner.writeInBackground(buffers, position)));
+    return settled(this.#life, this.#inProgress.watch(this.#inner.writeInBackground(buffers, position)));
   }
 
   readAt(into: Uint8Array, position: number): number {
@@ -100,7 +100,7 @@ class GatedFile implements DiskFile {
 
   prefetch(position: number, length: number): Promise<void> {
     this.#life.check();
-    return settled(this.#life, this.#underWay.watch(this.#inner.prefetch(position, length)));
+    return settled(this.#life, this.#inProgress.watch(this.#inner.prefetch(position, length)));
   }
 
   truncate(size: number): void {
@@ -110,7 +110,7 @@ class GatedFile implements DiskFile {
 
   sync(): Promise<void> {
     this.#life.check();
-    return settled(this.#life, this.#underWay.watch(this.#inner.sync()));
+    return settled(this.#life, this.#inProgress.watch(this.#inner.sync()));
   }
 
   close(): void {

@@ -33,8 +33,8 @@ async function start(options: Partial<HttpServerOptions> = {}): Promise<string> 
 
 describe("the HTTP server", () => {
   it("reports that the process runs", async () => {
-    const answer = await fetch(`${await start()}/livez`);
-    expect([answer.status, await answer.text()]).toEqual([200, "ok\n"]);
+    const result = await fetch(`${await start()}/livez`);
+    expect([result.status, await result.text()]).toEqual([200, "ok\n"]);
   });
 
   it.each([
@@ -90,9 +90,9 @@ describe("the HTTP server", () => {
 
   it("returns metrics, or an error when that fails", async () => {
     const base = await start();
-    const answer = await fetch(`${base}/metrics`);
-    expect(await answer.text()).toBe("a_total 1\n");
-    expect(answer.headers.get("content-type")).toContain("version=0.0.4");
+    const result = await fetch(`${base}/metrics`);
+    expect(await result.text()).toBe("a_total 1\n");
+    expect(result.headers.get("content-type")).toContain("version=0.0.4");
     await server!.close();
     const broken = await start({ metrics: () => Promise.reject(new Error("no metrics today")) });
     const failed = await fetch(`${broken}/metrics`);

@@ -47,8 +47,8 @@ interface Frame {
 
 /** Reads the frames of a stream one by one; `next` waits for the next one. */
 async function open(url: string, headers: Record<string, string> = { accept: "text/event-stream" }) {
-  const answer = await fetch(url, { headers });
-  const reader = answer.body!.pipeThrough(new TextDecoderStream()).getReader();
+  const response = await fetch(url, { headers });
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let text = "";
   const next = async (): Promise<Frame> => {
     for (;;) {
@@ -63,7 +63,7 @@ async function open(url: string, headers: Record<string, string> = { accept: "te
       text += value;
     }
   };
-  return { answer, next, cancel: () => reader.cancel() };
+  return { response, next, cancel: () => reader.cancel() };
 }
 
 function frameOf(lines: string[]): Frame {
@@ -82,8 +82,8 @@ describe("the stream of a timeline", () => {
   it("sends the node, then past events, then new ones", async () => {
     const { base, note } = await start();
     note(1);
-    const { answer, next, cancel } = await open(`${base}/timeline`);
-    expect(answer.headers.get("content-type")).toBe("text/event-stream");
+    const { response, next, cancel } = await open(`${base}/timeline`);
+    expect(response.headers.get("content-type")).toBe("text/event-stream");
     expect(await next()).toEqual({
       event: "node",
       data: { node: 3, incarnation: "life-1", nowMs: 5, first: 0, next: 1 },
@@ -160,8 +160,8 @@ describe("the stream of a timeline", () => {
       { id: `${sequence}@life-1`, data: expect.objectContaining({ kind: "leader-moved" }) },
     ]);
     await cancel();
-    const answer = await (await fetch(`${base}/timeline`)).json();
-    expect(answer).toMatchObject({ first: 5, dropped: sequence - 1 });
+    const response = await (await fetch(`${base}/timeline`)).json();
+    expect(response).toMatchObject({ first: 5, dropped: sequence - 1 });
   });
 
   it("keeps an idle connection open", async () => {

@@ -30,7 +30,7 @@ function fixture() {
     lastFetchTimestamp: -1,
     lastCaughtUpTimestamp: -1,
   });
-  const answers: Record<number, (body: Uint8Array) => Uint8Array> = {
+  const responses: Record<number, (body: Uint8Array) => Uint8Array> = {
     [apis.DescribeQuorum.key]: () =>
       encodeMessage(apis.DescribeQuorum.response, 2, {
         errorCode: ErrorCode.NONE,
@@ -89,7 +89,7 @@ function fixture() {
     forward: async ({ apiKey, body }) => {
       const failure = apiKey === apis.DescribeQuorum.key ? undefined : failures.shift();
       if (failure !== undefined) throw new BrokerError(failure);
-      return answers[apiKey]!(body);
+      return responses[apiKey]!(body);
     },
   });
   return { world, join, quorum, state, failures, asked };

@@ -129,8 +129,8 @@ describe("calls between nodes", () => {
     });
     const caller = connect(server.address.port);
     const request = { apiKey: 19, apiVersion: 7, clientId: "c", principal: null, body: Uint8Array.of(1, 2) };
-    const answer = await caller.forward(request, { timeoutMs: 5000 });
-    expect([...answer.body]).toEqual([19, 1, 2]);
+    const response = await caller.forward(request, { timeoutMs: 5000 });
+    expect([...response.body]).toEqual([19, 1, 2]);
     const registration = {
       ...bareRegistration,
       listeners: [{ name: "PLAINTEXT", host: "h", port: 1 }],
@@ -337,7 +337,7 @@ describe("the server for other nodes", () => {
           method.requestSerialize,
           method.responseDeserialize,
           { service },
-          (error, answer) => resolve(error?.code ?? answer),
+          (error, response) => resolve(error?.code ?? response),
         ),
       );
     expect(await check("")).toEqual({ status: "SERVING" });
@@ -355,7 +355,7 @@ describe("the server for other nodes", () => {
       const seen: unknown[] = [];
       client
         .makeServerStreamRequest(path, requestSerialize, responseDeserialize, { service: "" })
-        .on("data", (answer: { status: string }) => seen.push(answer.status))
+        .on("data", (response: { status: string }) => seen.push(response.status))
         .on("error", (error: { code?: number }) => seen.push(error.code));
       return seen;
     };

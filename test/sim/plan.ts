@@ -5,7 +5,7 @@
 // The random numbers depend on the names that are passed to `fork`. Do not change them, or known seeds will
 // behave differently.
 import type { DiskFaults } from "../../base/virtual/disk-mount.ts";
-import type { NetworkSettings } from "../../base/virtual/network-parts.ts";
+import type { NetworkSettings } from "../../base/virtual/network-ends.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import { securitySettings } from "./secure-listener.ts";
 import {

@@ -213,8 +213,8 @@ describe("a listener", () => {
   });
 
   it("asks `admit` before the handshake", async () => {
-    const answers = [false, Promise.resolve(false), Promise.resolve(true)];
-    const { port, accepted, failures } = await echoServer({}, { admit: () => answers.shift()! });
+    const responses = [false, Promise.resolve(false), Promise.resolve(true)];
+    const { port, accepted, failures } = await echoServer({}, { admit: () => responses.shift()! });
     expectTlsError(await exchange(port), "closed", /closed the connection/);
     expectTlsError(await exchange(port), "closed", /closed the connection/);
     expect(await exchange(port)).toBe("hello");
@@ -271,9 +271,9 @@ describe("a client on a port without TLS", () => {
   it.each([
     ["answers", "HTTP/1.1 400 Bad Request\r\n\r\n", "protocol", /does not speak TLS/],
     ["closes", "", "closed", /probably not a TLS port/],
-  ] as const)("names the mistake when the server %s", async (_name, answer, kind, message) => {
+  ] as const)("names the mistake when the server %s", async (_name, response, kind, message) => {
     const server = createServer((socket) =>
-      socket.on("error", () => {}).once("data", () => socket.end(answer)),
+      socket.on("error", () => {}).once("data", () => socket.end(response)),
     );
     await once(server.listen(0, host), "listening");
     onTestFinished(() => void server.close());

@@ -97,8 +97,8 @@ describe("assignments", () => {
     expect(await outcome(() => fixture.sync(leader!, {}, { protocol: "sticky" }))).toBe(inconsistent);
     expect(fixture.state()).toBe("CompletingRebalance");
     expect(await outcome(() => fixture.sync(leader!, {}, { group: "none" }))).toBe("UNKNOWN_MEMBER_ID");
-    const answer = await fixture.sync(leader!, {}, { type: "consumer", protocol: "range" });
-    expect(answer).toMatchObject({ errorCode: 0, protocolType: "consumer", protocolName: "range" });
+    const response = await fixture.sync(leader!, {}, { type: "consumer", protocol: "range" });
+    expect(response).toMatchObject({ errorCode: 0, protocolType: "consumer", protocolName: "range" });
   });
 
   it("REBALANCE_IN_PROGRESS while members join", async () => {

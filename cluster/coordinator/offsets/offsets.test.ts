@@ -13,8 +13,8 @@ let fixture: GroupFixture;
 afterEach(() => fixture.stop());
 
 const day = 86_400_000;
-const errorCodeOf = async (answer: ReturnType<GroupFixture["commit"]>): Promise<number> =>
-  (await answer)[0]!.partitions[0]!.errorCode;
+const errorCodeOf = async (response: ReturnType<GroupFixture["commit"]>): Promise<number> =>
+  (await response)[0]!.partitions[0]!.errorCode;
 
 describe("who may commit", () => {
   it("a client that is no member, while the group has no members", async () => {

@@ -361,15 +361,15 @@ describe("the next coordinator", () => {
       const query = { transactionalId: "orders", ...present, partitions: [{ topic: "a", partition: 0 }] };
       // Another broker leads, and this one does not know it: no replica copies from it.
       fixture.partition.commitsAtOnce = false;
-      const answers = [
+      const responses = [
         fixture.end(present, true, version),
         fixture.end(present, false, version),
         fixture.end({ ...present, producerId: 9 }, true, version),
         fixture.coordinator.missingPartitions(query),
-      ].map((answer) => outcome(() => answer));
-      for (const answer of answers) expect(await isSettled(answer)).toBe(false);
+      ].map((response) => outcome(() => response));
+      for (const response of responses) expect(await isSettled(response)).toBe(false);
       fixture.resign();
-      for (const answer of answers) expect(await answer).toBe("NOT_COORDINATOR");
+      for (const response of responses) expect(await response).toBe("NOT_COORDINATOR");
       fixture.stop();
     }
   });

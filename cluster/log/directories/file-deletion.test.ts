@@ -14,7 +14,7 @@ const folder = "/data/flights-0";
 function watched(disk: Disk) {
   const freedAtOnce: string[] = [];
   const erased: string[] = [];
-  const underWay = { now: 0, most: 0 };
+  const inProgress = { now: 0, most: 0 };
   const look = (path: string): void => {
     if (disk.isDirectory(path)) for (const name of disk.list(path)) look(`${path}/${name}`);
     else if (disk.exists(path) && /\.log\b/.test(path)) freedAtOnce.push(path);
@@ -31,15 +31,15 @@ function watched(disk: Disk) {
     erase: async (path) => {
       if (!path.includes(".log")) return await disk.erase(path);
       erased.push(path);
-      underWay.most = Math.max(underWay.most, ++underWay.now);
-      await disk.erase(path).finally(() => underWay.now--);
+      inProgress.most = Math.max(inProgress.most, ++inProgress.now);
+      await disk.erase(path).finally(() => inProgress.now--);
     },
   };
   const get = (_: Disk, name: keyof Disk) => own[name] ?? disk[name]?.bind(disk);
   return {
     freedAtOnce,
     erased,
-    underWay,
+    inProgress,
     disk: new Proxy(disk, { get: get as ProxyHandler<Disk>["get"] & {} }),
   };
 }
@@ -79,7 +79,7 @@ const ends: Record<string, (log: PartitionLog, directory: LogDirectory) => void>
 
 describe.each(Object.entries(ends))("when %s", (_, end) => {
   it("its files are deleted in the background, and block nothing", async () => {
-    const { world, log, directory, files, freedAtOnce, erased, underWay } = await fixture();
+    const { world, log, directory, files, freedAtOnce, erased, inProgress } = await fixture();
     const before = files();
     end(log, directory);
     await world.runFor(3_000);
@@ -90,7 +90,7 @@ describe.each(Object.entries(ends))("when %s", (_, end) => {
     expect(erased.filter((path) => /\.log\b/.test(path)).length).toBeGreaterThan(2);
     expect([freedAtOnce, directory.failure]).toEqual([[], null]);
     // Those of a whole folder go one after the other.
-    if (log.isClosed) expect(underWay.most).toBe(1);
+    if (log.isClosed) expect(inProgress.most).toBe(1);
   });
 
   it.each(["process", "power"] as const)(
@@ -114,11 +114,11 @@ describe.each(Object.entries(ends))("when %s", (_, end) => {
 
 describe("a disk that takes long for each deletion", () => {
   it("gets several at once, so that they keep up with the writes", async () => {
-    const { world, node, log, erased, underWay } = await fixture();
+    const { world, node, log, erased, inProgress } = await fixture();
     node.disk.faults.slowFactor = 100;
     log.raiseStart(6);
     await world.runUntil(() => erased.length === 3, { withinMs: 10_000 });
-    expect(underWay.most).toBeGreaterThan(1);
+    expect(inProgress.most).toBeGreaterThan(1);
   });
 });
 

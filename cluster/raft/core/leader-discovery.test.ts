@@ -42,10 +42,10 @@ describe("a voter that was removed while it was away", () => {
     const core = nodeThatWasAway();
     expect(new Set(ticks(core, 40))).toEqual(new Set(["preVote 2", "preVote 3"]));
     const from = { nodeId: 2, directoryId: directoryOf(2), clusterId: "c", versionMax: 2 };
-    const answer = { kind: "voters", toId: 1, term: 2, commitEnd: 9 } as const;
+    const response = { kind: "voters", toId: 1, term: 2, commitEnd: 9 } as const;
     core.step({
       kind: "message",
-      message: makeMessage(from, { ...answer, payload: encodeVoters(voters(2, 3, 4)) }),
+      message: makeMessage(from, { ...response, payload: encodeVoters(voters(2, 3, 4)) }),
     });
     expect(new Set(ticks(core, 40))).toEqual(new Set(["preVote 2", "preVote 3", "hello 4"]));
   });

@@ -18,24 +18,24 @@ import { topicId } from "../../../test/support/replication/virtual-cluster.ts";
 
 const producer = { producerId: 7, producerEpoch: 2 };
 
-interface Question {
+interface PendingRequest {
   readonly request: TxnPartitionsRequest;
-  readonly answer: (error: ErrorName) => void;
+  readonly respond: (error: ErrorName) => void;
 }
 
 /** The test answers as the coordinator. */
-async function fixtureWithCoordinator(): Promise<{ made: Fixture; questions: Question[] }> {
+async function fixtureWithCoordinator(): Promise<{ made: Fixture; requests: PendingRequest[] }> {
   const made = await fixture();
-  const questions: Question[] = [];
+  const requests: PendingRequest[] = [];
   made.confirm = (request) =>
     new Promise((resolve) => {
-      const answer = (error: ErrorName): void => {
+      const respond = (error: ErrorName): void => {
         const errorCode = ErrorCode[error];
         resolve(request.partitions.map((at) => ({ ...at, errorCode, errorMessage: `it says ${error}` })));
       };
-      questions.push({ request, answer });
+      requests.push({ request, respond });
     });
-  return { made, questions };
+  return { made, requests };
 }
 
 function write(made: Fixture, baseSequence: number, options: BatchOptions & { apiVersion?: number } = {}) {
@@ -49,7 +49,7 @@ function write(made: Fixture, baseSequence: number, options: BatchOptions & { ap
   const request = requestOf("Produce", { transactionalId: "t", acks: 1, topicData });
   const context = made.context({ apiVersion: options.apiVersion ?? 12 });
   const response = Promise.resolve(made.leader.produce(request, context));
-  return { records, response, error: response.then((answer) => produced(answer).error) };
+  return { records, response, error: response.then((result) => produced(result).error) };
 }
 
 async function stored(made: Fixture): Promise<string[]> {
@@ -59,26 +59,26 @@ async function stored(made: Fixture): Promise<string[]> {
 
 describe("the first writes of a transaction", () => {
   it("wait for one answer of the coordinator, and are then appended in their order", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const writes = [0, 1, 2].map((sequence) => write(made, sequence));
     await made.cluster.world.runFor(50);
     expect(await stored(made)).toEqual([]);
     const partitions = [{ topic: "flights", partition: 0 }];
-    expect(questions.map(({ request }) => request)).toEqual([
+    expect(requests.map(({ request }) => request)).toEqual([
       { transactionalId: "t", ...producer, verifyOnly: false, partitions },
     ]);
-    questions[0]!.answer("NONE");
+    requests[0]!.respond("NONE");
     expect(await Promise.all(writes.map(({ error }) => error))).toEqual(["NONE", "NONE", "NONE"]);
     expect(await write(made, 3).error).toBe("NONE");
     expect(await stored(made)).toEqual(["v0", "v1", "v2", "v3"]);
-    expect(questions).toHaveLength(1);
+    expect(requests).toHaveLength(1);
   });
 
   it("keep their records when the caller reuses the buffer", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const { records, error } = write(made, 0);
     records.fill(0);
-    questions[0]!.answer("NONE");
+    requests[0]!.respond("NONE");
     expect(await error).toBe("NONE");
     expect(await stored(made)).toEqual(["v0"]);
   });
@@ -95,15 +95,15 @@ describe("the first writes of a transaction", () => {
   });
 
   it("are only verified before version 12, because the client adds the partition", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const { error } = write(made, 0, { apiVersion: 11 });
-    expect(questions[0]!.request.verifyOnly).toBe(true);
-    questions[0]!.answer("NONE");
+    expect(requests[0]!.request.verifyOnly).toBe(true);
+    requests[0]!.respond("NONE");
     expect(await error).toBe("NONE");
   });
 
   it("fail as the coordinator says, and the next one asks again", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const expected: [ErrorName, ErrorName][] = [
       ["TRANSACTION_ABORTABLE", "TRANSACTION_ABORTABLE"],
       ["INVALID_PRODUCER_ID_MAPPING", "INVALID_PRODUCER_ID_MAPPING"],
@@ -113,21 +113,21 @@ describe("the first writes of a transaction", () => {
       ["COORDINATOR_NOT_AVAILABLE", "NOT_ENOUGH_REPLICAS"],
       ["NONE", "NONE"],
     ];
-    for (const [index, [answer, error]] of expected.entries()) {
+    for (const [index, [returned, error]] of expected.entries()) {
       const written = write(made, 0);
-      questions[index]!.answer(answer);
+      requests[index]!.respond(returned);
       expect(await written.error).toBe(error);
     }
     expect(await stored(made)).toEqual(["v0"]);
   });
 
   it("do not overtake one that was refused", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const refused = write(made, 0);
-    questions[0]!.answer("NOT_COORDINATOR");
+    requests[0]!.respond("NOT_COORDINATOR");
     expect(await refused.error).toBe("NOT_ENOUGH_REPLICAS");
     const behind = write(made, 1);
-    questions[1]!.answer("NONE");
+    requests[1]!.respond("NONE");
     expect(await behind.error).toBe("OUT_OF_ORDER_SEQUENCE_NUMBER");
     expect(await write(made, 0).error).toBe("NONE");
     expect(await write(made, 1).error).toBe("NONE");
@@ -135,7 +135,7 @@ describe("the first writes of a transaction", () => {
   });
 
   it("are refused if the transaction ends before the answer comes", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const { error } = write(made, 0);
     const replica = made.cluster.nodes[made.leaderId - 1]!.partition(0)!;
     replica.appendMarker({
@@ -145,18 +145,18 @@ describe("the first writes of a transaction", () => {
       coordinatorEpoch: 1,
       isCommit: false,
     });
-    questions[0]!.answer("NONE");
+    requests[0]!.respond("NONE");
     expect(await error).toBe("TRANSACTION_ABORTABLE");
   });
 
   it("go to the new leader if the partition has one when the answer comes", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const { leaderId, leader } = made;
     const { response } = write(made, 0);
     const next = leaderId === 1 ? 2 : 1;
     made.cluster.controller.moveLeader(topicId, 0, next);
     await made.cluster.world.runFor(200);
-    questions[0]!.answer("NONE");
+    requests[0]!.respond("NONE");
     const [refused] = (await response).responses[0]!.partitionResponses;
     expect(refused).toMatchObject({
       errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -169,7 +169,7 @@ describe("the first writes of a transaction", () => {
     made.cluster.controller.moveLeader(topicId, 0, next);
     await made.cluster.world.runFor(200);
     expect(made.leader).not.toBe(leader);
-    questions[1]!.answer("NONE");
+    requests[1]!.respond("NONE");
     expect(await second.error).toBe("NOT_ENOUGH_REPLICAS");
   });
 });
@@ -187,27 +187,27 @@ describe("a transactional batch is refused", () => {
     clientBatch("v", { producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true });
 
   it("without a transactional id", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const topicData = [{ name: "flights", partitionData: [{ index: 0, records: records(7) }] }];
     const refused = await refusalOf(made, { topicData });
     expect(produced(refused).error).toBe("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
-    expect(questions).toHaveLength(0);
+    expect(requests).toHaveLength(0);
   });
 
   it("beside one of another producer", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const partitionData = [7, 8].map((producerId) => ({ index: 0, records: records(producerId) }));
     const refused = refusalOf(made, {
       transactionalId: "t",
       topicData: [{ name: "flights", partitionData }],
     });
     await expect(refused).rejects.toMatchObject({ errorName: "INVALID_PRODUCER_ID_MAPPING" });
-    expect(questions).toHaveLength(0);
+    expect(requests).toHaveLength(0);
     expect(await stored(made)).toEqual([]);
   });
 
   it("with invalid acks, or for an unknown partition, and the coordinator is not asked", async () => {
-    const { made, questions } = await fixtureWithCoordinator();
+    const { made, requests } = await fixtureWithCoordinator();
     const to = (name: string, index: number) => [{ name, partitionData: [{ index, records: records(7) }] }];
     const odd = await refusalOf(made, { transactionalId: "t", acks: 5, topicData: to("flights", 0) });
     expect(produced(odd).error).toBe("INVALID_REQUIRED_ACKS");
@@ -215,6 +215,6 @@ describe("a transactional batch is refused", () => {
       const unknown = await refusalOf(made, { transactionalId: "t", topicData });
       expect(produced(unknown).error).toBe("UNKNOWN_TOPIC_OR_PARTITION");
     }
-    expect(questions).toHaveLength(0);
+    expect(requests).toHaveLength(0);
   });
 });

@@ -23,7 +23,7 @@ function fixture() {
 
 test("a decision applies to one principal, host, operation and resource, until the ACLs change", () => {
   const { metadata, decisions } = fixture();
-  const answers = (): boolean[] => [
+  const responses = (): boolean[] => [
     decisions.isAllowed(bob, "READ", "TOPIC", "t"),
     decisions.isAllowed({ ...bob, principal: "User:eve" }, "READ", "TOPIC", "t"),
     decisions.isAllowed({ ...bob, host: "10.0.0.2" }, "READ", "TOPIC", "t"),
@@ -32,9 +32,9 @@ test("a decision applies to one principal, host, operation and resource, until t
     decisions.isAllowed(bob, "READ", "TOPIC", "u"),
   ];
   for (let round = 0; round < 2; round++)
-    expect(answers()).toEqual([true, false, false, false, false, false]);
+    expect(responses()).toEqual([true, false, false, false, false, false]);
   metadata.image = { ...metadata.image, acls: new Map([["key", { ...acl, operation: "WRITE" }]]) };
-  expect(answers()).toEqual([false, false, false, true, false, false]);
+  expect(responses()).toEqual([false, false, false, true, false, false]);
 });
 
 test("the cache is used, and is bounded", () => {

@@ -1,5 +1,5 @@
 // test: the journal in memory fulfils the contract of all journals.
-import { describeJournalContract } from "../../test/contracts/journal-contract.ts";
+import { describeJournalContract } from "../../contracts/journal-contract.ts";
 import { MemoryJournal } from "./memory-journal.ts";
 
 const until = async (condition: () => boolean): Promise<void> => {

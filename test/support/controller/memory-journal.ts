@@ -1,9 +1,14 @@
-// adapter: a journal in memory, shared by any number of nodes, for tests. Commits follow in the next
+// test: a journal in memory, shared by any number of nodes. Commits follow in the next
 // microtask, or only at `release`, so that a test can look at the state between an append and its commit.
 // Nothing is durable.
-import { assert } from "../../base/assert.ts";
-import { BrokerError } from "../../proto/errors.ts";
-import type { AppendResult, Journal, JournalEntry, JournalEvents } from "./state-machine.ts";
+import { assert } from "../../../base/assert.ts";
+import type {
+  AppendResult,
+  Journal,
+  JournalEntry,
+  JournalEvents,
+} from "../../../cluster/machine/state-machine.ts";
+import { BrokerError } from "../../../proto/errors.ts";
 
 interface Node {
   readonly events: JournalEvents;
