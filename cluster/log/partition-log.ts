@@ -227,10 +227,7 @@ export class PartitionLog implements ReplicaLog {
     written.then(onWritten, () => {});
   }
 
-  /**
-   * After a truncation, moves the start of each late append down to `offset`, so that new appends from there
-   * on count as not yet written until the late one is.
-   */
+  /** After a truncation, new appends from `offset` on count as unwritten until the late ones are written. */
   #truncateLateAppends(offset: number): void {
     for (const append of this.#lateAppends) append.baseOffset = Math.min(append.baseOffset, offset);
   }

@@ -1,3 +1,5 @@
+// core: the settings of logins: with SASL, of the bootstrap user, and on the HTTP port. login-config.ts
+// derives each listener's configuration from them.
 import { boolean, int, list, long, password, setting, string } from "./setting-types.ts";
 
 const perListener = { per: "listener" } as const;

@@ -1,3 +1,7 @@
+// adapter: mutual TLS for the connections between nodes. Both ends do the handshake here and give grpc-js the
+// finished socket, since its own credentials neither reload, nor share a port with plain text, nor say why a
+// handshake failed. The other node's principal is checked before a byte of gRPC is exchanged, and cannot
+// change afterwards, so no call or stream gets past the check.
 import { createServer, type Socket } from "node:net";
 import {
   CallCredentials,
