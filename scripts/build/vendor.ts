@@ -1,5 +1,5 @@
-// adapter: the libraries that the packages contain instead of depending on them. They are plain JavaScript, and
-// as dependencies they would install some 70 packages, mostly files that are never loaded.
+// adapter: the libraries that the packages contain instead of depending on them. They are plain JavaScript,
+// and as dependencies they would install some 60 packages, mostly files that are never loaded.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join } from "node:path";
@@ -38,9 +38,9 @@ export const builtinsAtRunTime: Plugin = {
 };
 
 /**
- * Writes `libraries` and their loader as CommonJS, which both module systems can load synchronously. A bundler
- * follows the loader's literal `require` calls, and leaves the last one alone, which loads native modules.
- * Returns the paths of all modules in the output.
+ * Writes `libraries` and their loader as CommonJS, which both module systems can load synchronously. A
+ * bundler follows the loader's literal `require` calls, and leaves the last one alone, which loads native
+ * modules. Returns the paths of all modules in the output.
  */
 export async function bundleLibraries(dist: string, libraries: readonly string[]): Promise<string[]> {
   const nameOf = (library: string): string => library.replaceAll("/", "-");

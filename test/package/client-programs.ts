@@ -1,8 +1,8 @@
 // test: programs that use the installed `ottla-client`, alone and beside `ottla`.
 
 /**
- * Takes a connection, the path of a trust store and a name for its topic and group. `client` must be in scope.
- * It has no top-level `await`, so that it is valid CommonJS too.
+ * Takes a connection, the path of a trust store and a name for its topic and group. `client` must be in
+ * scope. It has no top-level `await`, so that it is valid CommonJS too.
  */
 export const exchange = `
   const { Admin, Consumer, Producer, skip, string, topic } = client;

@@ -44,7 +44,9 @@ describe("the package", slow, () => {
   });
 
   it("reports a version of Node that is too old", () => {
-    const script = `Object.defineProperty(process.versions, "node", { value: "22.14.0" }); require("ottla-client")`;
+    const script = `
+      Object.defineProperty(process.versions, "node", { value: "22.14.0" });
+      require("ottla-client");`;
     const { stderr } = spawnSync(node22, ["--eval", script], { cwd: project, encoding: "utf8" });
     expect(stderr).toContain("ottla-client needs Node 22.15, 24 or newer, and this is Node 22.14.0");
   });
@@ -53,7 +55,9 @@ describe("the package", slow, () => {
 /** A JKS trust store with one certificate. Its digest is only checked if there is a password. */
 function trustStore(pem: string): Buffer {
   const { raw } = new X509Certificate(pem);
-  const entry = `00000002 0002 6361 ${"00".repeat(8)} 0005 582e353039 ${raw.length.toString(16).padStart(8, "0")}`;
+  const length = raw.length.toString(16).padStart(8, "0");
+  // A trusted certificate: the alias "ca", a date, and the type "X.509".
+  const entry = `00000002 0002 6361 ${"00".repeat(8)} 0005 582e353039 ${length}`;
   const head = Buffer.from(`feedfeed 00000002 00000001 ${entry}`.replaceAll(" ", ""), "hex");
   return Buffer.concat([head, raw, Buffer.alloc(20)]);
 }
