@@ -6,7 +6,7 @@ export type { QuorumDescription } from "./admin/quorum.ts";
 export { nodeCount } from "./cluster/metadata-cache.ts";
 export type { SkippedBatch } from "./consumer/batch-buffer.ts";
 export { type ConsumerOptions, readConsumerOptions } from "./consumer/consumer-options.ts";
-export type { ConsumerBatch, ConsumerRecord } from "./consumer/consumer-record.ts";
+export type { ConsumerBatch } from "./consumer/consumer-record.ts";
 export { IndexedRecord, IndexedRecords, type RecordList } from "./consumer/indexed-records.ts";
 export {
   asError,
@@ -19,7 +19,6 @@ export {
 } from "./errors.ts";
 export type { ClientEvent } from "./events.ts";
 export type { Assignor, AssignorInput, AssignorMember } from "./group/assignors/assignor.ts";
-export { matchTopics } from "./group/group-options.ts";
 export { actionFor, actionForFailure, type ErrorAction } from "./group/membership.ts";
 export type { CommittedOffset, GroupMetadata, OffsetCommit } from "./group/offset-commit.ts";
 export { connectionFromProperties, isSecurityProperty } from "./options/client-properties.ts";
@@ -40,8 +39,8 @@ export {
   readOptions,
   whole,
 } from "./options/read-options.ts";
-export type { SchemaRegistryInput, SchemaRegistryOptions } from "./options/registry-options.ts";
-export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
+export type { SchemaRegistryOptions } from "./options/registry-options.ts";
+export type { OAuthBearerToken, SslOptions } from "./options/security-options.ts";
 export { murmur2 } from "./producer/accumulator.ts";
 export {
   type ProducerOptions,
@@ -61,19 +60,11 @@ export {
   nextStep,
   policyRule,
   retry,
-  skip,
   stop,
 } from "./run/failure-policy.ts";
 export { FailureTopics } from "./run/retry-topics.ts";
 export type { BoundCodec, CodecBinding, EarlyBytes, RecordHeaders } from "./schemas/bound-codec.ts";
-export type {
-  NewSchema,
-  Registration,
-  RegistryConfig,
-  StoredSchema,
-  SubjectVersion,
-} from "./schemas/registry-responses.ts";
-export { hasRules } from "./schemas/registry-responses.ts";
+export { hasRules, type StoredSchema } from "./schemas/registry-responses.ts";
 export type { SchemaSource, WriterRequest } from "./schemas/schema-source.ts";
 export { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "./topic-partition.ts";
 export {
@@ -81,10 +72,8 @@ export {
   type Codec,
   FormatProblem,
   formatProblem,
-  int32,
   int64,
   json,
-  nullable,
   parseJson,
   type RangeDecoder,
   rangeDecoderOf,

@@ -3,7 +3,7 @@
 
 import type { AdminClient } from "../client/admin/admin.ts";
 import { BrokerError } from "../proto/errors.ts";
-import { sampleGroups, sampleStore, sampleTopics } from "./sample-names.ts";
+import { sampleGroups, sampleStore, sampleTopics } from "./tool-topics.ts";
 
 /** Streams creates these itself, so they have no mark. */
 const internalTopics = [`${sampleStore}-changelog`, "ottla-manifest", "ottla-positions-changelog"].map(

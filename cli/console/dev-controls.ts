@@ -3,7 +3,7 @@
 import { messageOf } from "../../base/message-of.ts";
 import { argumentsOf } from "../../console/commands/ottla-command.ts";
 import type { RunCommand } from "../../console/server/benchmark/runner.ts";
-import type { DevBroker, DevControls } from "../../console/server/dev-controls.ts";
+import type { DevBroker, DevControls } from "../../console/server/options.ts";
 import { ProblemError } from "../../console/server/problem.ts";
 import { sendToParent, startCommand } from "../launch/child-command.ts";
 import {

@@ -3,7 +3,7 @@
 
 import { json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
-import { sampleStore, sampleTopics } from "../../operations/sample-names.ts";
+import { sampleStore, sampleTopics } from "../../operations/tool-topics.ts";
 import type { StreamsDefinition } from "../../streams/dsl/definition.ts";
 import { tumbling } from "../../streams/dsl/window-options.ts";
 import type { Windowed } from "../../streams/operators/windows.ts";

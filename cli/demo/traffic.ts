@@ -9,7 +9,7 @@ import { nodeCount } from "../../client/core.ts";
 import { Admin, Consumer, Producer, skip } from "../../client/index.ts";
 import { createTopicIfMissing } from "../../client/shells.ts";
 import { findSampleData, removeSampleData, sampleMark } from "../../operations/sample-data.ts";
-import { sampleGroups, sampleTopics } from "../../operations/sample-names.ts";
+import { sampleGroups, sampleTopics } from "../../operations/tool-topics.ts";
 import { Streams } from "../../streams/index.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import type { CommandConnection } from "../options/connection.ts";

@@ -8,16 +8,14 @@ import { realCodecs } from "../../base/real/codecs.ts";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import { nodeCount } from "../../client/core.ts";
 import { type Admin, BrokerError } from "../../client/index.ts";
-import type { CanaryListener, StartCanary } from "../../console/server/failover/canary-writer.ts";
+import type { CanaryListener, StartCanary } from "../../console/server/options.ts";
 import { OneWriter, type WriterInput } from "../../operations/canary/one-writer.ts";
 import { makeBatch, makeProduceFrame, produceVersions } from "../../operations/canary/produce-frame.ts";
 import type { WireConfig } from "../../operations/canary/wire.ts";
-import { canaryTopic } from "../../operations/canary-topic.ts";
+import { canaryTopic } from "../../operations/tool-topics.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { CanaryStrip } from "./observations.ts";
 import type { CanaryState } from "./state.ts";
-
-export { canaryTopic };
 
 const pauseMs = 100;
 /** The records are not needed later. */

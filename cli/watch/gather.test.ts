@@ -2,10 +2,10 @@
 // the canary topic is deleted. The brokers have no HTTP here, so all data come by the Kafka protocol.
 
 import { describe, expect, it } from "vitest";
+import { canaryTopic } from "../../operations/tool-topics.ts";
 import { probeConnections } from "../../test/support/fakes/connection-probe.ts";
 import { until } from "../../test/support/until.ts";
 import { Cluster } from "../../testing/index.ts";
-import { canaryTopic } from "./canary.ts";
 import { Gatherer } from "./gather.ts";
 import type { WatchState } from "./state.ts";
 

@@ -19,9 +19,10 @@ import {
 import { activeVoterIds } from "../../operations/status/quorum-findings.ts";
 import type { NodeEvent } from "../../operations/timeline/events.ts";
 import { TimelineWatch } from "../../operations/timeline/timeline-watch.ts";
+import { canaryTopic } from "../../operations/tool-topics.ts";
 import type { CommandConnection } from "../options/connection.ts";
 import { accessProblem } from "../options/http-access.ts";
-import { Canary, canaryTopic } from "./canary.ts";
+import { Canary } from "./canary.ts";
 import {
   brokerRows,
   type ControllerNow,
@@ -55,7 +56,7 @@ export class Gatherer {
   readonly #probe: ClusterProbe;
   readonly #health: HealthWatch;
   readonly #timelines: TimelineWatch;
-  /** The last metrics of each HTTP listener; `load` is undefined until it was asked. */
+  /** The last metrics of each HTTP listener; `load` is undefined until the first poll. */
   readonly #listeners = new Map<
     string,
     { reading: MetricsReading | null; load: HttpReading["load"] | undefined }
@@ -66,7 +67,7 @@ export class Gatherer {
   readonly #busy = new Map<string, Promise<void>>();
   readonly #ends = new AbortController();
   #canary: { readonly writer: Canary; readonly admin: Admin } | null = null;
-  /** Null until the brokers were asked. */
+  /** Null until the first poll. */
   #probed: Probed | null = null;
   #voterIds: readonly number[] = [];
   #controller: ControllerNow = { id: -1, term: null };
@@ -107,7 +108,7 @@ export class Gatherer {
     const atMs = Date.now();
     const { id: controller, term } = this.#controller;
     const readings = [...this.#listeners].flatMap(([http, { load }]) =>
-      // A broker that was not asked yet has no state.
+      // A broker that has not been polled yet has no state.
       load === undefined ? [] : [{ id: this.#timelines.nodeIdOf(http), load }],
     );
     const probed = this.#probed;
@@ -149,7 +150,7 @@ export class Gatherer {
     const { requestTimeoutMs, writes } = this.#options;
     if (!writes || this.#canary !== null || this.#ends.signal.aborted) return;
     const connection = { ...this.#options.connection, bootstrap };
-    // A request without an answer must not block the next ones or keep the process alive.
+    // A request that hangs must not block the next ones or keep the process alive.
     const timeouts = { connectTimeoutMs: requestTimeoutMs, requestTimeoutMs };
     const admin = new Admin({ ...connection, ...timeouts, apiTimeoutMs: 3 * requestTimeoutMs });
     this.#canary = { admin, writer: new Canary(admin, connection) };

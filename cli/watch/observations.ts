@@ -84,7 +84,7 @@ const momentMs = 250;
 interface Run {
   lastMs: number;
   count: number;
-  /** The event that counts those beyond the first three, or null. */
+  /** The summary line for the group's events after the first three, or null. */
   rest: ShownEvent | null;
 }
 

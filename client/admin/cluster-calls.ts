@@ -11,7 +11,7 @@ import {
   softwareName,
   softwareVersion,
 } from "../connection/connection.ts";
-import { brokerError, ClientError } from "../errors.ts";
+import { brokerError, ClientError, hasClientCode } from "../errors.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import { type QuorumDescription, quorumRequest, readQuorum } from "./quorum.ts";
 
@@ -85,7 +85,7 @@ export async function describeCluster(calls: AdminCalls, includeFenced = false):
       return { clusterId, brokers: sortById(brokers), controllerId };
     } catch (error) {
       // Brokers before Kafka 2.8 do not have DescribeCluster.
-      if (!(error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER")) throw error;
+      if (!hasClientCode(error, "UNSUPPORTED_BY_BROKER")) throw error;
       const { clusterId, controllerId, brokers } = await calls.cluster.toAny(apis.Metadata, { topics: [] });
       const infos = brokers.map(({ nodeId: id, host, port, rack }) => ({ id, host, port, rack }));
       return { clusterId: clusterId ?? "", brokers: sortById(infos), controllerId };

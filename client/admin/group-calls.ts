@@ -13,7 +13,7 @@ import type {
   DescribeGroupsResponseDescribedGroup,
 } from "../../proto/kafka/generated/messages.ts";
 import type { Coordinator } from "../cluster/coordinators.ts";
-import { brokerError, ClientError } from "../errors.ts";
+import { brokerError, ClientError, hasClientCode } from "../errors.ts";
 import { flattenTopics, sortPartitions, type TopicPartition } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import {
@@ -241,7 +241,7 @@ async function describeConsumerGroups({
       if (!isOther) results.set(row.groupId, fromConsumer(row, coordinator));
     }
   } catch (error) {
-    if (!(error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER")) throw error;
+    if (!hasClientCode(error, "UNSUPPORTED_BY_BROKER")) throw error;
   }
   return results;
 }

@@ -5,7 +5,7 @@ import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { OffsetFetchResponse } from "../../proto/kafka/generated/messages.ts";
 import { listOffsetsAt } from "../cluster/list-offsets.ts";
-import { brokerError, ClientError, hasBrokerCode } from "../errors.ts";
+import { brokerError, ClientError, hasBrokerCode, hasClientCode } from "../errors.ts";
 import { withoutMark } from "../group/start-mark.ts";
 import { quote } from "../options/read-options.ts";
 import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
@@ -94,7 +94,7 @@ export async function tryListOffsets(
       const response = await group.send(apis.OffsetFetch, { groups, requireStable }, { versions });
       return new Map(response.groups.map((row) => [row.groupId, toOffsets(row.groupId, row)]));
     } catch (error) {
-      if (!(error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER")) throw error;
+      if (!hasClientCode(error, "UNSUPPORTED_BY_BROKER")) throw error;
       return await fetchOneByOne(group, requireStable);
     }
   });
@@ -280,7 +280,7 @@ async function partitionsOf(
       const isDeleted = cluster.cache.errorOf(topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
       return [topic, isDeleted ? [] : info.partitions.map(({ partition }) => ({ topic, partition }))];
     } catch (error) {
-      if (error instanceof ClientError && error.code === "UNKNOWN_TOPIC") return [topic, []];
+      if (hasClientCode(error, "UNKNOWN_TOPIC")) return [topic, []];
       throw error;
     }
   });

@@ -80,7 +80,7 @@ export async function describeProducers(
   });
 }
 
-/** Adds the answers of all leaders to `found`, then throws the first error. */
+/** Adds the results from all leaders to `found`, then throws the first error. */
 async function requestProducers(
   calls: AdminCalls,
   partitions: readonly TopicPartition[],
@@ -239,7 +239,7 @@ async function requireCoordinators(calls: AdminCalls): Promise<void> {
 export async function abortTransaction(calls: AdminCalls, transaction: OpenTransaction): Promise<void> {
   const { topic, partition, startOffset } = transaction;
   const what = `abort the transaction at offset ${startOffset} of ${topic}-${partition}`;
-  /** What an earlier attempt may have aborted. */
+  /** The transaction that an earlier attempt may have aborted. */
   let sent: ProducerDescription | null = null;
   await calls.retry(what, async () => {
     const found: ProducersByPartition = new Map();

@@ -54,8 +54,8 @@ describe("listing transactions", () => {
     const { admin, world, failing, bodies } = setUp();
     await world.run(admin.listTransactions({ states: ["Empty", "Ongoing"], producerIds: [7], openForMs: 9 }));
     // Brokers apply the duration to transactions that have ended, too.
-    const asked = { stateFilters: ["Ongoing"], producerIdFilters: [7], durationFilter: 9 };
-    expect(bodies("ListTransactions")[0]).toEqual(asked);
+    const filters = { stateFilters: ["Ongoing"], producerIdFilters: [7], durationFilter: 9 };
+    expect(bodies("ListTransactions")[0]).toEqual(filters);
     expect(await world.run(admin.listTransactions({ states: ["Empty"], openForMs: 9 }))).toEqual([]);
     const wrong = await failing(admin.listTransactions({ states: ["Open" as "Empty"] }));
     expect(wrong).toMatchObject({ code: "INVALID_OPTION" });
@@ -135,8 +135,8 @@ describe("describing producers", () => {
       if (!isThird || bodies("DescribeProducers").length > 2) return null;
       return { kind: "answer", body: { topics: [{ name: "t", partitions }] } };
     };
-    const asked = [2, 0].map((partition) => ({ topic: "t", partition }));
-    const described = await world.run(admin.describeProducers(asked));
+    const filters = [2, 0].map((partition) => ({ topic: "t", partition }));
+    const described = await world.run(admin.describeProducers(filters));
     const producer = { producerId: 7, producerEpoch: 3, lastSequence: -1, lastTimestamp: 1_000 };
     expect(described).toEqual([
       { topic: "t", partition: 2, producers: [{ ...producer, coordinatorEpoch: 4, startOffset: 5 }] },

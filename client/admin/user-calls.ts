@@ -53,7 +53,7 @@ export async function describeUsers(
     throw new ClientError("INVALID_OPTION", `${what}: the names should be an array of strings`);
   // To a broker, an empty list means all users.
   if (names?.length === 0) return [];
-  // So does null, but Apache Kafka never answers a request with null that it denies.
+  // Null also means all users, but Apache Kafka never responds to such a request if it denies it.
   const users = [...new Set(names)].map((name) => ({ name }));
   return await calls.retry(what, async () => {
     const response = await calls.toController(apis.DescribeUserScramCredentials, { users });

@@ -15,7 +15,7 @@ import { type AddressFault, addressFaultText, isMisconfigured } from "./address-
 import { checkAddress, clusterIdAt } from "./advertised-address.ts";
 import type { BrokerInfo, MetadataCache } from "./metadata-cache.ts";
 
-/** Addresses are checked once trouble has lasted this long. Most failovers are over by then. */
+/** Addresses are checked once requests have been failing for this long. Most failovers are over by then. */
 const checkDelayMs = 2_000;
 /** Timeout of each step of a check. */
 const stepTimeoutMs = 2_000;
@@ -138,7 +138,7 @@ export class AddressWatch implements AddressObserver {
   #noteReached(where: string): void {
     if (this.#reached.has(where)) return;
     this.#reached.add(where);
-    // It was down, so it has not been identified yet.
+    // A broker that was down during its check could not be identified, so it has to be checked again.
     for (const broker of this.#brokersAt(where)) this.#checked.delete(keyOf(broker));
     if (this.#hasUnreached()) return;
     this.#timer?.cancel();

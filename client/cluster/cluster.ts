@@ -141,7 +141,7 @@ export class Cluster {
 
   /** Like `refreshed`, but without the usual pause after a recent refresh. Never call it in a retry loop. */
   async refreshedAtOnce(): Promise<void> {
-    // A request that is under way may have been answered before the call.
+    // A request that is in flight may have been answered before the call.
     if (this.#isRefreshing) await this.#nextRefresh.promise;
     this.#lastRefreshMs = Number.NEGATIVE_INFINITY;
     await this.refreshed();

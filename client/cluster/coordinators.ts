@@ -7,7 +7,7 @@ import { limits } from "../../base/limits.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import type { RequestBody, RequestOptions } from "../connection/connection.ts";
-import { brokerError, ClientError } from "../errors.ts";
+import { brokerError, ClientError, hasClientCode } from "../errors.ts";
 import type { Cluster } from "./cluster.ts";
 
 export interface Coordinator {
@@ -138,7 +138,7 @@ export class Coordinators {
       try {
         return await this.#lookUpMany(keys);
       } catch (error) {
-        if (!(error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER")) throw error;
+        if (!hasClientCode(error, "UNSUPPORTED_BY_BROKER")) throw error;
         this.#supportsBatching = false;
       }
     }

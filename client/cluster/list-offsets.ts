@@ -97,7 +97,7 @@ function groupByLeader(cluster: Cluster, queries: readonly OffsetQuery[]): Leade
   return [...groups.values()];
 }
 
-/** Adds the answers to `results`. Returns null, or an error if some are missing. */
+/** Adds the offsets to `results`. Returns null, or an error if some are missing. */
 async function requestOffsets(
   cluster: Cluster,
   { leader, queries }: LeaderQueries,

@@ -21,7 +21,10 @@ interface FetchedToken {
   renewAtMs: number;
 }
 
-/** Lower than the share after which a connection logs in again, so that it then gets a new token. */
+/**
+ * A token is reused for this fraction of its lifetime. Connections reauthenticate later than that, so they
+ * get a new token.
+ */
 const reusedShare = 0.8;
 /** For a token whose lifetime is unknown. */
 const defaultLifetimeMs = 60_000;

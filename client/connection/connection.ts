@@ -402,7 +402,7 @@ export class Connection {
     this.#renewAtMs = this.#env.clock.monotonicMs() + lifetimeMs * (0.85 + 0.1 * this.#env.random.float());
   }
 
-  /** Its requests pass those that are held. */
+  /** Login requests bypass the queue of requests that are held back. */
   #loginChannel(): LoginChannel {
     const timeoutMs = this.#settings.connectTimeoutMs;
     const send: LoginChannel["send"] = (api, body) =>

@@ -142,10 +142,10 @@ describe("tokens", () => {
 
   it("of an endpoint are reused for most of their lifetime, unless the broker refuses them", async () => {
     const { fake, world, open, login } = fixture();
-    let asked = 0;
+    let requestCount = 0;
     let status = 200;
     const postForm = async () => {
-      const body = { access_token: `t${++asked}`, expires_in: 100, error: "invalid_client" };
+      const body = { access_token: `t${++requestCount}`, expires_in: 100, error: "invalid_client" };
       return { status, body: JSON.stringify(body) };
     };
     const env = { ...fake.client, tokens: { postForm, readFile: async () => "" } };
@@ -162,7 +162,7 @@ describe("tokens", () => {
     ] as const) {
       await world.runFor(waitMs);
       await open({ sasl }, env);
-      expect(asked).toBe(expected);
+      expect(requestCount).toBe(expected);
     }
     login.reply = () => bytes('{"status":"invalid_token"}');
     await expect(open({ sasl }, env)).rejects.toThrow("the broker refused the token");

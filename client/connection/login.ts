@@ -38,7 +38,10 @@ export async function logIn(env: ClientEnv, sasl: SaslOptions, channel: LoginCha
   return await new Login(env, sasl, channel).withToken(sasl);
 }
 
-/** The mechanisms of a listener that requires a login; empty if it requires none. Spoils the connection. */
+/**
+ * The mechanisms of a listener that requires a login; empty if it requires none. The connection cannot be
+ * used afterwards.
+ */
 export async function requiredMechanisms(send: LoginChannel["send"]): Promise<readonly string[]> {
   const { errorCode, mechanisms } = await send(apis.SaslHandshake, { mechanism: "NONE" });
   return errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM ? mechanisms : [];

@@ -140,7 +140,7 @@ export class AssignedPartitions {
     this.notify();
   }
 
-  /** The same for all partitions of a closed consumer. */
+  /** Resolves once no loop is processing a record from any partition of a closed consumer. */
   async waitForLastLoop(): Promise<void> {
     while (this.#all.some(({ reader }) => reader.isInLoop)) await this.#changed.wait();
   }
@@ -255,7 +255,7 @@ export class AssignedPartitions {
     return !this.isOfGroup && this.#all.every(({ reader }) => reader.isAtEnd);
   }
 
-  /** Takes a batch from the next partition in turn. */
+  /** Takes a batch from the next partition in round-robin order. */
   #take(ends: ReadEnds | null): FetchedBatch | null {
     const count = this.#all.length;
     for (let n = 0; n < count; n++) {

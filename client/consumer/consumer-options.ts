@@ -162,7 +162,7 @@ export function startTargetOf(
   throw new ClientError("INVALID_OPTION", text);
 }
 
-/** The same for the end position; null if reading does not stop. */
+/** The end position as an offset or a timestamp; null if reading does not stop. */
 export function endTargetOf(
   to: To | undefined,
 ): { readonly offset: number } | { readonly timestamp: number } | null {

@@ -17,7 +17,7 @@ function wanted(...partitions: string[]): WantedPartition[] {
   });
 }
 
-function answerWith(
+function responseWith(
   sessionId: number,
   ...partitions: string[]
 ): Pick<FetchResponse, "sessionId" | "responses"> {
@@ -31,20 +31,20 @@ function answerWith(
 
 /** A request in short: id/epoch, added partitions, -removed partitions. */
 function summaryOf(request: ReturnType<FetchSessionHandler["request"]>): string {
-  const asked = request.topics.flatMap(({ topic, partitions }) =>
+  const requested = request.topics.flatMap(({ topic, partitions }) =>
     partitions!.map(({ partition, fetchOffset }) => `${topic}${partition}@${fetchOffset}`),
   );
   const gone = request.forgottenTopicsData.flatMap(({ topic, partitions }) =>
     partitions!.map((partition) => `-${topic}${partition}`),
   );
-  return [`${request.sessionId}/${request.sessionEpoch}`, ...asked, ...gone].join(" ");
+  return [`${request.sessionId}/${request.sessionEpoch}`, ...requested, ...gone].join(" ");
 }
 
 /** A session with the id 7 that reads t0, t1 and u0. */
 function opened(): FetchSessionHandler {
   const session = new FetchSessionHandler();
   expect(summaryOf(session.request(wanted("t0@0", "u0@0", "t1@0"), 17))).toBe("0/0 t0@0 t1@0 u0@0");
-  expect(session.handleResponse(answerWith(7, "t0", "t1", "u0"))).not.toBe(null);
+  expect(session.handleResponse(responseWith(7, "t0", "t1", "u0"))).not.toBe(null);
   return session;
 }
 
@@ -53,7 +53,7 @@ describe("a fetch session of the client", () => {
     const session = opened();
     const next = (...partitions: string[]): string => {
       const request = summaryOf(session.request(wanted(...partitions), 17));
-      expect(session.handleResponse(answerWith(7))).not.toBe(null);
+      expect(session.handleResponse(responseWith(7))).not.toBe(null);
       return request;
     };
     expect(next("t0@0", "t1@0", "u0@0")).toBe("7/1");
@@ -83,41 +83,41 @@ describe("a fetch session of the client", () => {
     expect(summaryOf(request)).toBe("7/1 t0@0 -t0 -t1");
     expect(request.topics[0]!.topicId).toBe(topicId);
     expect(request.forgottenTopicsData[0]!.topicId).toBe(idOf("t"));
-    expect(session.handleResponse(answerWith(7, "t0")), "the old topic").toBe(null);
+    expect(session.handleResponse(responseWith(7, "t0")), "the old topic").toBe(null);
   });
 
   it("takes a missing partition as unchanged, but not in the response to a full request", () => {
     const session = opened();
     session.request(wanted("t0@0", "t1@0"), 17);
-    const answers = session.handleResponse(answerWith(7, "t1"))!;
-    expect(answers.of("t", 0)).toBe("unchanged");
-    expect(answers.of("t", 1)).toMatchObject({ partitionIndex: 1 });
+    const results = session.handleResponse(responseWith(7, "t1"))!;
+    expect(results.of("t", 0)).toBe("unchanged");
+    expect(results.of("t", 1)).toMatchObject({ partitionIndex: 1 });
 
     const fresh = new FetchSessionHandler();
     fresh.request(wanted("t0@0", "t1@0"), 17);
-    expect(fresh.handleResponse(answerWith(8, "t1"))!.of("t", 0)).toBe("missing");
+    expect(fresh.handleResponse(responseWith(8, "t1"))!.of("t", 0)).toBe("missing");
     expect(summaryOf(fresh.request(wanted("t0@0"), 17)), "the session may not read it").toBe("8/0 t0@0");
   });
 
   it("reads a response with several entries for one topic", () => {
     const session = new FetchSessionHandler();
     session.request(wanted("t0@0", "t1@0", "u0@0"), 17);
-    const answers = session.handleResponse(answerWith(7, "t0", "u0", "t1"))!;
-    expect([answers.of("t", 0), answers.of("t", 1)].map((one) => typeof one)).toEqual(["object", "object"]);
+    const results = session.handleResponse(responseWith(7, "t0", "u0", "t1"))!;
+    expect([results.of("t", 0), results.of("t", 1)].map((one) => typeof one)).toEqual(["object", "object"]);
     expect(session.position).toEqual({ id: 7, epoch: 1 });
   });
 
   it("requests everything each time if the broker grants no session", () => {
     const session = new FetchSessionHandler();
     session.request(wanted("t0@0"), 17);
-    session.handleResponse(answerWith(0, "t0"));
+    session.handleResponse(responseWith(0, "t0"));
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("0/0 t0@0");
   });
 
   it("starts a new session when the broker has ended it", () => {
     const session = opened();
     session.request(wanted("t0@0"), 17);
-    expect(session.handleResponse(answerWith(0))!.of("t", 0)).toBe("unchanged");
+    expect(session.handleResponse(responseWith(0))!.of("t", 0)).toBe("unchanged");
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("0/0 t0@0");
   });
 
@@ -139,18 +139,18 @@ describe("a fetch session of the client", () => {
     session.request(wanted("t0@0"), 17);
     session.failed();
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("7/0 t0@0");
-    expect(session.handleResponse(answerWith(8, "t0", "u0")), "u was not requested").toBe(null);
+    expect(session.handleResponse(responseWith(8, "t0", "u0")), "u was not requested").toBe(null);
     expect(summaryOf(session.request(wanted("t0@0"), 17))).toBe("7/0 t0@0");
-    expect(session.handleResponse(answerWith(9, "t0"))).not.toBe(null);
+    expect(session.handleResponse(responseWith(9, "t0"))).not.toBe(null);
     session.request(wanted("t0@0"), 17);
-    session.handleResponse(answerWith(10));
+    session.handleResponse(responseWith(10));
     expect(summaryOf(session.request(wanted("t0@0"), 17)), "that is another session").toBe("10/0 t0@0");
   });
 
   it("starts a new session when requests change between topic names and ids", () => {
     const session = opened();
     expect(summaryOf(session.request(wanted("t0@0"), 12))).toBe("7/0 t0@0");
-    const { responses } = answerWith(8, "t0");
+    const { responses } = responseWith(8, "t0");
     session.handleResponse({
       sessionId: 8,
       responses: [{ ...responses[0]!, topic: "t", topicId: zeroUuid }],
@@ -164,7 +164,7 @@ describe("a fetch session of the client", () => {
     const session = opened();
     for (let n = 0; n < 3; n++) {
       expect(session.request(wanted("t0@0"), 6)).toMatchObject({ sessionEpoch: 0, topics: [{ topic: "t" }] });
-      const [response] = answerWith(0, "t0").responses;
+      const [response] = responseWith(0, "t0").responses;
       session.handleResponse({ sessionId: 0, responses: [{ ...response!, topic: "t" }] });
     }
   });

@@ -1,5 +1,5 @@
 // core: the client's end of a fetch session with one broker (KIP-227). The first request names all
-// partitions, the next ones only what changed, and answers leave out partitions where nothing changed.
+// partitions, the next ones only what changed, and responses leave out partitions where nothing changed.
 //
 //     full request (id, epoch 0) --> answer with an id --> incremental requests (id, 1), (id, 2), ...
 //          ^                                   | id 0: the broker gave no session
@@ -156,15 +156,15 @@ export class FetchSessionHandler {
     const results = new Map<string, Map<number, FetchResponsePartitionData>>();
     for (const { topic, topicId, partitions } of responses) {
       const name = this.#version >= topicIdsFrom ? this.#nameById.get(topicId) : topic;
-      const asked = name === undefined ? undefined : this.#requested.get(name);
-      if (name === undefined || asked === undefined) return null;
+      const requested = name === undefined ? undefined : this.#requested.get(name);
+      if (name === undefined || requested === undefined) return null;
       let ofTopic = results.get(name);
       if (ofTopic === undefined) {
         ofTopic = new Map();
         results.set(name, ofTopic);
       }
       for (const partition of partitions) {
-        if (!asked.partitions.has(partition.partitionIndex)) return null;
+        if (!requested.partitions.has(partition.partitionIndex)) return null;
         ofTopic.set(partition.partitionIndex, partition);
       }
     }

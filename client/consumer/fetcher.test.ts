@@ -201,17 +201,17 @@ it.each([
   const { cluster, consumer, write } = setUp({ brokers: 1, consumer: { rack: "a" } });
   for (const partition of [0, 1, 2, 3]) write(partition, "one");
   const { topicId } = cluster.topics.get("t")!;
-  let answers = 0;
+  let responseCount = 0;
   // The broker responds at once, while it is still loading the records of the other partitions.
   cluster.fault = ({ api, body }) => {
-    if (api !== "Fetch" || answers === 3) return null;
+    if (api !== "Fetch" || responseCount === 3) return null;
     const partitions = body.topics[0].partitions.map(({ partition }: { partition: number }) => ({
       partitionIndex: partition,
       highWatermark: 1,
       lastStableOffset: 1,
-      ...(partition === answers ? cause : {}),
+      ...(partition === responseCount ? cause : {}),
     }));
-    answers++;
+    responseCount++;
     return { kind: "answer", body: { responses: [{ topic: "t", topicId, partitions }] } };
   };
   const read = async (): Promise<number[]> => {
@@ -227,10 +227,10 @@ it("does not take the silence of a lagging replica's session for a gap", async (
   write(0, "one");
   const { topicId } = cluster.topics.get("t")!;
   let leader: number | undefined;
-  let answers = 0;
+  let responseCount = 0;
   // The consumer goes back to the leader after a while, and is sent to the same replica again.
   cluster.fault = ({ api, broker, body }) => {
-    if (api !== "Fetch" || answers++ >= 20) return null;
+    if (api !== "Fetch" || responseCount++ >= 20) return null;
     leader ??= broker;
     const end = broker === leader ? 1 : 0;
     const preferredReadReplica = broker === leader ? (leader === 1 ? 2 : 1) : -1;
@@ -250,9 +250,9 @@ it("passes a gap although another partition keeps failing", async () => {
   const { cluster, consumer, write } = setUp({ partitions: 2 });
   write(0, "gone");
   const { topicId } = cluster.topics.get("t")!;
-  let answers = 0;
+  let responseCount = 0;
   cluster.fault = ({ api, body }) => {
-    if (api !== "Fetch" || answers++ > 30) return null;
+    if (api !== "Fetch" || responseCount++ > 30) return null;
     const partitions = body.topics[0].partitions.map(({ partition }: { partition: number }) => ({
       partitionIndex: partition,
       highWatermark: 1,

@@ -10,7 +10,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { ConnectionPurpose } from "../connection/connection-pool.ts";
 import { denialText, isDenialCode } from "../connection/denials.ts";
-import { brokerError, ClientError, isRefusal, isRetriable } from "../errors.ts";
+import { brokerError, hasClientCode, isRefusal, isRetriable } from "../errors.ts";
 import { DueTimer } from "../timers.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
 import {
@@ -56,7 +56,7 @@ export class RecordFetcher {
   readonly #inFlight = new Map<number, FetchInFlight | null>();
   /** By broker id. */
   readonly #sessions = new Map<number, FetchSessionHandler>();
-  /** The id of the broker that last told each reader where its partition ends. */
+  /** The id of the broker that last reported the end of each reader's partition. */
   readonly #endSources = new WeakMap<PartitionReader, number>();
   #readers: readonly PartitionReader[] = [];
   #rotation = 0;
@@ -370,7 +370,7 @@ export class RecordFetcher {
     lookUp()
       .catch((error: Error) => {
         if (this.#isClosed || reader.version !== version) return;
-        const isClosing = error instanceof ClientError && error.code === "CLOSED";
+        const isClosing = hasClientCode(error, "CLOSED");
         if (isRetriable(error) || isClosing) {
           this.#backOff(reader);
           this.#cluster.requestRefresh();
@@ -428,7 +428,7 @@ export class RecordFetcher {
 
 /**
  * Whether the broker had room for records and returned none. A throttled response is empty for another
- * reason. Null if it cannot be told, because a partition has a redirect or an error: the broker then responds
+ * reason. Null if that is unknown, because a partition has a redirect or an error: the broker then responds
  * at once, without the records of other partitions that it is still loading from its disk.
  */
 function isEmpty({ throttleTimeMs, responses }: FetchResponse): boolean | null {

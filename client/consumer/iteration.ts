@@ -27,7 +27,7 @@ export interface BatchSource {
   next(): Promise<FetchedBatch | null>;
   /** True if the iteration must end at once. */
   isStopped(): boolean;
-  /** Calls back after timers and sockets have had their turn. */
+  /** Calls back after the event loop has served timers and sockets. */
   endOfTurn(resume: () => void): void;
   /**
    * The application asks for more. `processed` is the partition of the record that it has just processed, if
@@ -169,7 +169,10 @@ export class RecordIteration<Item> extends Iteration<Item> {
     }
   }
 
-  /** The next record of the batch; null if there is none left, or no more may be handed out in this turn. */
+  /**
+   * The next record of the batch; null if there is none left, or no more may be handed out before the event
+   * loop turns.
+   */
   #take(): IteratorResult<Item> | null {
     for (;;) {
       const batch = this.#batch;

@@ -79,7 +79,7 @@ export class ManualAssignment<T extends AnyTopic> {
   async catchUp(isStopped: () => boolean): Promise<void> {
     const { cluster, assigned } = this.#deps;
     if (assigned.isOfGroup) return;
-    // The lookup that follows reports a refused login.
+    // If the login is refused, the offset lookup that follows reports it.
     await cluster.refreshedAtOnce().catch(() => {});
     if (isStopped()) return;
     for (const topic of this.#wholeTopics) {

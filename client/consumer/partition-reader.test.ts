@@ -13,7 +13,7 @@ function readerAt(offset: number, more: Partial<ReaderStart> = {}): PartitionRea
 }
 
 /** A response with batches of one record each, at these offsets. */
-function answer(offsets: readonly number[], highWatermark = 100): FetchResponsePartitionData {
+function responseWith(offsets: readonly number[], highWatermark = 100): FetchResponsePartitionData {
   const batches = offsets.map((baseOffset) => {
     const records = [{ key: null, value: Buffer.from(`v${baseOffset}`), timestamp: 1 }];
     return buildBatch({ records, codecs, baseOffset });
@@ -32,7 +32,7 @@ function answer(offsets: readonly number[], highWatermark = 100): FetchResponseP
 
 function fetch(reader: PartitionReader, ...offsets: number[]): void {
   expect(reader.endFetch(reader.startFetch())).toBe(true);
-  reader.fetched(answer(offsets), false);
+  reader.fetched(responseWith(offsets), false);
 }
 
 /** Offsets of the records that the reader has buffered, without handing them out. */
@@ -53,7 +53,7 @@ describe("the state of a partition reader", () => {
     expect([reader.state, canFetch(reader)]).toEqual(["fetching", false]);
     expect(reader.endFetch(version)).toBe(true);
     expect(reader.endFetch(version), "it has ended already").toBe(false);
-    reader.fetched(answer([5, 6]), false);
+    reader.fetched(responseWith([5, 6]), false);
     expect([reader.state, reader.fetchOffset, reader.highWatermark]).toEqual(["ready", 7, 100]);
   });
 
@@ -166,7 +166,7 @@ describe("the records of a partition reader", () => {
 
   it("stop at a batch that is damaged", () => {
     const reader = readerAt(0);
-    const damaged = answer([0, 1]);
+    const damaged = responseWith([0, 1]);
     damaged.records![damaged.records!.length - 2]! ^= 1;
     reader.endFetch(reader.startFetch());
     reader.fetched(damaged, false);
@@ -178,7 +178,7 @@ describe("the records of a partition reader", () => {
 
   it("need a whole batch in the response", () => {
     const reader = readerAt(0);
-    const { records, ...rest } = answer([0]);
+    const { records, ...rest } = responseWith([0]);
     reader.endFetch(reader.startFetch());
     reader.fetched({ ...rest, records: records!.subarray(0, 40) }, false);
     expect(() => reader.take()).toThrow("no whole batch in 40 bytes; raise partitionBytes");
@@ -187,7 +187,8 @@ describe("the records of a partition reader", () => {
 
 describe("an end in a gap without records", () => {
   const empty = (reader: PartitionReader, times: number, highWatermark = 10): number => {
-    for (let n = 0; n < times; n++) reader.fetched({ ...answer([], highWatermark), records: null }, true);
+    for (let n = 0; n < times; n++)
+      reader.fetched({ ...responseWith([], highWatermark), records: null }, true);
     return reader.position;
   };
 

@@ -563,9 +563,9 @@ export class PartitionReader {
   }
 
   /**
-   * Compaction and transactions leave gaps, and the end of the reader may be in one. Brokers answer a fetch
-   * before such a gap without records. Moves the position to the end after several such answers that had room
-   * for records, once all records before the gap are handed out.
+   * Compaction and transactions leave gaps, and the end of the reader may be in one. Brokers return no
+   * records for a fetch before such a gap. Moves the position to the end after several empty responses that
+   * had room for records, once all records before the gap are handed out.
    */
   #passGap(isEmpty: boolean): void {
     const end = Math.min(this.end ?? Number.POSITIVE_INFINITY, this.#goal);

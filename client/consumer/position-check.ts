@@ -6,7 +6,13 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { listOffsets, listOffsetsAt, type OffsetQuery, type OffsetResult } from "../cluster/list-offsets.ts";
 import type { PartitionInfo } from "../cluster/metadata-cache.ts";
-import { brokerError, ClientError, LogTruncationError, OffsetOutOfRangeError } from "../errors.ts";
+import {
+  brokerError,
+  ClientError,
+  hasClientCode,
+  LogTruncationError,
+  OffsetOutOfRangeError,
+} from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type ReadBound, waitForCommitted } from "./committed-end.ts";
@@ -112,7 +118,7 @@ export class PositionCheck {
       if (row.errorCode !== ErrorCode.NONE) throw brokerError(what, row.errorCode, row);
       return { epoch: row.leaderEpoch, offset: row.endOffset };
     } catch (error) {
-      const isUnsupported = error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER";
+      const isUnsupported = hasClientCode(error, "UNSUPPORTED_BY_BROKER");
       if (!isUnsupported) throw error;
       return { epoch: -1, offset: -1 };
     }
@@ -129,7 +135,7 @@ export class PositionCheck {
     }
     const [[start]] = await Promise.all([
       this.lookUpStarts([{ topic, partition, timestamp: target.timestamp }]),
-      // The answer is about the topic that has the name now, of which a paused reader may not have heard.
+      // The offset belongs to the current topic of this name. A paused reader may have missed its recreation.
       this.#cluster.refreshIfStale(),
     ]);
     reader.seek(start!.offset, start!.leaderEpoch, this.#cluster.cache.topic(topic)?.topicId);
@@ -151,7 +157,8 @@ export class PositionCheck {
     if (this.#settings.offsetReset === "error")
       throw new ClientError("TOPIC_REPLACED", `${what}: the topic was deleted and created again`);
     if (reader.isAssignedById) {
-      // Reading on would repeat the records of the new partition's owner. The group revokes this one.
+      // The group assigns the new topic's partition separately, perhaps to another member, and revokes this
+      // one. Continuing here would read its records twice.
       reader.seek(-1, -1);
       return;
     }

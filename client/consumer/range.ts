@@ -136,9 +136,9 @@ interface RangeDeps {
 interface TakenTo {
   readonly nextOffset: number;
   readonly leaderEpoch: number;
-  /** Of the reader. Once it has another one, the records are dropped and fetched again. */
+  /** The reader's version when the records were taken. If it changes, they are dropped and fetched again. */
   readonly version: number;
-  /** Decodes them. */
+  /** The definition that decodes the records. */
   readonly topic: AnyTopic;
 }
 
@@ -290,8 +290,8 @@ class RangeSource {
   }
 
   /**
-   * Takes from the next partition in turn; null once all are finished. Throws the error of a failed
-   * partition.
+   * Takes from the next partition in round-robin order; null once all are finished. Throws the error of a
+   * failed partition.
    */
   #take(): FetchedBatch | "wait" | null {
     const count = this.#readers.length;

@@ -17,7 +17,7 @@ interface WaitingBatch extends ReadyBatch {
   readonly topic: PinnedTopic;
   /** The first record whose schemas may be missing. */
   index: number;
-  /** Of the reader. */
+  /** The reader's version when the batch was taken. */
   version: number;
   outcome: "waiting" | "ready" | Error;
 }

@@ -1,4 +1,5 @@
-// core: one member of a classic group: its id, generation and role, its requests, and what the answers mean.
+// core: one member of a classic group: its id, generation and role, its requests, and what the responses
+// mean.
 //
 //     join --> (MEMBER_ID_REQUIRED: join again) --> sync --> assigned
 //      ^                                                         |
@@ -217,7 +218,7 @@ export class ClassicMemberState {
   leaveRequest(version: number, reason: string) {
     const { groupId, groupInstanceId, isInstanceIdGenerated } = this.#settings;
     if (version < 3) return { groupId, memberId: this.#memberId };
-    // A join whose answer never came may have given the instance another member id.
+    // A join whose response never came may have given the instance another member id.
     const member = { memberId: isInstanceIdGenerated ? "" : this.#memberId, groupInstanceId };
     return { groupId, members: [version >= 5 ? { ...member, reason } : member] };
   }

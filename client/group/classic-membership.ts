@@ -85,7 +85,7 @@ export class ClassicMembership implements Membership {
   #isSuspended = false;
   /** Before a join is sent, partitions are revoked; then it waits for the other members. */
   #phase: "idle" | "preparing" | "joining" = "idle";
-  /** Unlike `#phase`, it includes taking up the new assignment. */
+  /** Unlike `#phase`, it also covers applying the new assignment. */
   #isRebalancing = false;
   /** Null if there is no reason to rejoin. */
   #joinReason: string | null = "first join";
@@ -318,7 +318,7 @@ export class ClassicMembership implements Membership {
     const body = (version: number) => this.#state.joinRequest(version, this.#topics, partitions.all, reason);
     const hadNoId = this.#state.memberId === "";
     const outcome = this.#state.joined(await coordinator.waitingRequest(apis.JoinGroup, body, options));
-    // The first answer may bring only a member id, to join with (KIP-394).
+    // The first response may bring only a member id, to join with (KIP-394).
     const isIdOnly = outcome.kind === "rejoin" && hadNoId && this.#state.memberId !== "";
     if (!isIdOnly || this.#isStopped) return outcome;
     return this.#state.joined(await coordinator.waitingRequest(apis.JoinGroup, body, options));

@@ -184,7 +184,7 @@ export class CommittedOffsets {
         if (isRefused) options.onRefused(action);
         if (action.kind !== "none") return action;
         if (this.#fixedCommits > 0) for (const entry of sent) this.#noteCommit(entry, number, options);
-        // Dropped offsets count too, or they would be due at every commit.
+        // Offsets of deleted topics count as committed too, or every later commit would pick them up again.
         options.onCommitted(settled);
         const disputed = due.find(({ topicId }) => faults.get(topicId) === "disputed");
         if (disputed === undefined) return action;

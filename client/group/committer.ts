@@ -36,7 +36,7 @@ interface CommitterDeps {
 export class OffsetCommitter {
   readonly positions = new CommitPositions();
   readonly #deps: CommitterDeps;
-  /** With the position id that it applies to. */
+  /** Partitions that are left out of commits, each for as long as it has this position id. */
   readonly #withheld = new WeakMap<PartitionReader, number>();
   #isRunning = false;
 

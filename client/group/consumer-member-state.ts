@@ -170,7 +170,8 @@ export class ConsumerMemberState {
       const target = response.assignment.topicPartitions.flatMap(({ topicId, partitions }) =>
         partitions.map((partition) => ({ topicId, partition })),
       );
-      // The broker waits for a report even if the member never had the partition, as of a deleted topic.
+      // The broker waits for the revocation to be acknowledged even if the member never owned the partition,
+      // as happens when its topic is deleted.
       if (minus(minus(this.#target ?? [], target), this.#owned).length > 0) this.#reported = null;
       this.#target = target;
     }

@@ -6,7 +6,7 @@ import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { asError, ClientError } from "../errors.ts";
+import { asError, hasClientCode } from "../errors.ts";
 import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../topic-partition.ts";
 import { WakeSignal } from "../wake-signal.ts";
 import type { ConsumerMemberState, IdPartition } from "./consumer-member-state.ts";
@@ -226,7 +226,7 @@ export class ConsumerMembership implements Membership {
       return action;
     } catch (error) {
       this.#state.failed();
-      const isUnsupported = error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER";
+      const isUnsupported = hasClientCode(error, "UNSUPPORTED_BY_BROKER");
       if (isUnsupported && !this.#wasMember) return { kind: "fail", error: new ProtocolRefusedError(error) };
       return actionForFailure(error);
     }

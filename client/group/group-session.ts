@@ -181,7 +181,10 @@ export class GroupSession {
     return this.#metadata(false);
   }
 
-  /** `isFollowed`: it stands in for older metadata, whose generation would have fenced a lost partition. */
+  /**
+   * `isFollowed` is true if the result replaces older metadata in a transaction. The older generation would
+   * have fenced offsets of a lost partition; the new one does not.
+   */
   #metadata(isFollowed: boolean): GroupMetadata {
     const { memberId, generationOrMemberEpoch, groupInstanceId } = this.identity;
     const group = { groupId: this.#deps.groupId, generationOrMemberEpoch, memberId, groupInstanceId };
@@ -305,7 +308,9 @@ export class GroupSession {
     return (this.#retryTopics.has(name) || this.#droppedNames.has(name)) && !this.#isSubscribed(name);
   }
 
-  /** Whatever reads next would take the retry topics of an earlier run for ordinary ones. */
+  /**
+   * Unsubscribes from an earlier run's retry topics, which the next reader would treat as ordinary topics.
+   */
   dropRetryTopics(isKept = (_topic: RetryTopic): boolean => false): void {
     const names = new Set<string>();
     for (const [name, original] of this.#retryTopics)

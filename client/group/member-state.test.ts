@@ -30,22 +30,27 @@ describe("a member of the classic protocol", () => {
     return new ClassicMemberState({ groupId: "g", groupInstanceId: null, assignors, rackId: "r", ...times });
   }
 
-  const joinAnswer = (fields: object) => ({ ...defaultMessage(apis.JoinGroup.response), ...fields });
-  const syncAnswer = (fields: object) => ({ ...defaultMessage(apis.SyncGroup.response), ...fields });
+  const joinResponse = (fields: object) => ({ ...defaultMessage(apis.JoinGroup.response), ...fields });
+  const syncResponse = (fields: object) => ({ ...defaultMessage(apis.SyncGroup.response), ...fields });
 
   function join(member: ClassicMemberState, generationId: number, assigned: string): void {
-    const answer = joinAnswer({ generationId, memberId: "me", leader: "other", protocolName: range.name });
-    expect(member.joined(answer)).toEqual({ kind: "follower" });
+    const response = joinResponse({
+      generationId,
+      memberId: "me",
+      leader: "other",
+      protocolName: range.name,
+    });
+    expect(member.joined(response)).toEqual({ kind: "follower" });
     const assignedPartitions = groupByTopic(partitions(assigned));
-    member.synced(syncAnswer({ assignment: encodeAssignment({ assignedPartitions }) }));
+    member.synced(syncResponse({ assignment: encodeAssignment({ assignedPartitions }) }));
   }
 
   it("joins again with the id that it gets, and may become the leader", () => {
     const member = make();
-    const first = member.joined(joinAnswer({ errorCode: ErrorCode.MEMBER_ID_REQUIRED, memberId: "me" }));
+    const first = member.joined(joinResponse({ errorCode: ErrorCode.MEMBER_ID_REQUIRED, memberId: "me" }));
     expect(first.kind).toBe("rejoin");
     expect([member.memberId, member.generationId]).toEqual(["me", -1]);
-    const answer = {
+    const response = {
       generationId: 3,
       memberId: "me",
       leader: "me",
@@ -55,11 +60,11 @@ describe("a member of the classic protocol", () => {
     };
     const members = [expect.objectContaining({ memberId: "me", topics: ["a"], ownedPartitions: [] })];
     const leader = { kind: "leader", isAssigned: true, assignor: range, members };
-    expect(member.joined(joinAnswer(answer))).toEqual(leader);
+    expect(member.joined(joinResponse(response))).toEqual(leader);
     expect(member.isLeader).toBe(true);
-    expect(member.joined(joinAnswer({ ...answer, protocolName: "odd" })).kind).toBe("fail");
+    expect(member.joined(joinResponse({ ...response, protocolName: "odd" })).kind).toBe("fail");
     const damaged = [{ memberId: "me", groupInstanceId: null, metadata: new Uint8Array(1) }];
-    expect(member.joined(joinAnswer({ ...answer, members: damaged })).kind).toBe("fail");
+    expect(member.joined(joinResponse({ ...response, members: damaged })).kind).toBe("fail");
   });
 
   it("builds requests of every version", () => {
@@ -108,7 +113,7 @@ describe("a member of the classic protocol", () => {
     join(member, 3, "a0");
     expect(member.apply(actionFor("x", ErrorCode.REBALANCE_IN_PROGRESS)).kind).toBe("rejoin");
     expect(member.generationId).toBe(3);
-    expect(member.synced(syncAnswer({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID })).kind).toBe("lost");
+    expect(member.synced(syncResponse({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID })).kind).toBe("lost");
     expect(member.memberId).toBe("");
   });
 
@@ -146,7 +151,7 @@ describe("a member of the consumer protocol", () => {
     member.subscribe(["b", "a"], null);
     return member;
   };
-  const answer = (memberEpoch: number, assigned: number[] | null, errorCode = 0) => ({
+  const response = (memberEpoch: number, assigned: number[] | null, errorCode = 0) => ({
     ...defaultMessage(apis.ConsumerGroupHeartbeat.response),
     memberEpoch,
     errorCode,
@@ -155,19 +160,19 @@ describe("a member of the consumer protocol", () => {
 
   it("joins again if its group was removed while it was away", () => {
     const member = make();
-    member.handleResponse(answer(1, [0]));
-    expect(member.handleResponse(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("lost");
+    member.handleResponse(response(1, [0]));
+    expect(member.handleResponse(response(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("lost");
     // In answer to a join it means that the group has the other protocol.
-    expect(member.handleResponse(answer(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("fail");
+    expect(member.handleResponse(response(0, null, ErrorCode.GROUP_ID_NOT_FOUND)).kind).toBe("fail");
   });
 
   it("reports partitions that it is still adding, so that the broker gives them to nobody else", () => {
     const member = make();
     member.heartbeat(1);
-    member.handleResponse(answer(1, [0, 1]));
+    member.handleResponse(response(1, [0, 1]));
     member.reconcile();
     member.heartbeat(1);
-    member.handleResponse(answer(1, [0]));
+    member.handleResponse(response(1, [0]));
     member.failed();
     expect(member.heartbeat(1).topicPartitions).toEqual([{ topicId: "A", partitions: [0, 1] }]);
   });
@@ -181,7 +186,7 @@ describe("a member of the consumer protocol", () => {
       rackId: "r",
     };
     expect(member.heartbeat(1)).toMatchObject({ memberEpoch: 0, ...everything, topicPartitions: [] });
-    member.handleResponse(answer(1, [0, 1]));
+    member.handleResponse(response(1, [0, 1]));
     const nothing = { rebalanceTimeoutMs: -1, subscribedTopicNames: null, serverAssignor: null };
     expect(member.heartbeat(1)).toMatchObject({ memberEpoch: 1, ...nothing, topicPartitions: null });
     expect(member.reconcile()).toEqual({ revoked: [], added: ofA(0, 1) });
@@ -192,7 +197,7 @@ describe("a member of the consumer protocol", () => {
     expect(member.heartbeat(1).topicPartitions).toEqual([{ topicId: "A", partitions: [0, 1] }]);
     member.failed();
     expect(member.heartbeat(1)).toMatchObject({ ...everything, memberEpoch: 1 });
-    member.handleResponse(answer(1, null));
+    member.handleResponse(response(1, null));
     expect(member.heartbeat(1)).toMatchObject({ ...nothing, topicPartitions: null });
   });
 
@@ -200,7 +205,7 @@ describe("a member of the consumer protocol", () => {
     const member = make();
     expect([member.subscribe(["b", "a"], null), member.subscribe(["a"], "x.*")]).toEqual([false, true]);
     expect(member.heartbeat(1)).toMatchObject({ subscribedTopicNames: ["a"], subscribedTopicRegex: "x.*" });
-    member.handleResponse(answer(1, null));
+    member.handleResponse(response(1, null));
     member.subscribe(["a"], null);
     expect(member.heartbeat(1).subscribedTopicRegex).toBe("");
     expect("subscribedTopicRegex" in member.heartbeat(0)).toBe(false);
@@ -209,14 +214,14 @@ describe("a member of the consumer protocol", () => {
   it("completes one change of its partitions before the next", () => {
     const member = make();
     member.heartbeat(1);
-    member.handleResponse(answer(1, [0, 1]));
+    member.handleResponse(response(1, [0, 1]));
     member.reconcile();
     member.reconciled(ofA(0, 1));
     member.heartbeat(1);
-    member.handleResponse(answer(1, [1]));
+    member.handleResponse(response(1, [1]));
     expect(member.reconcile()).toEqual({ revoked: ofA(0), added: [] });
     member.heartbeat(1);
-    member.handleResponse(answer(1, [1, 2]));
+    member.handleResponse(response(1, [1, 2]));
     expect(member.reconcile()).toBe(null);
     member.reconciled(ofA(1));
     expect(member.reconcile()).toEqual({ revoked: [], added: ofA(2) });
@@ -225,13 +230,15 @@ describe("a member of the consumer protocol", () => {
   it("joins again with the same id when it is fenced", () => {
     const member = make();
     member.heartbeat(1);
-    member.handleResponse(answer(5, [0]));
+    member.handleResponse(response(5, [0]));
     member.reconcile();
     member.reconciled(ofA(0));
-    expect(member.handleResponse(answer(0, null, ErrorCode.FENCED_MEMBER_EPOCH)).kind).toBe("lost");
+    expect(member.handleResponse(response(0, null, ErrorCode.FENCED_MEMBER_EPOCH)).kind).toBe("lost");
     expect([member.epoch, member.owned, member.reconcile()]).toEqual([0, [], null]);
     expect(member.heartbeat(1)).toMatchObject({ memberEpoch: 0, topicPartitions: [], memberId: "me" });
-    expect(member.handleResponse(answer(0, null, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)).kind).toBe("retry");
+    expect(member.handleResponse(response(0, null, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)).kind).toBe(
+      "retry",
+    );
   });
 
   it("leaves with epoch -2 if it is a static member that will return", () => {

@@ -1,7 +1,7 @@
 // core: what both group protocols share: the interface that a group session drives, the member's identity in
 // requests, and how errors are handled.
 import { ErrorCode } from "../../proto/errors.ts";
-import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
+import { asError, brokerError, hasClientCode, isRetriable } from "../errors.ts";
 
 /** The identity that a member sends in its requests. */
 export interface MemberIdentity {
@@ -85,6 +85,6 @@ export function actionFor(what: string, code: number, detail: string | object | 
 /** The action for a request that got no response. */
 export function actionForFailure(failure: unknown): ErrorAction {
   const error = asError(failure);
-  const isClosed = error instanceof ClientError && error.code === "CLOSED";
+  const isClosed = hasClientCode(error, "CLOSED");
   return { kind: isRetriable(error) && !isClosed ? "findCoordinator" : "fail", error };
 }

@@ -45,7 +45,10 @@ interface MetadataConsumer {
   /** Adds the topic ids. Throws if the offsets cannot be committed at the moment. */
   complete(offsets: readonly CommitEntry[]): readonly CommitEntry[];
   committed(offsets: readonly OffsetCommit[]): void;
-  /** Null unless the metadata lacks a generation because a classic member was joining. */
+  /**
+   * Returns up-to-date metadata. Set only if this one lacks a generation because a classic member was
+   * joining.
+   */
   readonly current: (() => GroupMetadata) | null;
   /** Null unless the consumer had left the group. */
   readonly former: FormerMember | null;
@@ -61,7 +64,7 @@ export interface FormerMember {
 // Registered, because the producer can come from another copy of the client.
 const metadataConsumer = Symbol.for("ottla.metadataConsumer");
 
-/** The application sees no difference. */
+/** Attaches the consumer to its group metadata, as a hidden property. */
 export function withConsumer(group: GroupMetadata, consumer: MetadataConsumer): GroupMetadata {
   return Object.defineProperty(group, metadataConsumer, { value: consumer });
 }

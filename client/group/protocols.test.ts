@@ -184,13 +184,13 @@ describe("the classic protocol", () => {
     ["as often as an Ottla broker requests", null, 200, 200],
     ["every 3 s if the broker requests nothing", null, 0, 3_000],
     ["as the program says", 1_000, 200, 1_000],
-  ])("sends heartbeats %s", async (_how, heartbeatIntervalMs, askedMs, everyMs) => {
+  ])("sends heartbeats %s", async (_how, heartbeatIntervalMs, preferredMs, everyMs) => {
     const fixture = new GroupFixture("classic");
     fixture.cluster.fault = ({ api, body }) => {
       if (api !== "Heartbeat") return null;
       const { asksForInterval } = body as { asksForInterval: boolean };
-      const answer = { errorCode: 0, heartbeatIntervalMs: asksForInterval ? askedMs : 0 };
-      return { kind: "answer", body: answer };
+      const response = { errorCode: 0, heartbeatIntervalMs: asksForInterval ? preferredMs : 0 };
+      return { kind: "answer", body: response };
     };
     const one = fixture.read({ heartbeatIntervalMs, sessionTimeoutMs: 60_000 });
     await fixture.until(() => share(one) === 4);

@@ -6,7 +6,7 @@ import type { BrokerPattern } from "./group-options.ts";
 
 const minuteMs = 60_000;
 
-class LatestStage extends GroupFixture {
+class LatestFixture extends GroupFixture {
   constructor(protocol: Protocol, partitions = 2) {
     super(protocol, { partitions });
     for (let partition = 0; partition < partitions; partition++) this.writeNow("t", partition, 3, -600);
@@ -68,7 +68,7 @@ describe.each(["classic", "consumer"] as const)(
     it.each([true, false])(
       "reads added partitions from their first record (autoCommit %s)",
       async (isAuto) => {
-        const fixture = new LatestStage(protocol);
+        const fixture = new LatestFixture(protocol);
         const one = fixture.begin(["t"], isAuto);
         await fixture.settled([one]);
         fixture.cluster.addPartitions("t", 1);
@@ -82,7 +82,7 @@ describe.each(["classic", "consumer"] as const)(
     );
 
     it("reads a topic that was created after the subscription from its first record", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       const one = fixture.begin(["t", "later"]);
       await fixture.settled([one]);
       fixture.cluster.addTopic("later", 1);
@@ -94,7 +94,7 @@ describe.each(["classic", "consumer"] as const)(
     it("reads new topics of a pattern from their first record, and old ones from the end", async () => {
       const patterns = [/^t/, ...(protocol === "consumer" ? [{ re2: "t.*" }] : [])];
       for (const pattern of patterns) {
-        const fixture = new LatestStage(protocol);
+        const fixture = new LatestFixture(protocol);
         const one = fixture.begin(pattern);
         await fixture.settled([one]);
         fixture.cluster.addTopic("t-new", 1);
@@ -105,7 +105,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("reads a topic that was deleted and created again from its first record", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       const one = fixture.begin();
       await fixture.settled([one]);
       fixture.cluster.topics.delete("t");
@@ -117,7 +117,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("reads partitions that were added during its restart from their first record", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       const before = fixture.begin();
       await fixture.settled([before]);
       fixture.cluster.addPartitions("t", 1);
@@ -132,7 +132,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("reads partitions that were added in hours of downtime from their first record", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       const before = fixture.begin();
       await fixture.settled([before]);
       fixture.writeNow("t", 0, 1, -300);
@@ -148,7 +148,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("reads partitions that were added while a member joined from their first record", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       const one = fixture.begin();
       await fixture.settled([one]);
       fixture.cluster.addPartitions("t", 2);
@@ -161,13 +161,13 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("starts at the end of a new topic that existed when its members started together", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       fixture.cluster.addTopic("new", 4);
       for (const partition of [0, 1, 2, 3]) fixture.writeNow("new", partition, 2);
       // The second member looks up its log ends after the first has committed its own.
-      let asked = 0;
+      let requestCount = 0;
       fixture.cluster.fault = ({ api }) =>
-        api === "ListOffsets" && ++asked === 2 ? { kind: "delay", ms: 500 } : null;
+        api === "ListOffsets" && ++requestCount === 2 ? { kind: "delay", ms: 500 } : null;
       const members = [fixture.begin(["new"]), fixture.begin(["new"])];
       await fixture.settled(members, "new");
       for (const partition of [0, 3]) fixture.writeNow("new", partition);
@@ -176,7 +176,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("starts at the end of an old partition that the group never committed", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       const before = fixture.begin(["t"], false);
       await fixture.settled([before]);
       await fixture.world.run(before.consumer.commit([{ topic: "t", partition: 0, offset: 3 }]));
@@ -191,14 +191,14 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("takes the highest committed partition for the last old one if another client committed", async () => {
-      const fixture = new LatestStage(protocol, 3);
+      const fixture = new LatestFixture(protocol, 3);
       fixture.groups.commit("g", "t", 1, 3);
       await fixture.seen([fixture.begin()], ["t 2 0", "t 2 1", "t 2 2"]);
       await fixture.close();
     });
 
     it("reads a topic that matches the pattern and has no offsets if another client committed", async () => {
-      const fixture = new LatestStage(protocol, 1);
+      const fixture = new LatestFixture(protocol, 1);
       fixture.groups.commit("g", "t", 0, 3);
       fixture.create("t-new");
       await fixture.seen([fixture.begin(/^t/)], ["t-new 0 0"]);
@@ -213,7 +213,7 @@ describe.each(["classic", "consumer"] as const)(
     it.each(subscriptions.map((one) => [one]))(
       "reads all that came into being while it was stopped: %o",
       async (subscription) => {
-        const fixture = new LatestStage(protocol);
+        const fixture = new LatestFixture(protocol);
         fixture.create("t-again");
         await fixture.runOnce(subscription);
         fixture.cluster.addPartitions("t", 1);
@@ -228,7 +228,7 @@ describe.each(["classic", "consumer"] as const)(
     );
 
     it.each([[["t", "u"]], [/^[tu]/]])("skips an old topic that %o adds, with one warning", async (wider) => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       fixture.cluster.addTopic("u", 3);
       await fixture.runOnce(/^t/);
       for (const partition of [0, 1, 2]) fixture.writeNow("u", partition, 2);
@@ -240,7 +240,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("remembers a change of the subscription although no offset has moved", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       await fixture.runOnce(["t"]);
       await fixture.runOnce(["t", "later"]);
       fixture.create("later");
@@ -249,7 +249,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("tells new topics from old ones if a mark has no room for all", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       for (let n = 0; n < 60; n++) fixture.create(`t${n}`);
       await fixture.runOnce(/^t/);
       fixture.create("t-new");
@@ -260,7 +260,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("reports that it skips a recreated topic that took all its offsets with it", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       await fixture.runOnce(["t"]);
       fixture.create("t");
       const one = fixture.begin();
@@ -272,7 +272,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("warns about skipped records if offsetReset was not set", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       await fixture.settled([fixture.read({ offsetReset: undefined as never })]);
       await fixture.world.runFor(100);
       expect(fixture.warnings()).toHaveLength(1);
@@ -281,7 +281,7 @@ describe.each(["classic", "consumer"] as const)(
 
     it("does not use an offset whose mark names an earlier topic, unless it was mirrored", async () => {
       for (const isMirrored of [false, true]) {
-        const fixture = new LatestStage(protocol, 1);
+        const fixture = new LatestFixture(protocol, 1);
         await fixture.runOnce(["t"]);
         const mark = fixture.storedMetadata();
         fixture.create("t");
@@ -293,7 +293,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("hides its marks, keeps the application's metadata, and commits nothing unasked", async () => {
-      const fixture = new LatestStage(protocol, 1);
+      const fixture = new LatestFixture(protocol, 1);
       const { consumer } = fixture.begin(["t"], false);
       await fixture.world.runFor(5_000);
       expect(fixture.cluster.count("OffsetCommit")).toBe(0);
@@ -307,7 +307,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("starts at the end of a topic that it subscribes to later", async () => {
-      const fixture = new LatestStage(protocol);
+      const fixture = new LatestFixture(protocol);
       fixture.cluster.addTopic("u", 1);
       fixture.writeNow("u", 0, 2, -400);
       const one = fixture.begin();
@@ -320,7 +320,7 @@ describe.each(["classic", "consumer"] as const)(
     });
 
     it("commits its start offset at once", async () => {
-      const fixture = new LatestStage(protocol, 1);
+      const fixture = new LatestFixture(protocol, 1);
       const one = fixture.begin();
       await fixture.settled([one]);
       await fixture.until(() => fixture.groups.committed("g", "t", 0) === 3);

@@ -112,7 +112,7 @@ export class StartOffsets {
     const logStartOf = new Map(ends.map((end, index) => [end, logStarts[index]!]));
     return found.map((result, index) => {
       const { topic, partition, topicId } = partitions[index]!;
-      // The topic has just been replaced, and the answer may be about the other one.
+      // The topic has just been replaced, and the offset may belong to the other topic of this name.
       if (areDifferentTopics(topicId, cluster.cache.topic(topic)?.topicId))
         return { topic, partition, offset: 0, leaderEpoch: -1, skipped: 0 };
       const logStart = logStartOf.get(result) ?? result;
@@ -158,7 +158,7 @@ export class StartOffsets {
         this.#isSubscribed = true;
         return;
       } catch (error) {
-        // The member reports it.
+        // The membership reports a refused login.
         if (isRefusal(error)) return;
         await cluster.sleeper.sleep(settings.retryBackoffMaxMs);
       }

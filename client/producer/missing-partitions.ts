@@ -1,4 +1,4 @@
-// core: what happens to records whose partition is gone because their topic was recreated with fewer.
+// core: what happens to records whose topic was deleted, or was recreated with fewer partitions.
 //
 // A batch is partitioned again at once if that can neither duplicate nor reorder its records. Otherwise it
 // fails, but only after `unknownTopicMs`: a broker that lags behind also reports too few partitions.
@@ -8,7 +8,6 @@ import { asError, ClientError } from "../errors.ts";
 import { topicPartitionKey } from "../topic-partition.ts";
 import type { Accumulator } from "./accumulator.ts";
 import type { Batch } from "./batch.ts";
-import { DeletedTopics } from "./deleted-topics.ts";
 import type { PartitionQueue } from "./partition-queue.ts";
 import type { ProducerSettings } from "./producer-options.ts";
 import type { PendingRecord } from "./record.ts";
@@ -76,4 +75,39 @@ function missingPartitionError(batch: Batch, { partitions }: TopicInfo): ClientE
   const reason = `the topic was recreated, and now has the partitions 0 to ${partitions.length - 1}`;
   const text = `send to ${batch.topic}-${batch.partition}: ${reason}`;
   return new ClientError("UNKNOWN_TOPIC", text, { mayHaveBeenWritten });
+}
+
+/**
+ * Decides when a topic that the producer knows counts as deleted. One response is not proof: a broker that
+ * lags behind may not know a new topic yet.
+ */
+export class DeletedTopics {
+  readonly #unknownTopicMs: number;
+  /** By topic: since when no broker has shown that it exists (monotonic). */
+  #unknownSinceMs = new Map<string, number>();
+
+  constructor(unknownTopicMs: number) {
+    this.#unknownTopicMs = unknownTopicMs;
+  }
+
+  /** A leader has answered in a way that shows that the topic exists. */
+  exists(topic: string): void {
+    this.#unknownSinceMs.delete(topic);
+  }
+
+  /**
+   * Call it after each metadata refresh, with the topics that have undelivered records and that the broker
+   * did not know. Returns those that have been unknown for `unknownTopicMs`.
+   */
+  afterRefresh(unknown: Iterable<string>, nowMs: number): string[] {
+    const before = this.#unknownSinceMs;
+    this.#unknownSinceMs = new Map();
+    const deleted: string[] = [];
+    for (const topic of unknown) {
+      const sinceMs = before.get(topic) ?? nowMs;
+      if (nowMs - sinceMs >= this.#unknownTopicMs) deleted.push(topic);
+      else this.#unknownSinceMs.set(topic, sinceMs);
+    }
+    return deleted;
+  }
 }

@@ -50,7 +50,7 @@ export class ProducerTransactions {
   /** See `ProducerClient.initTransactions`. */
   async init(): Promise<void> {
     if (this.#isClosing) throw closedError();
-    // An open transaction has done it, or its first record will.
+    // An open transaction has already initialized the producer, or will with its first record.
     if (this.#ended === null) await this.#session.start();
   }
 
@@ -123,7 +123,8 @@ export class ProducerTransactions {
       return result;
     } catch (error) {
       if (transaction.isOpen) {
-        // If the function failed because the transaction had, `commit` finds out what that means.
+        // If the function only rethrew the transaction's own failure, `commit` aborts and throws the right
+        // error.
         if (isCausedBy(error, transaction.error)) await transaction.commit();
         await transaction.abort().catch(() => {});
       }

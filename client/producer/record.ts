@@ -131,7 +131,7 @@ export function topicOfRecords(given: string | AnyTopic): AnyTopic {
 
 /** A topic whose keys and values are already encoded. */
 export function encodedTopic(name: string): Topic<unknown, unknown, RecordPart, RecordPart> {
-  // Spans bypass the codecs.
+  // The cast is safe, because encoded parts bypass the codecs.
   return rawTopic(name) as AnyTopic;
 }
 

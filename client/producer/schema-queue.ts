@@ -27,7 +27,7 @@ interface Entry {
   readonly records: readonly PendingRecord[];
   readonly early: EarlyRecords | null;
   readonly untilMs: number;
-  /** Why its schemas cannot be had. */
+  /** Why its schema ids could not be obtained. */
   error: Error | null;
 }
 
@@ -52,7 +52,10 @@ export class SchemaQueue {
     return this.#queues.size > 0 && this.#queues.has(name);
   }
 
-  /** The records must have their own bytes. With `early`, they are its drafts. */
+  /**
+   * The records must not share buffers with the caller. If `early` is set, they are its drafts, which still
+   * lack their schema ids.
+   */
   add(name: string, records: readonly PendingRecord[], early: EarlyRecords | null): void {
     const { clock, settings } = this.#deps;
     const queue = this.#queues.get(name) ?? { name, entries: new Set(), timer: null, isAdvancing: false };

@@ -18,7 +18,6 @@ import { DueTimer } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { Accumulator } from "./accumulator.ts";
 import type { Batch, ProducerIdentity } from "./batch.ts";
-import { DeletedTopics } from "./deleted-topics.ts";
 import { Identity } from "./identity.ts";
 import {
   type InFlightRequest,
@@ -26,7 +25,7 @@ import {
   type QueuedBatch,
   slowAfterMs,
 } from "./in-flight-requests.ts";
-import { MissingPartitions } from "./missing-partitions.ts";
+import { DeletedTopics, MissingPartitions } from "./missing-partitions.ts";
 import type { PartitionQueue } from "./partition-queue.ts";
 import {
   type EncodedBatch,

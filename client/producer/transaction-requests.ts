@@ -18,6 +18,7 @@ import {
   brokerError,
   ClientError,
   hasBrokerCode,
+  hasClientCode,
   isRetriable,
   mayHaveBeenWritten,
 } from "../errors.ts";
@@ -170,7 +171,8 @@ export class TransactionRequests {
     for (;;) {
       try {
         const member = typeof group === "function" ? group() : group;
-        // Each attempt has to ask: the consumer refuses offsets of a partition that it has lost meanwhile.
+        // Checked on each attempt, because the consumer refuses offsets of a partition that it has lost
+        // meanwhile.
         const consumer = consumerOf(member);
         const latest = consumer?.complete(offsets) ?? offsets;
         completed ??= latest;
@@ -384,7 +386,7 @@ function isOf(error: unknown, names: readonly ErrorName[]): boolean {
 
 /** The request may have been carried out. Closing the client ends requests that are in progress. */
 function isDoubtful(problem: Error): boolean {
-  if (problem instanceof ClientError && problem.code === "CLOSED") return true;
+  if (hasClientCode(problem, "CLOSED")) return true;
   return isRetriable(problem) && mayHaveBeenWritten(problem);
 }
 

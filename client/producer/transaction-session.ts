@@ -23,7 +23,10 @@ import type { SenderTransaction } from "./sender.ts";
 import { type RequestScope, type Started, TransactionRequests } from "./transaction-requests.ts";
 
 const firstNewProduceVersion = 12;
-/** From here on, an abort and InitProducerId may use up the epochs, and lead to another producer id. */
+/**
+ * From this epoch on, an abort followed by InitProducerId may exhaust the epochs and return a new producer
+ * id.
+ */
 const firstEpochNearEnd = 32_764;
 
 interface OpenTransaction {
@@ -279,7 +282,7 @@ export class TransactionSession implements SenderTransaction {
       const text = `${how}a newer producer with the transactional id ${this.transactionalId} has taken over`;
       throw this.#fence(mayHaveExpired ? `${text}, or the id has expired` : text, error);
     });
-    // Apache Kafka answers for an expired id as it does for a new one: with another producer id.
+    // Apache Kafka treats an expired id like a new one, and returns another producer id.
     const keepsProducerId = present !== null && present.epoch < firstEpochNearEnd;
     if (keepsProducerId && started.identity.producerId !== present.producerId) throw this.#fenceAsExpired();
     this.#started = started;
@@ -338,7 +341,7 @@ export class TransactionSession implements SenderTransaction {
   async #addPartitions(open: OpenTransaction): Promise<void> {
     try {
       while (open.missing.size > 0 && !open.isOver) {
-        // Batches of the same turn for other partitions go into the same request.
+        // Lets other partitions that get batches in this turn of the event loop share the request.
         await new Promise<void>((resolve) => this.#env.clock.endOfTurn(resolve));
         if (open.isOver) return;
         this.#markStarted(open);

@@ -159,8 +159,8 @@ export class Transaction {
 
   /**
    * Commits a group's offsets with the transaction. Pass a consumer to commit every record that it has
-   * returned so far, or pass explicit offsets. In a `run` handler, the consumer's offsets include the
-   * record in hand. Either form is refused if an earlier record of the partition is unfinished.
+   * returned so far, or pass explicit offsets. In a `run` handler, the consumer's offsets include the current
+   * record. Either form is refused if an earlier record of the partition is unfinished.
    *
    * You need not await it, because `commit` does. Rejects with `ClientError` COMMIT_FENCED if another member
    * now owns the partitions, with INVALID_OPTION, or with the broker's error.
@@ -301,12 +301,12 @@ export class Transaction {
 /** Whether the same transaction can succeed when it is run again. */
 function isTransient(cause: Error): boolean {
   if (hasClientCode(cause, "DELIVERY_TIMED_OUT", "SEQUENCE_BROKEN")) return true;
-  if (cause instanceof BrokerError && passing.includes(cause.errorName)) return true;
+  if (cause instanceof BrokerError && transientErrorNames.includes(cause.errorName)) return true;
   return isRetriable(cause);
 }
 
 /** The coordinator has aborted the transaction, or it or a leader has lost the producer's state. */
-const passing: readonly ErrorName[] = [
+const transientErrorNames: readonly ErrorName[] = [
   "PRODUCER_FENCED",
   "INVALID_PRODUCER_EPOCH",
   "TRANSACTION_ABORTABLE",

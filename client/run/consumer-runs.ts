@@ -149,7 +149,7 @@ class ConsumerRunSource<R> implements RunSource<R> {
     if (batch === null) return null;
     const { reader, records, nextOffset, highWatermark, positionId } = batch;
     const { topic, partition } = reader;
-    // Otherwise `uncommitted` does, which is more exact.
+    // Without `autoCommit`, `uncommitted` counts them, which is more exact.
     if (this.#deps.settings.autoCommit) reader.countUncommitted();
     return {
       topic,
@@ -259,7 +259,7 @@ class ConsumerRunSource<R> implements RunSource<R> {
   close(): void {
     const { assigned, group } = this.#deps;
     for (const { reader } of assigned.all) {
-      // A rewind that could not look up its offset.
+      // A partition is still withheld if its rewind could not look up the committed offset.
       if (group?.committer.isWithheld(reader)) group.committer.seekToLastCommit(reader);
       else reader.endRun();
     }

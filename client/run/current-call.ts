@@ -1,5 +1,5 @@
 // adapter: which handler call the running code belongs to, across `await`. This is how `commit`, `close` and
-// `sendOffsets` know the record in hand. It involves no time or I/O, so the simulation uses it too.
+// `sendOffsets` know the current record. It involves no time or I/O, so the simulation uses it too.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { sharedValue } from "../../base/shared-identity.ts";

@@ -37,7 +37,10 @@ type FailureOutcome =
   | { readonly kind: "abandoned" }
   | { readonly kind: "stop"; readonly error: HandlerError };
 
-/** A commit that cannot be made right. The record is not at fault, so the run ends, whatever its policy. */
+/**
+ * A commit that would be wrong however often it is retried. The record is not at fault, so the run ends,
+ * whatever its policy.
+ */
 export class CommitRefusedError extends ClientError {
   constructor(message: string) {
     super("INVALID_OPTION", message);
@@ -355,13 +358,11 @@ export class FailedRecordWriter {
 
 /** After a timeout the record may be written twice, which at-least-once processing allows. */
 function isTransient(error: unknown): boolean {
-  if (isRetriable(error)) return true;
-  return error instanceof ClientError && ["DELIVERY_TIMED_OUT", "SEQUENCE_BROKEN"].includes(error.code);
+  return isRetriable(error) || hasClientCode(error, "DELIVERY_TIMED_OUT", "SEQUENCE_BROKEN");
 }
 
 function isUnknownTopic(error: unknown): boolean {
-  const isUnknown = error instanceof ClientError && error.code === "UNKNOWN_TOPIC";
-  return isUnknown || hasBrokerCode(error, "UNKNOWN_TOPIC_OR_PARTITION");
+  return hasClientCode(error, "UNKNOWN_TOPIC") || hasBrokerCode(error, "UNKNOWN_TOPIC_OR_PARTITION");
 }
 
 function isRefusedRoom(error: unknown): boolean {
@@ -369,7 +370,7 @@ function isRefusedRoom(error: unknown): boolean {
 }
 
 export function isTooLarge(error: unknown): boolean {
-  const isRefused = error instanceof ClientError && error.code === "RECORD_TOO_LARGE";
+  const isRefused = hasClientCode(error, "RECORD_TOO_LARGE");
   return (
     isRefused || hasBrokerCode(error, "MESSAGE_TOO_LARGE") || hasBrokerCode(error, "RECORD_LIST_TOO_LARGE")
   );

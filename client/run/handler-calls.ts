@@ -23,7 +23,7 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
   readonly commit: () => Promise<void>;
   readonly run: OffsetClaims;
   readonly job: Job<R>;
-  /** Of its work, within the partition. */
+  /** The index of its work item within the partition. */
   readonly index: number;
   /** How many records of the job were processed before this call. */
   readonly first: number;
@@ -98,7 +98,9 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
     return this.job.processed > this.first ? offsetAfter(this.job, this.job.processed) : this.end;
   }
 
-  /** True if the handler was told to leave the rest of its records, so that its return finishes none. */
+  /**
+   * True if the handler has seen that it should stop. Its return then marks no further records as processed.
+   */
   get mayHaveStopped(): boolean {
     return false;
   }

@@ -52,7 +52,7 @@ export class HandledPartition<R> extends PartitionWork<Job<R>> implements TopicP
   readonly waitingBatches: RunBatch<R>[] = [];
   /** The offset after the furthest record that a handler was called for. */
   startedEnd = -1;
-  /** The run has told the consumer to return no more records of it. */
+  /** The run has paused it in the consumer. */
   isPaused = false;
   /** It holds so many records that no more are asked for until half of them are processed. */
   isFull = false;

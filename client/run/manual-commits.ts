@@ -3,7 +3,10 @@
 // run never commits past them.
 
 export class ManualCommits {
-  /** A commit had to stop at an unfinished record, or the policy has finished one that no handler will. */
+  /**
+   * True if the run has to commit for the application: its commit stopped at an unfinished record, or the
+   * failure policy has finished a record that no handler will commit.
+   */
   isOwed = false;
   /** The offset in a transaction that may or may not have been committed; null if there is none. */
   uncertainOffset: number | null = null;

@@ -64,7 +64,10 @@ export class PipelineHandler<T extends AnyTopic> {
     this.#failureTopics = new FailureTopics(onError, { groupId, pattern: () => deps.pattern });
   }
 
-  /** They may have been deleted or recreated. Returns false if there were none. */
+  /**
+   * Clears the cached dead-letter topics, which may have been deleted or recreated. Returns false if none was
+   * cached.
+   */
   forgetDeadLetterTopics(): boolean {
     const hadSome = this.#deadLetterTopics.size > 0;
     this.#deadLetterTopics.clear();

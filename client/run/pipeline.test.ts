@@ -26,12 +26,12 @@ const copy = ({ value, partition }: { value: string; partition: number }, output
   output.send({ topic: "out", partition, value });
 
 function start<T extends AnyTopic = typeof words>(
-  stage: TransactionFixture,
+  fixture: TransactionFixture,
   options: Partial<PipelineOptions<T>> = {},
 ): Started {
   const stopping = new AbortController();
-  const ended = runPipeline<T>(stage.cluster.client, {
-    bootstrap: stage.cluster.bootstrap,
+  const ended = runPipeline<T>(fixture.cluster.client, {
+    bootstrap: fixture.cluster.bootstrap,
     groupId: "g",
     from: [words] as never,
     each: copy as never,
@@ -55,26 +55,26 @@ const numbers = (count: number, name = "v"): string[] =>
 
 describe("a pipeline", () => {
   it("writes the result of each record, and continues where the last one ended", async () => {
-    const stage = new TransactionFixture("newer");
+    const fixture = new TransactionFixture("newer");
     for (let round = 0; round < 3; round++) {
-      stage.write("in", 0, numbers(10, `${round} a`));
-      stage.write("in", 1, numbers(10, `${round} b`));
-      const pipeline = start(stage, { transactionalId: "copier" });
-      await stage.until(() => stage.committed().length === 20 * (round + 1));
+      fixture.write("in", 0, numbers(10, `${round} a`));
+      fixture.write("in", 1, numbers(10, `${round} b`));
+      const pipeline = start(fixture, { transactionalId: "copier" });
+      await fixture.until(() => fixture.committed().length === 20 * (round + 1));
       pipeline.stop();
-      expect(await stage.world.run(pipeline.ended)).toBeNull();
+      expect(await fixture.world.run(pipeline.ended)).toBeNull();
     }
     const expected = ["a", "b"].flatMap((name) =>
       [0, 1, 2].flatMap((round) => numbers(10, `${round} ${name}`)),
     );
-    expect(stage.committed()).toEqual(expected);
+    expect(fixture.committed()).toEqual(expected);
   });
 
   it("passes every connection option to all of its clients", async () => {
     using probe = probeConnections();
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, numbers(2));
-    const pipeline = start(stage, {
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, numbers(2));
+    const pipeline = start(fixture, {
       ...probe.option,
       clientId: "shared",
       producer: { clientId: "writer" },
@@ -85,42 +85,42 @@ describe("a pipeline", () => {
         copy(record, output);
       },
     });
-    await stage.until(() => stage.committed().length === 1);
+    await fixture.until(() => fixture.committed().length === 1);
     pipeline.stop();
-    expect(await stage.world.run(pipeline.ended)).toBeNull();
-    expect(stage.cluster.requests.map(({ api }) => api)).toContain("CreateTopics");
+    expect(await fixture.world.run(pipeline.ended)).toBeNull();
+    expect(fixture.cluster.requests.map(({ api }) => api)).toContain("CreateTopics");
     expect(new Set(probe.reached)).toEqual(new Set(["shared", "writer"]));
     expect(probe.missed).toEqual([]);
   });
 
   it("ends with a handler that fails for good, and reads its record again the next time", async () => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, numbers(5));
-    const failing = start(stage, {
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, numbers(5));
+    const failing = start(fixture, {
       each: (record, output) => {
         copy(record, output);
         if (record.value === "v3") throw new Error("not this one");
       },
     });
-    const error = (await stage.world.run(failing.ended)) as HandlerError;
+    const error = (await fixture.world.run(failing.ended)) as HandlerError;
     expect(error).toBeInstanceOf(HandlerError);
     expect(error.message).toBe("pipeline: in-0 at offset 3: the handler failed: not this one");
-    expect(stage.committed()).toEqual(["v0", "v1", "v2"]);
-    expect(stage.groups.committed("g", "in", 0)).toBe(3);
-    const next = start(stage);
-    await stage.until(() => stage.committed().length === 5);
+    expect(fixture.committed()).toEqual(["v0", "v1", "v2"]);
+    expect(fixture.groups.committed("g", "in", 0)).toBe(3);
+    const next = start(fixture);
+    await fixture.until(() => fixture.committed().length === 5);
     next.stop();
-    expect(await stage.world.run(next.ended)).toBeNull();
-    expect(stage.committed()).toEqual(numbers(5));
+    expect(await fixture.world.run(next.ended)).toBeNull();
+    expect(fixture.committed()).toEqual(numbers(5));
   });
 
   it("retries, and then writes a dead letter in the same transaction", async () => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, numbers(4));
-    stage.write("in", 1, numbers(4, "w"));
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, numbers(4));
+    fixture.write("in", 1, numbers(4, "w"));
     const calls: string[] = [];
     const events: ClientEvent["kind"][] = [];
-    const pipeline = start(stage, {
+    const pipeline = start(fixture, {
       onError: retry({ attempts: 3, backoffMs: 200, jitter: 0 }).orElse(deadLetter()),
       each: (record, output) => {
         calls.push(record.value);
@@ -129,13 +129,13 @@ describe("a pipeline", () => {
       },
       consumer: { onEvent: ({ kind }) => void (kind.startsWith("record") && events.push(kind)) },
     });
-    await stage.until(() => stage.committed().length === 7);
+    await fixture.until(() => fixture.committed().length === 7);
     pipeline.stop();
-    expect(await stage.world.run(pipeline.ended)).toBeNull();
-    expect(stage.committed()).toEqual(["v0", "v2", "v3", ...numbers(4, "w")]);
+    expect(await fixture.world.run(pipeline.ended)).toBeNull();
+    expect(fixture.committed()).toEqual(["v0", "v2", "v3", ...numbers(4, "w")]);
     expect(calls.filter((value) => value === "v1").length).toBe(3);
     expect(events).toEqual(["recordRetried", "recordRetried", "recordMoved"]);
-    const [letter] = stage.cluster.log("in-dlq").committedRecords();
+    const [letter] = fixture.cluster.log("in-dlq").committedRecords();
     const headers = Object.fromEntries(
       letter!.headers.map(({ key, value }) => [key, Buffer.from(value!).toString()]),
     );
@@ -151,13 +151,13 @@ describe("a pipeline", () => {
     { consumer: false, expected: ["pipeline"] },
     { consumer: true, expected: ["consumer"] },
   ])("reports a failed record to onEvent (overridden by the consumer: $consumer)", async (row) => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, numbers(2));
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, numbers(2));
     const heardBy: string[] = [];
     const listener = (name: string) => (event: ClientEvent) => {
       if (event.kind === "recordSkipped") heardBy.push(name);
     };
-    const pipeline = start(stage, {
+    const pipeline = start(fixture, {
       onError: skip(),
       each: (record, output) => {
         if (record.value === "v0") throw new Error("broken");
@@ -166,165 +166,167 @@ describe("a pipeline", () => {
       onEvent: listener("pipeline"),
       consumer: row.consumer ? { onEvent: listener("consumer") } : {},
     });
-    await stage.until(() => stage.committed().length === 1);
+    await fixture.until(() => fixture.committed().length === 1);
     pipeline.stop();
-    expect(await stage.world.run(pipeline.ended)).toBeNull();
+    expect(await fixture.world.run(pipeline.ended)).toBeNull();
     expect(heardBy).toEqual(row.expected);
   });
 
   it("skips what does not fit its types, and says which records do not", async () => {
-    const stage = new TransactionFixture("newer");
+    const fixture = new TransactionFixture("newer");
     const orders = topic("in", { value: json<{ id: number }>() });
-    stage.write("in", 0, ['{"id":1}', "no json", '{"id":2}']);
+    fixture.write("in", 0, ['{"id":1}', "no json", '{"id":2}']);
     const each = ({ value }: { value: { id: number } }, output: PipelineOutput): void =>
       output.send({ topic: "out", partition: 0, value: String(value.id) });
-    const strict = start<typeof orders>(stage, { from: [orders], each: each as never });
-    expect((await stage.world.run(strict.ended))?.message).toMatch(/in-0 at offset 1: it cannot be decoded/);
-    const lenient = start<typeof orders>(stage, { from: [orders], each: each as never, onError: skip() });
-    await stage.until(() => stage.committed().length === 2);
+    const strict = start<typeof orders>(fixture, { from: [orders], each: each as never });
+    expect((await fixture.world.run(strict.ended))?.message).toMatch(
+      /in-0 at offset 1: it cannot be decoded/,
+    );
+    const lenient = start<typeof orders>(fixture, { from: [orders], each: each as never, onError: skip() });
+    await fixture.until(() => fixture.committed().length === 2);
     lenient.stop();
-    await stage.world.run(lenient.ended);
-    expect(stage.committed()).toEqual(["1", "2"]);
+    await fixture.world.run(lenient.ended);
+    expect(fixture.committed()).toEqual(["1", "2"]);
   });
 
   it("commits what is done while a handler is slow", async () => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, ["fast", "slow", "last"]);
-    const { clock } = stage.cluster.client;
-    const pipeline = start(stage, {
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, ["fast", "slow", "last"]);
+    const { clock } = fixture.cluster.client;
+    const pipeline = start(fixture, {
       transactionTimeoutMs: 1_000,
       each: async (record, output) => {
         copy(record, output);
         if (record.value === "slow") await sleep(clock, 5_000);
       },
     });
-    await stage.until(() => stage.committed().length === 1);
+    await fixture.until(() => fixture.committed().length === 1);
     const committedMs = clock.monotonicMs();
-    await stage.until(() => stage.committed().length === 3);
+    await fixture.until(() => fixture.committed().length === 3);
     expect(clock.monotonicMs() - committedMs).toBeGreaterThan(4_000);
     pipeline.stop();
-    await stage.world.run(pipeline.ended);
-    expect(stage.committed()).toEqual(["fast", "slow", "last"]);
-    expect([...stage.transactions.ids.values()].map(({ state }) => state)).toEqual(["CompleteCommit"]);
+    await fixture.world.run(pipeline.ended);
+    expect(fixture.committed()).toEqual(["fast", "slow", "last"]);
+    expect([...fixture.transactions.ids.values()].map(({ state }) => state)).toEqual(["CompleteCommit"]);
   });
 
   it("commits only offsets that have changed", async () => {
-    const stage = new TransactionFixture("newer", { partitions: 50 });
-    stage.write("in", 7, ["a"]);
-    const pipeline = start(stage);
-    await stage.until(() => stage.committed().length === 1);
-    const { requests } = stage.cluster;
+    const fixture = new TransactionFixture("newer", { partitions: 50 });
+    fixture.write("in", 7, ["a"]);
+    const pipeline = start(fixture);
+    await fixture.until(() => fixture.committed().length === 1);
+    const { requests } = fixture.cluster;
     requests.length = 0;
-    stage.write("in", 9, ["b"]);
-    await stage.until(() => stage.committed().length === 2);
+    fixture.write("in", 9, ["b"]);
+    await fixture.until(() => fixture.committed().length === 2);
     const [commit] = requests.filter(({ api }) => api === "TxnOffsetCommit");
     const partitions = commit!.body.topics[0].partitions;
     expect(partitions).toMatchObject([{ partitionIndex: 9, committedOffset: 1 }]);
     pipeline.stop();
-    await stage.world.run(pipeline.ended);
+    await fixture.world.run(pipeline.ended);
   });
 
   it("waits for topics that do not exist yet, and ends if a result has no topic", async () => {
-    const stage = new TransactionFixture("newer");
+    const fixture = new TransactionFixture("newer");
     const later = topic("later", { value: string() });
-    const pipeline = start<typeof later>(stage, { from: [later] });
-    await stage.world.runFor(3_000);
-    stage.cluster.addTopic("later", 1);
-    stage.write("later", 0, ["a"]);
-    await stage.until(() => stage.committed().length === 1);
+    const pipeline = start<typeof later>(fixture, { from: [later] });
+    await fixture.world.runFor(3_000);
+    fixture.cluster.addTopic("later", 1);
+    fixture.write("later", 0, ["a"]);
+    await fixture.until(() => fixture.committed().length === 1);
     pipeline.stop();
-    expect(await stage.world.run(pipeline.ended)).toBeNull();
+    expect(await fixture.world.run(pipeline.ended)).toBeNull();
 
-    stage.write("in", 0, ["b"]);
-    const lost = start(stage, {
+    fixture.write("in", 0, ["b"]);
+    const lost = start(fixture, {
       each: ({ value }, output) => output.send({ topic: "missing", value }),
       producer: { unknownTopicMs: 100 },
     });
-    const error = await stage.world.run(lost.ended);
+    const error = await fixture.world.run(lost.ended);
     expect(error).toMatchObject({ code: "TRANSACTION_ABORTED", cause: { code: "UNKNOWN_TOPIC" } });
   });
 
   it("stops at once, also while no broker responds", async () => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, numbers(100));
-    const { clock } = stage.cluster.client;
-    const pipeline = start(stage, { each: () => sleep(clock, 100) });
-    await stage.until(() => stage.groups.committed("g", "in", 0) > 0);
-    stage.cluster.fault = () => ({ kind: "silence", carriedOut: false });
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, numbers(100));
+    const { clock } = fixture.cluster.client;
+    const pipeline = start(fixture, { each: () => sleep(clock, 100) });
+    await fixture.until(() => fixture.groups.committed("g", "in", 0) > 0);
+    fixture.cluster.fault = () => ({ kind: "silence", carriedOut: false });
     const beganMs = clock.monotonicMs();
     pipeline.stop();
-    expect(await stage.world.run(pipeline.ended)).toBeNull();
+    expect(await fixture.world.run(pipeline.ended)).toBeNull();
     expect(clock.monotonicMs() - beganMs).toBeLessThan(25_000);
   });
 
   it("leaves a record to the next start if its handler does not end", async () => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, ["a", "b"]);
-    const hanging = start(stage, {
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, ["a", "b"]);
+    const hanging = start(fixture, {
       each: (record, output) => (record.value === "b" ? new Promise(() => {}) : copy(record, output)),
     });
-    await stage.until(() => stage.committed().length === 1);
+    await fixture.until(() => fixture.committed().length === 1);
     hanging.stop();
-    expect(await stage.world.run(hanging.ended)).toBeNull();
-    const next = start(stage);
-    await stage.until(() => stage.committed().length === 2);
+    expect(await fixture.world.run(hanging.ended)).toBeNull();
+    const next = start(fixture);
+    await fixture.until(() => fixture.committed().length === 2);
     next.stop();
-    await stage.world.run(next.ended);
-    expect(stage.committed()).toEqual(["a", "b"]);
+    await fixture.world.run(next.ended);
+    expect(fixture.committed()).toEqual(["a", "b"]);
   });
 
   it("goes on after the group has removed it", async () => {
-    const stage = new TransactionFixture("newer", { groupProtocol: "consumer" });
-    stage.write("in", 0, numbers(40));
-    const { clock } = stage.cluster.client;
-    const pipeline = start(stage, {
+    const fixture = new TransactionFixture("newer", { groupProtocol: "consumer" });
+    fixture.write("in", 0, numbers(40));
+    const { clock } = fixture.cluster.client;
+    const pipeline = start(fixture, {
       each: async (record, output) => {
         await sleep(clock, 20);
         copy(record, output);
       },
     });
-    await stage.until(() => stage.committed().length > 5);
-    for (const id of stage.groups.members("g")) stage.groups.expire("g", id);
-    await stage.until(() => stage.committed().length >= 40);
+    await fixture.until(() => fixture.committed().length > 5);
+    for (const id of fixture.groups.members("g")) fixture.groups.expire("g", id);
+    await fixture.until(() => fixture.committed().length >= 40);
     pipeline.stop();
-    expect(await stage.world.run(pipeline.ended)).toBeNull();
-    expect(stage.committed()).toEqual(numbers(40));
+    expect(await fixture.world.run(pipeline.ended)).toBeNull();
+    expect(fixture.committed()).toEqual(numbers(40));
   });
 
   it("ends when another instance has its transactional id, unless the id was made for it", async () => {
-    const stage = new TransactionFixture("newer");
-    const named = start(stage, { transactionalId: "tx" });
-    stage.write("in", 0, ["a"]);
-    await stage.until(() => stage.committed().length === 1);
-    const other = stage.producer();
-    await stage.world.run(other.initTransactions());
-    stage.write("in", 0, ["b"]);
-    expect(await stage.world.run(named.ended)).toMatchObject({ code: "PRODUCER_FENCED" });
-    await stage.world.run(other.close());
+    const fixture = new TransactionFixture("newer");
+    const named = start(fixture, { transactionalId: "tx" });
+    fixture.write("in", 0, ["a"]);
+    await fixture.until(() => fixture.committed().length === 1);
+    const other = fixture.producer();
+    await fixture.world.run(other.initTransactions());
+    fixture.write("in", 0, ["b"]);
+    expect(await fixture.world.run(named.ended)).toMatchObject({ code: "PRODUCER_FENCED" });
+    await fixture.world.run(other.close());
 
-    const unnamed = start(stage);
-    await stage.until(() => stage.committed().length === 2);
-    stage.transactions.fencesLate = true;
-    stage.cluster.fault = ({ api }) => {
-      if (api !== "EndTxn" || !stage.transactions.fencesLate) return null;
-      for (const id of stage.transactions.ids.keys()) stage.transactions.expire(id);
-      stage.transactions.fencesLate = false;
+    const unnamed = start(fixture);
+    await fixture.until(() => fixture.committed().length === 2);
+    fixture.transactions.fencesLate = true;
+    fixture.cluster.fault = ({ api }) => {
+      if (api !== "EndTxn" || !fixture.transactions.fencesLate) return null;
+      for (const id of fixture.transactions.ids.keys()) fixture.transactions.expire(id);
+      fixture.transactions.fencesLate = false;
       return null;
     };
-    stage.write("in", 0, ["c"]);
-    await stage.until(() => stage.committed().length === 3);
+    fixture.write("in", 0, ["c"]);
+    await fixture.until(() => fixture.committed().length === 3);
     unnamed.stop();
-    expect(await stage.world.run(unnamed.ended)).toBeNull();
-    expect(stage.committed()).toEqual(["a", "b", "c"]);
+    expect(await fixture.world.run(unnamed.ended)).toBeNull();
+    expect(fixture.committed()).toEqual(["a", "b", "c"]);
   });
 
   it("refuses results of a handler that has ended, and wrong options", async () => {
-    const stage = new TransactionFixture("newer");
-    stage.write("in", 0, ["a"]);
+    const fixture = new TransactionFixture("newer");
+    fixture.write("in", 0, ["a"]);
     let late: unknown = null;
-    const pipeline = start(stage, {
+    const pipeline = start(fixture, {
       each: (record, output) => {
-        stage.cluster.client.clock.after(10, () => {
+        fixture.cluster.client.clock.after(10, () => {
           try {
             copy(record, output);
           } catch (error) {
@@ -333,10 +335,10 @@ describe("a pipeline", () => {
         });
       },
     });
-    await stage.until(() => late !== null);
+    await fixture.until(() => late !== null);
     expect(late).toMatchObject({ code: "WRONG_TRANSACTION_STATE" });
     pipeline.stop();
-    await stage.world.run(pipeline.ended);
+    await fixture.world.run(pipeline.ended);
 
     const wrong: [Partial<PipelineOptions<RawTopic>>, RegExp][] = [
       [{ onError: retryTopics({ delaysMs: [1] }) }, /retryTopics, which only consumer.run supports/],
@@ -346,7 +348,7 @@ describe("a pipeline", () => {
       [{ commitInterval: 5 } as never, /did you mean "commitIntervalMs"/],
     ];
     for (const [options, text] of wrong)
-      expect((await stage.world.run(start(stage, options as never).ended))?.message).toMatch(text);
+      expect((await fixture.world.run(start(fixture, options as never).ended))?.message).toMatch(text);
   });
 });
 
@@ -368,13 +370,13 @@ async function copyWithFaults(seed: number): Promise<void> {
   const random = new SeededRandom(seed).fork("test");
   const groupProtocol = random.float() < 0.5 ? "classic" : "consumer";
   const protocol = random.float() < 0.5 ? "newer" : "older";
-  const stage = new TransactionFixture(protocol, { seed, partitions, groupProtocol });
-  const { cluster, transactions } = stage;
+  const fixture = new TransactionFixture(protocol, { seed, partitions, groupProtocol });
+  const { cluster, transactions } = fixture;
   const { clock } = cluster.client;
   transactions.markerDelayMs = random.uint32() % 30;
   transactions.fencesLate = random.float() < 0.3;
   for (let partition = 0; partition < partitions; partition++)
-    stage.write("in", partition, numbers(total / partitions, `${partition}/`));
+    fixture.write("in", partition, numbers(total / partitions, `${partition}/`));
   const faultRate = random.float() * 0.05;
   const memberFaultRate = random.float() < 0.5 ? 0 : random.float() * 0.01;
   let isCalm = false;
@@ -384,14 +386,14 @@ async function copyWithFaults(seed: number): Promise<void> {
     if (random.float() < 0.003)
       cluster.log("out", random.uint32() % partitions).moveTo(1 + (random.uint32() % 3));
     if (random.float() < 0.001) for (const id of transactions.ids.keys()) transactions.expire(id);
-    if (random.float() < memberFaultRate) removeMember(stage, random);
+    if (random.float() < memberFaultRate) removeMember(fixture, random);
     const fault = random.float() < faultRate ? randomFault(random, codes, 500) : null;
     return fault?.kind === "code" && api !== "Produce" ? null : fault;
   };
   const assignors =
     groupProtocol === "consumer" ? null : [random.float() < 0.5 ? "cooperativeSticky" : "range"];
   const launch = (): Started =>
-    start(stage, {
+    start(fixture, {
       commitIntervalMs: random.uint32() % 200,
       transactionTimeoutMs: 2_000,
       onError: retry({ attempts: 50, backoffMs: 1 + (random.uint32() % 50) }),
@@ -406,7 +408,7 @@ async function copyWithFaults(seed: number): Promise<void> {
   const running = [launch()];
   const ended: Started[] = [];
   const drive = async (): Promise<void> => {
-    while (stage.committed().length < total) {
+    while (fixture.committed().length < total) {
       await sleep(clock, 100 + (random.uint32() % 2_000));
       if (running.length < 3 && random.float() < 0.5) running.push(launch());
       else if (running.length > 1 && random.float() < 0.3) {
@@ -420,11 +422,11 @@ async function copyWithFaults(seed: number): Promise<void> {
     for (const one of running) one.stop();
     for (const one of [...running, ...ended]) expect(await one.ended).toBeNull();
   };
-  await stage.world.run(drive(), { withinMs: 900_000 });
+  await fixture.world.run(drive(), { withinMs: 900_000 });
   const expected = Array.from({ length: partitions }, (_, partition) =>
     numbers(total / partitions, `${partition}/`),
   );
-  expect(stage.committed()).toEqual(expected.flat());
+  expect(fixture.committed()).toEqual(expected.flat());
 }
 
 describe("pipelines of one group", () => {

@@ -300,10 +300,13 @@ class Pipeline<T extends AnyTopic> {
     await this.#transactions.commit();
   }
 
-  /** Returns false if there is none: the pipeline should end, or a transaction has failed. */
+  /**
+   * Handles the next record. Returns false if there is none, because the pipeline should end, or a
+   * transaction has failed.
+   */
   async #handleNext(records: AsyncIterator<ConsumerRecord>): Promise<boolean> {
     const next = records.next();
-    // Asking for the next record has told the consumer that the last one is processed.
+    // Requesting the next record has marked the previous one as processed in the consumer.
     this.#transactions.processed();
     const { value: record, done } = await next.catch((error: unknown) => {
       this.#readingError = error;

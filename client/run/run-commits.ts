@@ -1,5 +1,5 @@
 // shell: the application's own commits during a run, plain or in a transaction. One that a handler makes
-// includes the record in hand, and none passes an earlier record that is unfinished: a plain commit stops
+// includes its current record, and none passes an earlier record that is unfinished: a plain commit stops
 // there, and a transaction is refused, because its results would be written again.
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { PartitionReader } from "../consumer/partition-reader.ts";
@@ -210,7 +210,10 @@ export class RunCommits<R> implements OffsetClaims {
     return { entry: { ...entry, topicId }, partition, call };
   }
 
-  /** An offset past everything that handlers have seen is a deliberate skip, unless its handler is early. */
+  /**
+   * Whether the commit would skip an unfinished record. Outside a handler, an offset past everything that
+   * handlers have seen is a deliberate skip, and is allowed.
+   */
   #passesUnfinished({ entry, partition, call }: Target<R>): boolean {
     if (call !== null) return this.#deps.runner.partitions.finished(partition).next < call.index;
     return entry.offset <= partition.startedEnd;

@@ -16,7 +16,7 @@ interface HandlerContext {
   readonly signal: AbortSignal;
   /** 1 for the first call of the handler. Attempts in retry topics count too. */
   readonly attempt: number;
-  /** Commits what is processed so far. Unlike `consumer.commit()`, it leaves out the records in hand. */
+  /** Commits what is processed so far. Unlike `consumer.commit()`, it leaves out the current records. */
   commit(): Promise<void>;
 }
 

@@ -49,7 +49,7 @@ interface RunDeps<R> {
 /** How often the run counts as a poll while its handlers are making progress. */
 const pollMs = 3_000;
 /** How long handlers and a source that never block may starve the event loop of I/O. */
-const turnMs = 10;
+const sliceMs = 10;
 /** For shorter waits a partition is not paused. */
 const pauseFromMs = 1_000;
 
@@ -253,7 +253,7 @@ export class Runner<R> {
   async #readBatches(): Promise<void> {
     const { clock } = this.#deps.env;
     const { signal } = this.#reading;
-    let turnBeganMs = clock.monotonicMs();
+    let sliceBeganMs = clock.monotonicMs();
     while (this.#state === "running") {
       if (this.partitions.heldBytes(clock.monotonicMs()) >= limits.runHeldBytes) {
         await this.#room.wait();
@@ -263,9 +263,9 @@ export class Runner<R> {
       if (batch === null) return;
       if (this.#state !== "running") return;
       this.#add(this.#withoutForeignRecords(batch));
-      if (clock.monotonicMs() - turnBeganMs < turnMs) continue;
+      if (clock.monotonicMs() - sliceBeganMs < sliceMs) continue;
       await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-      turnBeganMs = clock.monotonicMs();
+      sliceBeganMs = clock.monotonicMs();
     }
   }
 
@@ -342,7 +342,10 @@ export class Runner<R> {
     this.#readMoreIfRoom();
   }
 
-  /** If not, `#beginWork` runs again in the next turn, or when a call ends. */
+  /**
+   * Whether more records may be decoded now. If not, `#beginWork` runs again in the next turn of the event
+   * loop, or when a call ends.
+   */
   #mayDecode(): boolean {
     if (!this.#budget.isSpent) return this.#decodedBytes < limits.runHeldBytes;
     if (this.#isYielding) return false;
@@ -437,7 +440,7 @@ export class Runner<R> {
     }
     const index = job.records.findIndex((record) => record.raw.offset === named);
     const isSingle = index >= job.processed;
-    // The results of the records before it went down with the transaction, so they are not processed.
+    // If the results of earlier records were aborted with the transaction, those records are not processed.
     const isOutOfOrder = call.mayHaveAbortedBefore(index);
     if (isSingle && index > 0 && !isOutOfOrder) this.#processedInCall(call, index);
     // Attempts count for the first unprocessed record, which is another one now.

@@ -1,7 +1,7 @@
 // core: decides which record of a run is processed next. Records that must stay in order (by key or by
-// partition) form a queue. Queues run concurrently, up to `concurrency` records in total, and partitions take
-// turns. A record starts only when everything before it in its queue is done, even if that is waiting for a
-// retry, and never too far ahead of its partition's first unfinished record.
+// partition) form a queue. Queues run concurrently, up to `concurrency` records in total, and partitions are
+// served round-robin. A record starts only when everything before it in its queue is done, even if that is
+// waiting for a retry, and never too far ahead of its partition's first unfinished record.
 //
 //     waiting --first of its queue--> ready or delayed --take--> running --finish--> over
 //                                          ^-------- delay --------'  '--abandon--> over, but not done
@@ -51,7 +51,7 @@ export class PartitionWork<Job> {
 export class WorkQueue<Job> {
   readonly #concurrency: number;
   readonly #gap: { readonly records: number; readonly bytes: number };
-  /** Partitions that may have ready work, in the order of their turns. */
+  /** Partitions that may have ready work, in round-robin order. */
   readonly #rotation = new Set<PartitionWork<Job>>();
   readonly #delayed = new MinHeap<Work<Job>>((a, b) => a.notBeforeMs < b.notBeforeMs);
   #running = 0;

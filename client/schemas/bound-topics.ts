@@ -16,7 +16,9 @@ export function hasSchemas({ key, value }: AnyTopic): boolean {
 
 type Pins = Map<SchemaKey, RegisteredSchema | null>;
 
-/** While `pins` is set, it remembers each answer there, and prefers those to the cache's. */
+/**
+ * While `pins` is set, each schema that is looked up is kept there, so it survives eviction from the cache.
+ */
 class PinningSource implements SchemaSource {
   pins: Pins | null = null;
   readonly cache: SchemaCache;

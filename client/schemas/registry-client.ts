@@ -251,10 +251,6 @@ export class RegistryClient implements Disposable {
     });
   }
 
-  async deleteConfig(subject: string | null): Promise<void> {
-    await this.#delete("delete the config", scoped("/config", subject), () => null);
-  }
-
   /** READWRITE, READONLY or IMPORT. Null if the subject has no mode. */
   async mode(
     subject: string | null = null,

@@ -1,5 +1,5 @@
-// shell: sends one request to a schema registry, trying each of its URLs once. Only an answer in the
-// registry's own format counts as an answer: anything else may come from a proxy or from a wrong address.
+// shell: sends one request to a schema registry, trying each of its URLs once. Only a response in the
+// registry's own format counts: anything else may come from a proxy or from a wrong address.
 import { limits } from "../../base/limits.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { HttpAnswer, HttpCall } from "../../base/ports/http.ts";
@@ -19,7 +19,7 @@ export interface RegistryRequest<Result> {
   readonly body?: object;
   /** Older registries lack this path, so their bare 404 is a RegistryError. */
   readonly isNewPath?: boolean;
-  /** Returns undefined if the answer does not have the expected form. */
+  /** Returns undefined if the response does not have the expected form. */
   readonly read: (response: unknown) => Result | undefined;
 }
 

@@ -1,5 +1,5 @@
-// core: what a schema registry returns, and the checks of its answers. Each `read` function returns
-// undefined for an answer that does not have the expected form.
+// core: what a schema registry returns, and the checks of its responses. Each `read` function returns
+// undefined for a body that does not have the expected form.
 import { isObject } from "../../base/objects.ts";
 import type { SchemaReference, SchemaType } from "../../proto/schemas/types.ts";
 

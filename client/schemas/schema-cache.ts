@@ -17,7 +17,7 @@ import { WriterWatch } from "./writer-watch.ts";
 const backoffTimes = { baseMs: 100, maxMs: 2_000 };
 /** How long to remember that an id is unknown. */
 const unknownMs = 5_000;
-/** A node of Confluent's registry can lag behind the one that has just given out an id. */
+/** A node of Confluent's registry can lag behind the one that has just assigned an id. */
 const lagMs = 300;
 
 /** Results by key, of which the oldest make room for new ones, and the requests for missing ones. */
@@ -64,7 +64,10 @@ export class SchemaCache implements SchemaSource, Disposable {
   readonly client: RegistryClient;
   readonly #env: Pick<ClientEnv, "clock" | "random" | "log">;
   readonly #onEvent: OnClientEvent | null;
-  /** False for tools that show any bytes, which may name somebody else's schema by chance. */
+  /**
+   * Whether a denied lookup is retried. False for tools that display arbitrary bytes, which may name somebody
+   * else's schema by chance.
+   */
   readonly #waitsIfDenied: boolean;
   readonly #sleeper: Sleeper;
   /** A number is the monotonic time until which the key counts as unknown. */

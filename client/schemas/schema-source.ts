@@ -25,7 +25,7 @@ export interface SchemaSource {
    * a bad one. Undefined if `load` has to be called first.
    */
   known(key: SchemaKey): RegisteredSchema | null | undefined;
-  /** Undefined if `known` has the answer already. Concurrent calls for one key share a request. */
+  /** Undefined if `known` has the result already. Concurrent calls for one key share a request. */
   load(key: SchemaKey): Promise<void> | undefined;
   /** The version of a schema in a subject, or null if it is not registered there. A promise unless cached. */
   versionIn(subject: string, schema: RegisteredSchema): number | null | Promise<number | null>;
@@ -36,6 +36,8 @@ export interface SchemaSource {
    * before each record.
    */
   refusalOf?(writer: RegisteredSchema): Error | undefined;
-  /** Why the pending requests have no answer: ClientError REGISTRY_UNAVAILABLE. Null if none has failed. */
+  /**
+   * Why the pending requests are being retried: ClientError REGISTRY_UNAVAILABLE. Null if none has failed.
+   */
   readonly problem: Error | null;
 }

@@ -33,11 +33,11 @@ export class WriterWatch {
     this.#client = client;
   }
 
-  /** Requires that the registry has just named `schema` for `subject`. */
+  /** Starts watching a schema that the registry has just returned for `subject`. */
   add(subject: string, schema: RegisteredSchema): void {
     const key = `${schema.id} ${subject}`;
     let watched = this.#watched.get(key);
-    // The id may name another schema by now, so those who were refused stay refused.
+    // The id may name another schema by now, so writers of the lost schema keep their entry and its refusal.
     if (watched === undefined || watched.refusal !== undefined) {
       watched = { id: schema.id, subject, stored: null, refusal: undefined };
       this.#watched.set(key, watched);
@@ -89,7 +89,7 @@ export class WriterWatch {
     );
   }
 
-  /** Asks twice, because a node of Confluent's registry can lag behind the one that gave out the id. */
+  /** Asks twice, because a node of Confluent's registry can lag behind the one that assigned the id. */
   async #fetch({ id, subject }: Watched): Promise<StoredSchema | null> {
     // Records stay readable while any subject of the context has the id.
     const context = /^:\.[^:]*:/.exec(subject)?.[0];

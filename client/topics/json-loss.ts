@@ -2,7 +2,7 @@
 import type { ValidationIssue } from "../errors.ts";
 
 interface Loss {
-  /** Built on the way back, so that a sound value costs no allocations. */
+  /** Built while the recursion unwinds, so that a value without losses costs no allocations. */
   readonly path: string;
   readonly message: string;
 }

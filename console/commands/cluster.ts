@@ -1,4 +1,4 @@
-// core: the commands that the overview and the brokers' pages show.
+// core: the commands for actions on brokers, failovers, transactions and sample traffic.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export const electLeadersCommand: OttlaCommand = { name: ["cluster", "elect-leaders"] };
@@ -16,4 +16,25 @@ export function moveCommand(drain: readonly number[], throttle: number | null): 
 
 export function removeBrokerCommand(id: number): OttlaCommand {
   return { name: ["broker", "remove"], operands: [String(id)] };
+}
+
+export type ChaosAction = "kill" | "pause" | "resume" | "start";
+
+export function chaosCommand(action: ChaosAction, id: number): OttlaCommand {
+  return { name: ["chaos", action], operands: [String(id)], target: "data" };
+}
+
+/** It runs the same canary. */
+export const canaryCommand: OttlaCommand = { name: ["watch"] };
+
+export const trafficCommand: OttlaCommand = { name: ["demo"], operands: ["traffic"] };
+export const removeTrafficCommand: OttlaCommand = { ...trafficCommand, flags: ["--remove"] };
+
+export function abortById(transactionalId: string): OttlaCommand {
+  return { name: ["transactions", "abort"], operands: [transactionalId], flags: ["--execute"] };
+}
+
+export function abortHanging(at: { topic: string; partition: number; startOffset: number }): OttlaCommand {
+  const place = ["--topic", `${at.topic}:${at.partition}`, "--start-offset", String(at.startOffset)];
+  return { name: ["transactions", "abort"], flags: ["--hanging", ...place, "--execute"] };
 }

@@ -1,13 +1,12 @@
 // adapter: what all routes share: the options, one admin client, and the end of the server.
+import { realClientEnv } from "../../base/real/client-env.ts";
 import { Admin } from "../../client/index.ts";
+import { RegistryClient } from "../../client/shells.ts";
 import type { ConsoleOptions } from "./options.ts";
 
 /** A page shows a failure after these times, instead of the minute that a program would wait. */
-export const adminTimeouts = {
-  connectTimeoutMs: 3_000,
-  requestTimeoutMs: 5_000,
-  apiTimeoutMs: 8_000,
-} as const;
+export const timeouts = { connectTimeoutMs: 3_000, requestTimeoutMs: 5_000 } as const;
+export const adminTimeouts = { ...timeouts, apiTimeoutMs: 8_000 } as const;
 
 export class ConsoleContext {
   readonly options: ConsoleOptions;
@@ -34,6 +33,13 @@ export class ConsoleContext {
     const admin = new Admin({ ...this.options.connection, ...adminTimeouts });
     this.onClose(() => admin.close());
     return admin;
+  }
+
+  /** A client of the schema registry, closed with the console. It does not retry if the registry is down. */
+  newRegistryClient(): RegistryClient {
+    const registry = new RegistryClient(realClientEnv(), { ...this.options.connection, ...timeouts });
+    this.onClose(() => registry.close());
+    return registry;
   }
 
   /** The one instance of a class that several groups of routes use. It is created at first use. */

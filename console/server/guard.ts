@@ -12,7 +12,7 @@ import { ProblemError } from "./problem.ts";
 export const tokenHeader = "x-ottla-token";
 
 /**
- * A POST below this path only reads. It is a POST because its question is too large for a URL. Every other
+ * A POST below this path only reads. It is a POST because its input is too large for a URL. Every other
  * request that is not a GET counts as a change.
  */
 const readingPath = "/api/read/";

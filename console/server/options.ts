@@ -1,11 +1,11 @@
 // port: what `ottla console` gives to the server. Every address that the console calls comes from here or
 // from the cluster's broker list, never from a request. For the one exception, see connect/published.ts.
+
 import type { ServerTls } from "../../base/ports/tls.ts";
 import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
+import type { Admin } from "../../client/index.ts";
 import type { RunCommand } from "./benchmark/runner.ts";
-import type { DevControls } from "./dev-controls.ts";
-import type { StartCanary } from "./failover/canary-writer.ts";
 
 export interface ConsoleOptions {
   readonly host: string;
@@ -62,3 +62,51 @@ export interface CommandLine {
   /** `--url` and the login's flags for the Connect worker. */
   readonly connect: readonly string[];
 }
+
+export interface DevBroker {
+  readonly id: number;
+  /** A paused broker counts as running. */
+  readonly isRunning: boolean;
+  readonly isPaused: boolean;
+  /** HOST:PORT of its listeners. */
+  readonly kafka: string;
+  readonly http: string;
+}
+
+/**
+ * The processes of a cluster that `ottla dev` runs. Brokers are named by id, never by process id. All methods
+ * fail with ProblemError.
+ */
+export interface DevControls {
+  /** Of the cluster that the folder belongs to. */
+  clusterId(): string;
+  brokers(): DevBroker[];
+  signal(id: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
+  /** Resolves when the process exists. It becomes ready only once a majority of the brokers runs. */
+  start(id: number): Promise<void>;
+}
+
+/** Times are Unix ms. */
+export interface CanaryListener {
+  /** Called again for each retry of the same record. */
+  sent(atMs: number): void;
+  acknowledged(atMs: number): void;
+  refused(reason: string): void;
+  /** The login lacks a right, so retries will not help. */
+  denied(message: string): void;
+}
+
+export interface CanaryWriter {
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts the canary of `ottla watch`. It writes through the load generator's connections, which the console
+ * may not import, so that a client's backoff does not add to the waits. `connection.bootstrap` lists every
+ * broker, and `admin` creates the topic.
+ */
+export type StartCanary = (
+  admin: Admin,
+  connection: ConnectionConfig & { readonly bootstrap: string },
+  listener: CanaryListener,
+) => CanaryWriter;

@@ -23,7 +23,7 @@ export const problemStatus = {
   bug: 500,
   /** This cluster does not have the feature. */
   unsupported: 501,
-  /** No answer. A change may or may not have been made. */
+  /** No response. A change may or may not have been made. */
   unavailable: 503,
 } as const;
 

@@ -38,7 +38,7 @@ export class Source<T> {
     }
     if (this.#last !== null)
       return { data: this.#last.data, ageMs: performance.now() - this.#last.atMs, problem: this.#problem() };
-    // Without a failure, the load was overtaken by `outdate`.
+    // No data and no failure means that `outdate` has discarded the load.
     if (this.#failure === null) return await this.read();
     throw this.#failure.error;
   }

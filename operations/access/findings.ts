@@ -39,7 +39,10 @@ export interface SecurityReport {
   readonly certificates: readonly SeenCertificate[];
   /** Each says what could not be checked, and why. */
   readonly failedChecks: readonly string[];
-  /** The same for certificates. A listener may be meant for another network, so this is only a note. */
+  /**
+   * Certificates that could not be read, and why. A listener may be meant for another network, so this is
+   * only a note.
+   */
   readonly unreadCertificates: readonly string[];
 }
 
@@ -138,7 +141,7 @@ function statusFindings(report: SecurityReport, broker: Broker, expiryDays: numb
           ((kind === "name" && !one.isForHost) || (kind === "validity" && one.expiresMs < report.nowMs)),
       ),
   );
-  // An expired one is among the flaws.
+  // A certificate that has already expired is reported in `flaws`.
   const peerMs = status.peer?.expiresMs ?? 0;
   const isNews = peerMs > report.nowMs && !seen.some(({ expiresMs }) => expiresMs === peerMs);
   const expiry = isNews ? expiryOf(peerMs, report, expiryDays) : null;

@@ -54,7 +54,7 @@ export function accessInLine(line: string): LoggedAccess | null {
 
 export interface Proposal {
   readonly acls: readonly Acl[];
-  /** What to look at before applying them. */
+  /** What to review before applying the ACLs. */
   readonly warnings: readonly string[];
 }
 
@@ -129,7 +129,7 @@ function proposeFor(principal: string, logged: readonly NeededAccess[], isExact:
   );
   const acls = accesses.flatMap((access) => {
     const { operation, resourceType, resourceName } = access;
-    // The right to write any topic includes it.
+    // WRITE on any topic implies IDEMPOTENT_WRITE.
     if (operation === "IDEMPOTENT_WRITE" && writes) return [];
     const literal: ResourcePattern = { resourceType, resourceName, patternType: "LITERAL" };
     // Clients choose these names. As an ACL, "*" would mean every resource or everyone.

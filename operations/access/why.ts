@@ -5,7 +5,7 @@ import { canonicalAddress } from "../../proto/security/host-address.ts";
 import { aclLine, resourceText, wordOf } from "./acl-text.ts";
 import type { AuthorizerSettings } from "./broker-settings.ts";
 
-/** Without a host, the question is about an address that no ACL names. */
+/** Without a host, the query is about an address that no ACL names. */
 export type AccessQuery = Omit<Access, "host"> & { readonly host?: string | undefined };
 
 export interface AccessDecision {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin/admin.ts";
 import type { MovingPartition, PartitionMoveOutcome } from "../../client/admin/replica-calls.ts";
 import type { TopicDescription } from "../../client/admin/topic-calls.ts";
-import { ClientError } from "../../client/errors.ts";
+import { hasClientCode } from "../../client/errors.ts";
 import type { PlannedMove } from "./plan.ts";
 import type { ClusterLayout } from "./planning.ts";
 
@@ -233,7 +233,7 @@ export async function describedTopics(
     try {
       return names.length === 0 ? [] : await admin.describeTopics(names);
     } catch (error) {
-      const isGone = error instanceof ClientError && error.code === "UNKNOWN_TOPIC";
+      const isGone = hasClientCode(error, "UNKNOWN_TOPIC");
       if (!isGone || attempt >= 5) throw error;
     }
   }

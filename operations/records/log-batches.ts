@@ -73,7 +73,7 @@ export class LogBatches {
     this.unfinished = [...open.values()];
   }
 
-  /** Of the batches that are left. */
+  /** The size of the unread batches. */
   get bytes(): number {
     return this.#buffer.bytes;
   }

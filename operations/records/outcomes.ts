@@ -22,7 +22,10 @@ const scanBytes = 4 * 1024 * 1024;
 
 /** For one partition. */
 export class Outcomes {
-  /** By producer: its last marker that was searched for, and from where. It ends all that lies between. */
+  /**
+   * By producer id: the last marker that was found, and the offset at which the search began. The marker
+   * applies to all of the producer's records in between.
+   */
   readonly #found = new Map<number, Marker & { from: number }>();
 
   /** Sets the outcome of each unfinished transaction of `batches`, which came in `row`. */
@@ -30,7 +33,7 @@ export class Outcomes {
     const { lastStableOffset, highWatermark } = row;
     const stable = batches.unfinished.filter(({ firstOffset }) => firstOffset < lastStableOffset);
     if (stable.length > 0) {
-      // All of them span this batch, so the list that comes with it has those that were aborted.
+      // All of these transactions span this batch, so a readCommitted fetch of it lists the aborted ones.
       const last = batches.baseOffsets.findLast((offset) => offset < lastStableOffset)!;
       const fetched = await access.fetch(last, 1, true);
       if (fetched.batches === null) throw notYet();

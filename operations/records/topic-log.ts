@@ -206,7 +206,7 @@ export class TopicLog {
     return new LogBatches(`${this.name}-${row.partitionIndex}`, this.#env.codecs, row.records, aborted);
   }
 
-  /** For further questions to the leader that has answered `request`, in the same epoch. */
+  /** For further requests to the leader that has served `request`, in the same epoch. */
   #accessTo(leader: number, request: PartitionFetch): PartitionAccess {
     return {
       fetch: async (fetchOffset, partitionMaxBytes, isCommittedOnly) => {

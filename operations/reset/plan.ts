@@ -33,7 +33,7 @@ export interface ResetRow {
   readonly now: number | null;
   /** Null if the offset stays as it is. */
   readonly new: number | null;
-  /** Null if one of the two is null. */
+  /** The change of the offset; null if either offset is null. */
   readonly difference: number | null;
   readonly note: string;
 }

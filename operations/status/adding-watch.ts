@@ -46,7 +46,10 @@ export class AddingWatch {
     await this.#refreshing;
   }
 
-  /** The new replicas that are still copying. One counts as such until its question has ended. */
+  /**
+   * The new replicas that are still copying. A replica that is out of sync counts as new until the controller
+   * has responded.
+   */
   adding(topic: string, partition: Replicas): number[] | null {
     const ids = outOfSync(partition).filter((id) => {
       const result = this.#results.get(`${topic} ${partition.partition} ${id}`);
@@ -60,7 +63,7 @@ export class AddingWatch {
   }
 
   async #fetch(keys: readonly string[]): Promise<void> {
-    // Without an answer, every replica that is not in sync has fallen behind.
+    // Without a response, every replica that is not in sync has fallen behind.
     const moves = await this.#probe
       .onAnyBroker("moves", (one) => reassignmentsAt(one, controllerMs))
       .catch(() => []);

@@ -32,7 +32,7 @@ interface Peer {
   /** Null before the first attempt has ended. */
   outcome: BrokerReport | Error | null;
   pending: { readonly done: Promise<void>; readonly sinceMs: number } | null;
-  /** A broker answers each connection in order, so slow kinds of requests have a lane of their own. */
+  /** A broker answers each connection in order, so slow kinds of requests have their own connections. */
   readonly connections: Map<string, Promise<Connection>>;
 }
 
@@ -50,7 +50,7 @@ export class ClusterProbe {
   readonly #settings: ConnectionOptions;
   readonly #seeds: readonly string[];
   readonly #peers = new Map<string, Peer>();
-  /** Connections that wait for the broker's first answer or for the login. */
+  /** Connections that wait for the broker's first response or for the login. */
   readonly #greeting = new Set<Connection>();
   #listing: BrokerReport | null = null;
   /** Addresses that answered in the last round, the newest metadata first. */
@@ -176,7 +176,7 @@ export class ClusterProbe {
     peer.pending = null;
   }
 
-  /** Chooses whose list counts. False if nobody has one. */
+  /** Ranks the brokers by how recent their metadata is. Returns false if none has listed the cluster. */
   #rank(addresses: ReadonlySet<string>): boolean {
     const reports = [...addresses].flatMap((address) => {
       const peer = this.#peers.get(address);
@@ -207,7 +207,7 @@ export class ClusterProbe {
       return { ...broker, state: "silent", reason: "it does not answer" };
     if (outcome.brokers.length > 0 && outcome.clusterId !== this.#listing?.clusterId)
       return { ...broker, state: "down", reason: "another cluster answers at its address" };
-    // The controller has just fenced it, and it is late too.
+    // The controller has just fenced it, and its response to this poll is overdue.
     if (isFenced && peer?.pending) return { ...broker, state: "silent", reason: "it does not answer" };
     return { ...broker, state: isFenced || outcome.brokers.length === 0 ? "fenced" : "up", reason: null };
   }

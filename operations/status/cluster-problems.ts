@@ -3,7 +3,7 @@
 import { messageOf } from "../../base/message-of.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { type AddressFault, addressFaultText, isMisconfigured } from "../../client/cluster/address-fault.ts";
-import { ClientError } from "../../client/errors.ts";
+import { ClientError, hasClientCode } from "../../client/errors.ts";
 import { addressText } from "../../client/options/connection-options.ts";
 
 /** Node id of the active controller; "unknown" if the cluster does not report it. */
@@ -53,7 +53,7 @@ export function silentText(
   });
 }
 
-/** What is wrong with the controller and with the brokers' answers. Empty if nothing is. */
+/** What is wrong with the controller and with the brokers' reachability. Empty if nothing is. */
 export function problemsOf(reachability: ClusterReachability): string[] {
   return [...silenceText(reachability), ...fencedText(reachability.brokers)];
 }
@@ -99,11 +99,11 @@ export function connectFailureOf(address: Address, error: unknown, timeoutMs: nu
     const remedy = "start the cluster (for one on this machine: ottla dev)";
     return { reason: `nothing listens there (${code})`, remedy, isFinal: false };
   }
-  if (error instanceof ClientError && error.code === "MALFORMED_ANSWER") {
+  if (hasClientCode(error, "MALFORMED_ANSWER")) {
     const reason = "the server there does not speak the Kafka protocol";
     return { reason, remedy: "use the port for Kafka clients", isFinal: true };
   }
-  if (code === "ETIMEDOUT" || (error instanceof ClientError && error.code === "REQUEST_TIMED_OUT")) {
+  if (code === "ETIMEDOUT" || hasClientCode(error, "REQUEST_TIMED_OUT")) {
     const remedy = "check that the broker is running and that no firewall blocks it";
     const seconds = Math.max(1, Math.round(timeoutMs / 1_000));
     return { reason: `no answer within ${seconds} s`, remedy, isFinal: false };

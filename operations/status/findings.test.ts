@@ -57,21 +57,21 @@ function disk(usableBytes: number, hasFailed = false): Partial<ClusterReport> {
   return broker2({ logDirs: [{ path: "/data", hasFailed, usableBytes, totalBytes: 1_000 * mebibyte }] });
 }
 
-function answer(id: number, more: Partial<BrokerReachability> = {}): BrokerReachability {
+function reachable(id: number, more: Partial<BrokerReachability> = {}): BrokerReachability {
   const place = { endpoint: { host: `b${id}`, port: 9092 }, address: `b${id}:9092`, rack: null };
   return { id, ...place, isFenced: false, noAnswer: null, fault: null, ...more };
 }
 
 function oneNode(extra: Partial<BrokerReachability>, holder: number): Partial<ClusterReport> {
   return {
-    brokers: [answer(1), answer(1001, { parentId: 1, ...extra })],
+    brokers: [reachable(1), reachable(1001, { parentId: 1, ...extra })],
     ...quorum([member(1)]),
     ...topic({ leader: holder === 1 ? 1 : -1, replicas: [holder], isr: [holder] }),
   };
 }
 
 function findings(changes: Partial<ClusterReport>): string[] {
-  const brokers = ids.map((id) => answer(id));
+  const brokers = ids.map((id) => reachable(id));
   const healthy = { clusterId: "c", controller: 1, brokers, strangers: [], hanging: [], failedChecks: [] };
   const parts = {
     reportedProblems: new Map(),
@@ -110,7 +110,13 @@ const cases: Case[] = [
   ],
   [
     "an extra broker that is down with its node",
-    { brokers: [...ids.map((id) => answer(id)), answer(4, down), answer(1004, { parentId: 4, ...down })] },
+    {
+      brokers: [
+        ...ids.map((id) => reachable(id)),
+        reachable(4, down),
+        reachable(1004, { parentId: 4, ...down }),
+      ],
+    },
     /^problem: broker 4 .* does not answer/,
     /^problem: broker 1004 .* does not answer/,
   ],

@@ -46,7 +46,7 @@ const expiredMs = 15_000;
 /** How long a member of the quorum may lag. */
 const settleMs = 3_000;
 
-/** The last answer to a question that is asked again when the answer is old. */
+/** A cached value that is loaded again once it is stale. */
 class Polled<T> {
   failure: Error | null = null;
   readonly #clock: Clock;
@@ -86,7 +86,7 @@ export class HealthWatch {
   #disks = new Map<number, Polled<Disks>>();
   readonly #minIsr: Polled<ReadonlyMap<string, number>>;
   readonly #adding: AddingWatch;
-  /** Of the current term, oldest first. At most one is older than `settleMs`. */
+  /** Descriptions of the quorum in the current term, oldest first. At most one is older than `settleMs`. */
   #quorums: { readonly quorum: QuorumDescription; readonly atMs: number }[] = [];
 
   constructor(clock: Clock, probe: ClusterProbe, adding: AddingWatch = new AddingWatch(clock, probe)) {

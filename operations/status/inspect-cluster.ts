@@ -164,7 +164,9 @@ class Inspection {
     return { connection, quorum, applied, report: { id, settings: own, logDirs, loading, levels, isCutOff } };
   }
 
-  /** It may know why it is fenced. That it is fenced is reported anyway, so a failure adds nothing. */
+  /**
+   * A fenced broker may know why it is fenced. Failures are ignored, because the broker is reported anyway.
+   */
   async #visitFenced({ id, address }: BrokerReachability): Promise<null> {
     const disks = await this.#open(address)
       .then(requests.disksOf)

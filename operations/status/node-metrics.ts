@@ -13,7 +13,7 @@ export function httpBeside({ host, port }: { host: string; port: number }): stri
 /** The default timeout of transactions. A producer that needs longer has asked for it, or is stuck. */
 const longTransactionSeconds = 60;
 
-/** One note, or none. */
+/** A note if a transaction has been open for too long; otherwise empty. */
 export function longTransactionNotes(loads: readonly (NodeLoad | null)[]): string[] {
   const seconds = Math.max(0, ...loads.map((load) => load?.transactionSeconds ?? 0));
   if (seconds < longTransactionSeconds) return [];

@@ -7,7 +7,7 @@ import { quorumRequest } from "../../client/admin/quorum.ts";
 import type { AddressFault } from "../../client/cluster/address-fault.ts";
 import { identify } from "../../client/cluster/advertised-address.ts";
 import { Connection } from "../../client/connection/connection.ts";
-import { asError, ClientError } from "../../client/errors.ts";
+import { asError, ClientError, hasClientCode } from "../../client/errors.ts";
 import {
   addressText,
   type ConnectionConfig,
@@ -52,7 +52,7 @@ export async function checkReachability(
   }
 }
 
-/** The first answer that names a controller; "none" if there is no such answer within `timeoutMs`. */
+/** The controller that a broker names first; "none" if no broker names one within `timeoutMs`. */
 export async function controllerKnownAt(
   env: ClientEnv,
   config: ConnectionConfig,
@@ -193,14 +193,14 @@ async function controllerAt(connection: Connection, timeoutMs: number): Promise<
     if (code !== 0) return errorInfo(code).retriable ? "none" : "unknown";
     return partition === undefined || partition.leaderId < 0 ? "none" : partition.leaderId;
   } catch (error) {
-    const isOlder = error instanceof ClientError && error.code === "UNSUPPORTED_BY_BROKER";
+    const isOlder = hasClientCode(error, "UNSUPPORTED_BY_BROKER");
     return isOlder ? "unknown" : "none";
   }
 }
 
 /** An error counts as "none". */
-async function firstKnown(asked: readonly Promise<ActiveController>[]): Promise<ActiveController> {
-  const known = asked.map(async (one) => {
+async function firstKnown(lookups: readonly Promise<ActiveController>[]): Promise<ActiveController> {
+  const known = lookups.map(async (one) => {
     const controller = await one;
     if (controller === "none") throw new ClientError("NO_LEADER", "no controller is known");
     return controller;

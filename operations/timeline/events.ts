@@ -5,7 +5,7 @@ export interface NodeEvent {
   /** The node that recorded the event. */
   readonly node: number;
   readonly sequence: number;
-  /** Unix ms: by the node's clock in its answer, by the clock of this process after reading. */
+  /** Unix ms: by the node's clock in its response, by the clock of this process after reading. */
   readonly wallMs: number;
   readonly monotonicMs: number;
   readonly kind: string;
@@ -101,7 +101,7 @@ export class ClockShift {
   }
 
   /**
-   * `nowMs` is the node's time in its answer, `sentMs` and `receivedMs` are the times of this process
+   * `nowMs` is the node's time in its response, `sentMs` and `receivedMs` are the times of this process
    * before and after.
    */
   addSample({ sentMs, nowMs, receivedMs }: { sentMs: number; nowMs: number; receivedMs: number }): void {

@@ -12,8 +12,8 @@ async function nodeBehind(ms: number, saysTime: boolean): Promise<TimelineReader
   server.removeAllListeners("request").on("request", (_, response) => {
     const nowMs = Date.now() - ms;
     const event = { sequence: 0, wallMs: nowMs, monotonicMs: 1, kind: "fenced", detail: { broker: 2 } };
-    const answer = { node: 1, incarnation: "life-1", first: 0, next: 1, dropped: 0, events: [event] };
-    response.end(JSON.stringify(saysTime ? { ...answer, nowMs } : answer));
+    const page = { node: 1, incarnation: "life-1", first: 0, next: 1, dropped: 0, events: [event] };
+    response.end(JSON.stringify(saysTime ? { ...page, nowMs } : page));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return new TimelineReader({ http: `127.0.0.1:${(server.address() as AddressInfo).port}` });

@@ -1,7 +1,8 @@
 // test: the canary and its limits, on a cluster that has no HTTP listeners, like Apache Kafka.
 import { expect, it } from "vitest";
-import { canaryTopic, startCanary } from "../../cli/watch/canary.ts";
-import type { StartCanary } from "../../console/server/failover/canary-writer.ts";
+import { startCanary } from "../../cli/watch/canary.ts";
+import type { StartCanary } from "../../console/server/options.ts";
+import { canaryTopic } from "../../operations/tool-topics.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 

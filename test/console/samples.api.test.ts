@@ -2,7 +2,7 @@
 import { expect, it, vi } from "vitest";
 import { signalBroker } from "../../cli/launch/cluster-folder.ts";
 import { Admin } from "../../client/index.ts";
-import { sampleGroups, sampleTopics } from "../../operations/sample-names.ts";
+import { sampleGroups, sampleTopics } from "../../operations/tool-topics.ts";
 import { Cluster } from "../../testing/index.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";

@@ -58,7 +58,6 @@ it("the registry client makes every call", { timeout }, async () => {
     "READONLY",
   ]);
   await client.deleteMode("list");
-  await client.deleteConfig("list");
   await expect(client.deleteSubject("a/b")).rejects.toMatchObject({ errorCode: 42206 });
   expect(await client.deleteVersion("list", 1)).toBe(1);
   expect(await client.deleteSubject("a/b")).toEqual([1]);

@@ -55,28 +55,28 @@ const questions = fc
 type Assignment = ReadonlyMap<string, readonly TopicPartition[]>;
 
 /** Every subscribed partition has exactly one owner, a subscriber. With `isPartial` some may have none. */
-function expectValid(question: AssignorInput, assignment: Assignment, isPartial = false): void {
+function expectValid(input: AssignorInput, assignment: Assignment, isPartial = false): void {
   const seen = new Set<string>();
-  for (const { memberId, topics } of question.members) {
+  for (const { memberId, topics } of input.members) {
     for (const partition of assignment.get(memberId)!) {
       expect(topics).toContain(partition.topic);
       expect(seen.has(topicPartitionKey(partition))).toBe(false);
       seen.add(topicPartitionKey(partition));
     }
   }
-  const subscribed = new Set(question.members.flatMap((item) => item.topics));
+  const subscribed = new Set(input.members.flatMap((item) => item.topics));
   let count = 0;
-  for (const [topic, partitions] of question.partitionCounts) if (subscribed.has(topic)) count += partitions;
+  for (const [topic, partitions] of input.partitionCounts) if (subscribed.has(topic)) count += partitions;
   if (!isPartial) expect(seen.size).toBe(count);
 }
 
 /** No chain of moves leads from a member to one with at least two partitions fewer. */
-function expectEven(question: AssignorInput, assignment: Assignment): void {
+function expectEven(input: AssignorInput, assignment: Assignment): void {
   const load = (id: string): number => assignment.get(id)!.length;
-  for (const { memberId: start } of question.members) {
+  for (const { memberId: start } of input.members) {
     const reached = new Set([start]);
     for (const from of reached) {
-      for (const other of question.members) {
+      for (const other of input.members) {
         if (assignment.get(from)!.some(({ topic }) => other.topics.includes(topic)))
           reached.add(other.memberId);
       }
@@ -86,13 +86,13 @@ function expectEven(question: AssignorInput, assignment: Assignment): void {
 }
 
 /** The question for the next generation, whose members report this assignment as their last. */
-function nextQuestion(
-  question: AssignorInput,
+function nextInput(
+  input: AssignorInput,
   assignment: Assignment,
   generationId: number,
   assignor: Assignor,
 ): AssignorInput {
-  const members = question.members.map((item) => {
+  const members = input.members.map((item) => {
     const lastAssignment = assignment.get(item.memberId) ?? [];
     return {
       ...item,
@@ -101,7 +101,7 @@ function nextQuestion(
       userData: assignor.userData({ lastAssignment, lastGenerationId: generationId }),
     };
   });
-  return { ...question, members };
+  return { ...input, members };
 }
 
 /** Whether the member has no other partitions in the second assignment than in the first. */
@@ -120,20 +120,20 @@ describe("assignors", () => {
   it.each([range, roundRobin, sticky, cooperativeSticky])(
     "$name: every partition once, to a subscriber",
     (assignor) => {
-      fc.assert(fc.property(questions, (question) => expectValid(question, assignor.assign(question))));
+      fc.assert(fc.property(questions, (input) => expectValid(input, assignor.assign(input))));
     },
   );
 
   it.each([sticky, cooperativeSticky])("$name: as even as subscriptions allow", (assignor) => {
-    const check = (question: AssignorInput): void => expectEven(question, assignor.assign(question));
+    const check = (input: AssignorInput): void => expectEven(input, assignor.assign(input));
     fc.assert(fc.property(questions, check), { numRuns: 300 });
   });
 
   it.each([sticky, cooperativeSticky])("$name: nothing moves when nothing has changed", (assignor) => {
-    const check = (question: AssignorInput): void => {
-      const first = assignor.assign(question);
-      const second = assignor.assign(nextQuestion(question, first, 1, assignor));
-      for (const { memberId } of question.members) {
+    const check = (input: AssignorInput): void => {
+      const first = assignor.assign(input);
+      const second = assignor.assign(nextInput(input, first, 1, assignor));
+      for (const { memberId } of input.members) {
         expect(isSubset(memberId, first, second) && isSubset(memberId, second, first)).toBe(true);
       }
     };
@@ -145,13 +145,13 @@ describe("assignors", () => {
     (assignor) => {
       const check = (size: number, count: number): void => {
         const members = Array.from({ length: size }, (_, index) => member(`m${index}`, ["a"]));
-        const question = { members, partitionCounts: new Map([["a", count]]) };
-        const first = assignor.assign(question);
-        const withNew = { ...question, members: [...members, member("new", ["a"])] };
-        const second = assignor.assign(nextQuestion(withNew, first, 1, assignor));
+        const input = { members, partitionCounts: new Map([["a", count]]) };
+        const first = assignor.assign(input);
+        const withNew = { ...input, members: [...members, member("new", ["a"])] };
+        const second = assignor.assign(nextInput(withNew, first, 1, assignor));
         // The others only give partitions to the new member.
         for (const { memberId } of members) expect(isSubset(memberId, second, first)).toBe(true);
-        const withoutOne = nextQuestion({ ...question, members: members.slice(1) }, first, 1, assignor);
+        const withoutOne = nextInput({ ...input, members: members.slice(1) }, first, 1, assignor);
         const third = assignor.assign(withoutOne);
         for (const { memberId } of members.slice(1)) expect(isSubset(memberId, first, third)).toBe(true);
         expectEven(withoutOne, third);
@@ -161,24 +161,24 @@ describe("assignors", () => {
   );
 
   it("cooperative-sticky waits for owned partitions, and is even after a few generations", () => {
-    const check = (question: AssignorInput, earlier: AssignorInput): void => {
+    const check = (input: AssignorInput, earlier: AssignorInput): void => {
       // The members own partitions that they got for other subscriptions.
       const former = cooperativeSticky.assign(earlier);
-      let asked = nextQuestion(question, former, 1, cooperativeSticky);
-      let assignment: Assignment = cooperativeSticky.assign(asked);
-      expectValid(asked, assignment, true);
-      for (const { memberId } of asked.members) {
-        const others = asked.members.filter((other) => other.memberId !== memberId);
+      let current = nextInput(input, former, 1, cooperativeSticky);
+      let assignment: Assignment = cooperativeSticky.assign(current);
+      expectValid(current, assignment, true);
+      for (const { memberId } of current.members) {
+        const others = current.members.filter((other) => other.memberId !== memberId);
         const owned = topicPartitionKeys(others.flatMap((other) => other.ownedPartitions));
         expect(topicPartitionKeys(assignment.get(memberId)!).isDisjointFrom(owned)).toBe(true);
       }
       // A partition that was revoked may make room for another move.
       for (let generation = 2; generation <= 6; generation++) {
-        asked = nextQuestion(question, assignment, generation, cooperativeSticky);
-        assignment = cooperativeSticky.assign(asked);
+        current = nextInput(input, assignment, generation, cooperativeSticky);
+        assignment = cooperativeSticky.assign(current);
       }
-      expectValid(question, assignment);
-      expectEven(question, assignment);
+      expectValid(input, assignment);
+      expectEven(input, assignment);
     };
     fc.assert(fc.property(questions, questions, check));
   });

@@ -1,4 +1,4 @@
-// adapter: the ACLs tab: the list, and the question why an access is allowed or denied.
+// adapter: the ACLs tab: the list, and the form that explains why an access is allowed or denied.
 import { type ReactNode, type SubmitEvent, useState } from "react";
 import { changeAcl, explainAccess } from "../../commands/access.ts";
 import type { AclRow } from "../../server/access/routes.ts";
@@ -116,7 +116,7 @@ function Revoke({ row: { acl, operation, resource }, close }: { row: AclRow; clo
 function Why(): ReactNode {
   const [fields, setFields] = useState({ principal: "", operation: "read", resource: "" });
   const [query, setQuery] = useState<typeof fields | null>(null);
-  // Part of the key, so that the same question gets a new answer.
+  // Part of the key, so that submitting the same form again sends a new request.
   const [submittedMs, setSubmittedMs] = useState(0);
   const { data, error } = usePolled(
     ["why", query, submittedMs],

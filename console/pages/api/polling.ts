@@ -1,6 +1,8 @@
-// adapter: polls the API while a page is visible, and keeps the last answer when a poll fails.
+// adapter: polls the API while a page is visible, and keeps the last response when a poll fails.
+
 import { QueryCache, QueryClient, type UseQueryResult, useQuery } from "@tanstack/react-query";
-import { ApiError, json } from "./client.ts";
+import type { Health } from "../../server/cluster/health.ts";
+import { ApiError, api, json } from "./client.ts";
 
 export const queryClient: QueryClient = new QueryClient({
   // The browser's idea of being offline says nothing about a server on this machine.
@@ -20,10 +22,10 @@ export const queryClient: QueryClient = new QueryClient({
 export type Polled<T> = UseQueryResult<T>;
 
 export interface PollOptions {
-  /** False asks only once. */
+  /** False fetches only once. */
   readonly everyMs?: number | false;
   readonly isEnabled?: boolean;
-  /** Keeps showing the answer for the previous key until the new one has arrived. */
+  /** Keeps showing the data for the previous key until the new one has arrived. */
   readonly keepsPrevious?: boolean;
 }
 
@@ -46,4 +48,10 @@ export function usePolled<T>(
 /** Polls everything on the page again, after a change. */
 export function refreshPage(): void {
   void queryClient.invalidateQueries();
+}
+
+/** The state of the cluster, polled once for all components. Undefined while it is unknown. */
+export function useHealth(): Health | undefined {
+  const { data, error } = usePolled(["health"], () => api.cluster.health.$get());
+  return error === null ? data : undefined;
 }

@@ -8,7 +8,7 @@ import type { Rates } from "../../server/cluster/traffic-history.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { BrokerButtons } from "../failover/broker-buttons.tsx";
-import { LatestIncidents } from "../failover/latest-incidents.tsx";
+import { LatestIncidents } from "../failover/incident-list.tsx";
 import { WorstLags } from "../groups/worst-lags.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
 import { byteRate, bytes, count, counted, rate } from "../ui/amounts.ts";

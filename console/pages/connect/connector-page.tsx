@@ -5,7 +5,7 @@ import type { ConnectorView, LogLine, TaskRow } from "../../server/connect/conne
 import type { Setting } from "../../server/connect/masking.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { TopicLinks } from "../streams/topic-links.tsx";
+import { TopicLinks } from "../streams/cells.tsx";
 import { ActionButton, ActionDialog, DialogButton } from "../ui/action.tsx";
 import { count, counted, moment, momentWidth } from "../ui/amounts.ts";
 import { Badge, Card, Empty, Facts, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";

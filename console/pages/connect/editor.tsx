@@ -265,7 +265,7 @@ function SettingField({ name, option, stored, edited, findings, onChange }: Sett
     value,
     placeholder: visible(isKept ? `Unchanged: ${stored.value}` : (option?.usual ?? "")),
     "aria-invalid": findings.some(({ isError }) => isError),
-    // It counts only when the field first appears, and scrolls to it.
+    // Takes effect only when the field is mounted, and scrolls it into view.
     autoFocus: edited === "",
   };
   const hasLines =

@@ -1,6 +1,6 @@
 // adapter: kills, pauses, resumes and starts a broker of a dev cluster. Elsewhere it shows nothing.
 import type { ReactNode } from "react";
-import { type ChaosAction, chaosCommand } from "../../commands/failover.ts";
+import { type ChaosAction, chaosCommand } from "../../commands/cluster.ts";
 import { api, json } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";

@@ -1,7 +1,7 @@
 // adapter: the Failover page: the brokers, their timelines, the incidents found in them, and the partitions.
 import "./failover.css";
 import { type ReactNode, useEffect } from "react";
-import { canaryCommand } from "../../commands/failover.ts";
+import { canaryCommand } from "../../commands/cluster.ts";
 import type { CanaryStatus } from "../../server/failover/canary.ts";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { BrokerNow, Lanes } from "../../server/failover/routes.ts";

@@ -1,12 +1,16 @@
 // adapter: incidents, each with a sentence, a bar of its four phases, and how the broker came back.
-import "./failover.css";
 import type { ReactNode } from "react";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
+import { Card, Empty } from "../ui/layout.tsx";
+import { Loaded } from "../ui/loaded.tsx";
+import { href } from "../ui/view.ts";
+import "./failover.css";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { Folded } from "../../server/failover/timelines.ts";
 import { clock, count, counted, duration, moment, zone } from "../ui/amounts.ts";
-import { Badge, Empty } from "../ui/layout.tsx";
+import { Badge } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
-import { href } from "../ui/view.ts";
 
 const causes = {
   killed: "was killed",
@@ -157,5 +161,25 @@ export function NoTimelines({ unread }: Pick<Folded, "unread">): ReactNode {
         <Text>{`Tried: ${tried.join(", ")}${unread.length > 3 ? " and more" : ""}.`}</Text>
       )}
     </Empty>
+  );
+}
+
+/** The latest incidents, for the overview. */
+export function LatestIncidents(): ReactNode {
+  const folded = usePolled(["incidents"], () => api.failover.incidents.$get(), { everyMs: 1_000 });
+  return (
+    <Card title="Latest incidents" isFlush actions={<a href={href("failover")}>Open the timeline</a>}>
+      <Loaded from={folded}>
+        {({ incidents, nodes, unread }) => {
+          if (incidents.length > 0) return <IncidentList incidents={incidents.slice(0, 3)} />;
+          if (nodes.length === 0) return <NoTimelines unread={unread} />;
+          return (
+            <Empty icon="good" title="No incidents">
+              The nodes' timelines show no failure.
+            </Empty>
+          );
+        }}
+      </Loaded>
+    </Card>
   );
 }

@@ -1,6 +1,9 @@
-// adapter: how the tables show a group's name, state and lag.
-import "../topics/topics.css";
+// adapter: how the tables show a group's name, type, state and lag.
 import type { ReactNode } from "react";
+import type { GroupListing } from "../../server/topics/client-types.ts";
+import { useSession } from "../api/session.ts";
+import { href } from "../ui/view.ts";
+import "../topics/topics.css";
 import type { GroupSummary } from "../../server/groups/group-state.ts";
 import type { GroupState, TotalLag } from "../../server/topics/client-types.ts";
 import { count } from "../ui/amounts.ts";
@@ -64,3 +67,14 @@ export const summaryColumns = {
     sortBy: ({ lag }) => lag,
   },
 } satisfies Record<string, Column<GroupSummary>>;
+
+type KindProps = Pick<GroupListing, "groupId" | "type" | "protocolType"> & { readonly isStreams: boolean };
+
+/** A group's type, as a link if it belongs to Streams or Connect. */
+export function Kind({ groupId, type, protocolType, isStreams }: KindProps): ReactNode {
+  // Sink connectors are recognizable only by the default name of their group.
+  const isSink = useSession().connect !== null && groupId.startsWith("connect-");
+  if (isStreams) return <a href={href("application", { name: groupId })}>Streams</a>;
+  if (protocolType === "connect" || isSink) return <a href={href("connect")}>Connect</a>;
+  return type[0]!.toUpperCase() + type.slice(1);
+}

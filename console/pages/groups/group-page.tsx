@@ -14,9 +14,8 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
-import { Lag, State } from "./cells.tsx";
+import { Kind, Lag, State } from "./cells.tsx";
 import { DeleteGroup, ResetOffsets } from "./group-dialogs.tsx";
-import { Kind } from "./kind.tsx";
 
 const tabs = { offsets: "Offsets", members: "Members" };
 

@@ -14,8 +14,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
-import { Lag, Several, State } from "./cells.tsx";
-import { Kind } from "./kind.tsx";
+import { Kind, Lag, Several, State } from "./cells.tsx";
 
 export function GroupsPage(): ReactNode {
   const list = usePolled(["groups"], () => api.groups.list.$get());

@@ -12,7 +12,7 @@ interface JsonProps {
   readonly marks: readonly Span[];
   readonly folds: Folds;
   readonly onFolds: (folds: Folds) => void;
-  /** What stands after the value at a path. */
+  /** Renders a control after the value at a path. */
   readonly action?: ((path: string) => ReactNode) | undefined;
 }
 

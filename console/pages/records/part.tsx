@@ -58,7 +58,7 @@ interface PartProps {
   readonly part: Part | null;
   readonly file: string;
   readonly sought: readonly Condition[];
-  /** What stands after the title, and after the value at a path. */
+  /** `note` is rendered after the title, and `action` after the value at a path. */
   readonly note?: ReactNode;
   readonly action?: (path: string) => ReactNode;
 }

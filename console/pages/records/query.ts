@@ -76,13 +76,13 @@ export const blank: DraftCondition = {
 const isBlank = ({ field, operator, text }: Condition): boolean =>
   field === "value" && operator === "contains" && text === "";
 
-/** Without a condition. If that began an alternative, the next one begins it. */
+/** Removes a condition. If it began an "or" group, the next condition begins that group. */
 export function without(conditions: readonly DraftCondition[], at: number): DraftCondition[] {
   const rest = conditions.toSpliced(at, 1);
   return rest[at] && conditions[at]!.isOr ? rest.with(at, { ...rest[at], isOr: true }) : rest;
 }
 
-/** Without the blank ones, and without the options that the form hides. */
+/** The draft's conditions, without blank ones and without the options that the form hides. */
 function conditionsOf({ conditions }: Draft): DraftCondition[] {
   return conditions
     .reduceRight((rest, one, at) => (isBlank(one) ? without(rest, at) : rest), conditions)

@@ -21,10 +21,10 @@ export interface Preview {
   readonly isReady: boolean;
   /** The record's line, once it is known. */
   readonly record: object | null;
-  /** That of the value. */
+  /** The id of the value's schema. */
   readonly schemaId: number | null;
   readonly notices: ReactNode;
-  /** Resolves with a sentence that reports it. */
+  /** Writes the record, and resolves with a confirmation to show. */
   write(): Promise<string>;
 }
 

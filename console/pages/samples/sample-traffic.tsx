@@ -1,10 +1,9 @@
 // adapter: offers sample traffic on an empty dev cluster, stops it, and removes what it has made.
 
 import type { ReactNode } from "react";
-import { removeTrafficCommand, trafficCommand } from "../../commands/samples.ts";
+import { removeTrafficCommand, trafficCommand } from "../../commands/cluster.ts";
 import { api, asProblem } from "../api/client.ts";
-import { useHealth } from "../api/health.ts";
-import { refreshPage, usePolled } from "../api/polling.ts";
+import { refreshPage, useHealth, usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionButton, ActionDialog, DialogButton } from "../ui/action.tsx";
 import { Button } from "../ui/controls.tsx";

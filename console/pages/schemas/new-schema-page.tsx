@@ -53,7 +53,7 @@ function Editor({ isNew, fields, onChange }: EditorProps): ReactNode {
   const area = useRef<HTMLTextAreaElement>(null);
   const [isChecking, setIsChecking] = useState(false);
   const [response, setResponse] = useState<{ to: DraftFields; outcome: Checked | Problem } | null>(null);
-  // An answer counts only for the very fields that were sent.
+  // A response applies only while the fields are still those that were sent.
   const outcome = response?.to === fields ? response.outcome : null;
   const set = (changes: Partial<DraftFields>): void => onChange({ ...fields, ...changes });
   const check = async (event: SubmitEvent): Promise<void> => {

@@ -1,12 +1,16 @@
-// adapter: what the Schemas pages share: a schema's text with its differences, and links to versions.
+// adapter: what the Schemas pages share: a schema's text with its differences, and links to schemas.
 import "./schemas.css";
-import { type ReactNode, useMemo } from "react";
+import type { ReactNode } from "react";
+import { useMemo } from "react";
 import { indentJson } from "../../../base/indent-json.ts";
 import type { SchemaContent } from "../../server/schemas/registering.ts";
 import type { Place } from "../../server/schemas/routes.ts";
+import { api } from "../api/client.ts";
+import { usePolled } from "../api/polling.ts";
 import { counted } from "../ui/amounts.ts";
+import { Icon } from "../ui/icon.tsx";
 import { Notice } from "../ui/layout.tsx";
-import { Text } from "../ui/text.tsx";
+import { Text, visible } from "../ui/text.tsx";
 import { href } from "../ui/view.ts";
 import { type DiffLine, lineDiff } from "./line-diff.ts";
 
@@ -77,5 +81,24 @@ export function placeLinks(places: readonly (Place & { name?: string })[], more 
       ))}
       {more > 0 && `and ${counted(more, "more schema")}`}
     </>
+  );
+}
+
+const subjectLinksMax = 3;
+
+/** Links from a topic's page to the subjects that are named after the topic. */
+export function TopicSubjects({ topic }: { topic: string }): ReactNode {
+  const call = () => api.schemas["of-topic"].$get({ query: { name: topic } });
+  const subjects = usePolled(["subjects of", topic], call, { everyMs: 10_000 }).data?.data ?? [];
+  const link = (to: string, label: string, title?: string): ReactNode => (
+    <a key={to} className="subject-link" href={to} title={title}>
+      <Icon name="schemas" />
+      <Text>{label}</Text>
+    </a>
+  );
+  if (subjects.length > subjectLinksMax)
+    return link(href("schemas", { filter: `${topic}-` }), `${subjects.length} schemas`);
+  return subjects.map((name) =>
+    link(href("subject", { name }), `${name.slice(topic.length + 1)} schema`, visible(name)),
   );
 }

@@ -1,14 +1,17 @@
 // adapter: the frame around every page: the token prompt, the menu, and a message if a page crashes.
-import { HealthBanner } from "./health-banner.tsx";
+import type { ReactNode } from "react";
+import { useHealth } from "../api/polling.ts";
+import { BrokerButtons } from "../failover/broker-buttons.tsx";
+import { Notice } from "../ui/layout.tsx";
 import "./shell.css";
-import { Component, Fragment, type ReactNode, useCallback, useEffect, useRef, useState } from "react";
+import { Component, Fragment, useCallback, useEffect, useRef, useState } from "react";
 import { api, asProblem } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { SessionContext, useSession } from "../api/session.ts";
 import { currentToken, saveToken } from "../api/token.ts";
 import { Button, Field, Input } from "../ui/controls.tsx";
 import { Icon } from "../ui/icon.tsx";
-import { Badge, Empty, Notice, Page } from "../ui/layout.tsx";
+import { Badge, Empty, Page } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
 import { toggleTheme, useIsDark } from "../ui/theme.ts";
 import { Toasts } from "../ui/toasts.tsx";
@@ -178,4 +181,18 @@ class CrashGuard extends Component<{ children: ReactNode }, { error: unknown }> 
       </Page>
     );
   }
+}
+
+/** One line above a page while brokers or the controller are missing. */
+function HealthBanner(): ReactNode {
+  const health = useHealth();
+  if (!health?.banner) return null;
+  const buttons = health.lostIds.map((id) => <BrokerButtons key={id} id={id} isForRecovery />);
+  return (
+    <div className="health-banner">
+      <Notice tone={health.isStalled ? "bad" : "warning"} title={health.banner.title} actions={buttons}>
+        {health.banner.text}
+      </Notice>
+    </div>
+  );
 }

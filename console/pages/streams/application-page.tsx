@@ -15,9 +15,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
-import { flowColumns } from "./flow-columns.ts";
-import { StateBadge } from "./states.tsx";
-import { TopicLinks } from "./topic-links.tsx";
+import { flowColumns, StateBadge, TopicLinks } from "./cells.tsx";
 import { Topology } from "./topology.tsx";
 
 const tabs = { topology: "Topology", tasks: "Tasks", instances: "Instances", dropped: "Dropped records" };

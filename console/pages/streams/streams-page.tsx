@@ -11,9 +11,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
-import { flowColumns } from "./flow-columns.ts";
-import { StateBadge } from "./states.tsx";
-import { TopicLinks } from "./topic-links.tsx";
+import { flowColumns, StateBadge, TopicLinks } from "./cells.tsx";
 
 const columns: readonly Column<ApplicationRow>[] = [
   {

@@ -6,7 +6,7 @@ import type { Graph, GraphNode } from "../../server/streams/graph.ts";
 import { about, counted, rate } from "../ui/amounts.ts";
 import { visible } from "../ui/text.tsx";
 import { href } from "../ui/view.ts";
-import { TopicLinks } from "./topic-links.tsx";
+import { TopicLinks } from "./cells.tsx";
 
 const roles = new Map([
   ["source", "Reads topic"],

@@ -11,7 +11,7 @@ import { Field, Input } from "../ui/controls.tsx";
 import { Badge, Card, Notice } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
 import { type Column, Table } from "../ui/table.tsx";
-import { OwnerWarning } from "./owner.tsx";
+import { OwnerWarning } from "./cells.tsx";
 import { numberColumn, Preview } from "./preview.tsx";
 import { AddPartitions, type TopicDialogProps } from "./topic-dialogs.tsx";
 

@@ -11,7 +11,7 @@ import { Field, Input } from "../ui/controls.tsx";
 import { Facts, Notice } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
 import { navigate } from "../ui/view.ts";
-import { OwnerWarning } from "./owner.tsx";
+import { OwnerWarning } from "./cells.tsx";
 
 /** An action can finish after the user has moved on, and should not pull them back. */
 export async function thenGo(action: Promise<unknown>, ...view: Parameters<typeof navigate>): Promise<void> {

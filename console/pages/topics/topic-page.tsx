@@ -2,19 +2,17 @@
 
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
-import { useHealth } from "../api/health.ts";
-import { usePolled } from "../api/polling.ts";
+import { useHealth, usePolled } from "../api/polling.ts";
 import { TopicGroups } from "../groups/topic-groups.tsx";
 import { RecordsTab } from "../records/records-tab.tsx";
-import { TopicSubjects } from "../schemas/topic-subjects.tsx";
+import { TopicSubjects } from "../schemas/schema-text.tsx";
 import { DialogButton } from "../ui/action.tsx";
 import { bytes, count, rate } from "../ui/amounts.ts";
 import { Badge, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
-import { Health } from "./health.tsx";
-import { Owner } from "./owner.tsx";
+import { Health, Owner } from "./cells.tsx";
 import { Partitions } from "./partitions.tsx";
 import { Settings } from "./settings.tsx";
 import { DeleteTopic } from "./topic-dialogs.tsx";

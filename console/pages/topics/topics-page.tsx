@@ -3,8 +3,7 @@
 import { type ReactNode, useMemo, useState } from "react";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
 import { api } from "../api/client.ts";
-import { useHealth } from "../api/health.ts";
-import { usePolled } from "../api/polling.ts";
+import { useHealth, usePolled } from "../api/polling.ts";
 import { Lag, Several } from "../groups/cells.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
 import { DialogButton } from "../ui/action.tsx";
@@ -16,8 +15,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
-import { Health } from "./health.tsx";
-import { Owner } from "./owner.tsx";
+import { Health, Owner } from "./cells.tsx";
 import { useFigures, useShown } from "./shown.ts";
 import { CreateTopic } from "./topic-dialogs.tsx";
 

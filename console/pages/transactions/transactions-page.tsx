@@ -1,6 +1,6 @@
 // adapter: the Transactions page: what is open, what hangs, and where consumers wait for it.
 import { type ReactNode, useState } from "react";
-import { abortById, abortHanging } from "../../commands/transactions.ts";
+import { abortById, abortHanging } from "../../commands/cluster.ts";
 import type { Blocker, Blockers } from "../../server/transactions/blockers.ts";
 import type { OpenRow } from "../../server/transactions/routes.ts";
 import { api } from "../api/client.ts";

@@ -54,7 +54,7 @@ export class MovesWatch {
     return brokers.filter(({ state }) => state === "up").map(({ id }) => id);
   }
 
-  /** The answers of those brokers that give one. */
+  /** The results of the brokers that respond in time. */
   async #ofBrokers<T>(request: (id: number) => Promise<T | null>): Promise<T[]> {
     const ids = await this.#upIds();
     const finished = new AbortController();

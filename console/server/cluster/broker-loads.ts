@@ -28,7 +28,7 @@ export const rateSpanMaxMs = 10_000;
 const timeoutMs = 3_000;
 const guessMs = 300_000;
 const bodyBytesMax = 16 * 1024 * 1024;
-/** Metrics do not name their node. A timeline does, and has no events this far ahead. */
+/** Metrics do not name their node, but a timeline does. This request for one returns no events. */
 const identityPath = "/timeline?from=999999999999999";
 
 export class BrokerLoads {
@@ -43,7 +43,10 @@ export class BrokerLoads {
     this.#listeners = context.shared(HttpListeners);
   }
 
-  /** `isIdle`: no page is waiting, so slow listeners are awaited, and silent guessed ports rarely tried. */
+  /**
+   * With `isIdle`, no page is waiting. Slow listeners are then awaited, and guessed ports that have never
+   * responded are rarely tried.
+   */
   async read({ isIdle = false } = {}): Promise<Loads> {
     const addresses = await this.#listeners.addresses();
     const sources = sourcesFor(this.#sources, addresses, (address) => this.#sourceAt(address));

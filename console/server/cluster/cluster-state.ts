@@ -3,9 +3,9 @@
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { pause } from "../../../base/real/pause.ts";
 import type { PartitionDescription, QuorumDescription, TopicDescription } from "../../../client/index.ts";
-import { canaryTopic } from "../../../operations/canary-topic.ts";
 import { AddingWatch } from "../../../operations/status/adding-watch.ts";
 import { ClusterProbe, type ProbedCluster } from "../../../operations/status/cluster-probe.ts";
+import { canaryTopic } from "../../../operations/tool-topics.ts";
 import type { ConsoleContext } from "../context.ts";
 import { Source } from "../source.ts";
 

@@ -5,7 +5,7 @@ import { pause } from "../../../base/real/pause.ts";
 import { HealthWatch } from "../../../operations/status/health-watch.ts";
 import { isLost } from "../../../operations/status/partition-health.ts";
 import type { ConsoleContext } from "../context.ts";
-import type { DevBroker } from "../dev-controls.ts";
+import type { DevBroker } from "../options.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import type { Reading } from "../source.ts";
 import { TopicOwners } from "../topics/owners.ts";

@@ -6,7 +6,7 @@ import type { NodeActivity } from "../../../operations/status/node-metrics.ts";
 import { laggingReplicas, partitionsByCondition } from "../../../operations/status/partition-health.ts";
 import type { ProbedBroker, ProbedCluster, ProbedTopic } from "../../../operations/status/probed-cluster.ts";
 import { timeOf } from "../../../operations/status/quorum-findings.ts";
-import type { DevBroker } from "../dev-controls.ts";
+import type { DevBroker } from "../options.ts";
 
 export interface BrokerFacts {
   readonly id: number;

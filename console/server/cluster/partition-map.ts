@@ -37,7 +37,7 @@ export const cellsMax = 3_000;
 export const topicsMax = 200;
 export const highlightMs = 8_000;
 const countedTopicsMax = 50;
-/** After a longer time without a look, nobody knows how recent a change is. */
+/** After a longer gap between polls, it is unknown how recent a change of leader is. */
 const watchedMs = 5_000;
 
 /** Remembers when the leader of each partition last changed. */

@@ -6,8 +6,8 @@ import { Source } from "../source.ts";
 import { startRecording } from "./recorder.ts";
 
 it("does not discard a slow load of the topics", async () => {
-  const answer = Promise.withResolvers<string>();
-  const load = vi.fn(() => answer.promise);
+  const response = Promise.withResolvers<string>();
+  const load = vi.fn(() => response.promise);
   const topics = new Source(load);
   const reading = topics.read();
   const closer = new AbortController();
@@ -15,7 +15,7 @@ it("does not discard a slow load of the topics", async () => {
   startRecording({ closing: closer.signal, shared: () => part } as unknown as ConsoleContext);
   await setImmediate();
   closer.abort();
-  answer.resolve("orders");
+  response.resolve("orders");
   await reading;
   expect(load).toHaveBeenCalledOnce();
 });

@@ -19,13 +19,13 @@ export function startRecording(context: ConsoleContext): void {
     while (!closing.aborted) {
       // A failure leaves a gap, and a page that asks gets its reason.
       const failure = await sample().then(() => null, problemOf);
-      // A page that opens next should get the topics of that moment.
+      // Expire the topics that the sample has cached, so that a page that opens next gets fresh ones.
       context.shared(ClusterState).topics.expire();
       await pause(failure?.kind === "denied" ? deniedMs : everyMs, closing);
     }
   };
   void repeat(trafficMs, () => context.shared(TrafficWatch).record());
   void repeat(lagMs, () => context.shared(GroupState).record());
-  // Once, so that the first list of topics is right.
+  // Finds the owners of topics at the start, so that the first list of topics already shows them.
   void context.shared(TopicOwners).names();
 }

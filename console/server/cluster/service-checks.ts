@@ -1,13 +1,12 @@
 // adapter: checks Connect, Streams, transactions and the schema registry for the overview. A check that fails
 // or has not ended is reported as such, and never counts as passed.
-import { realClientEnv } from "../../../base/real/client-env.ts";
 import { hasClientCode, RegistryError } from "../../../client/core.ts";
-import { RegistryClient } from "../../../client/shells.ts";
+import type { RegistryClient } from "../../../client/shells.ts";
 import { Workers } from "../connect/workers.ts";
-import { adminTimeouts, type ConsoleContext } from "../context.ts";
+import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
-import { StreamsState } from "../streams/streams-state.ts";
+import { StreamsState } from "../streams/applications.ts";
 import { findBlockers } from "../transactions/blockers.ts";
 import { peek } from "./peek.ts";
 import {
@@ -47,12 +46,10 @@ export class ServiceChecks {
   readonly #checks: Readonly<Record<string, Source<Findings>>>;
 
   constructor(context: ConsoleContext) {
-    const { connection, connect } = context.options;
+    const { connect } = context.options;
     const workers = context.shared(Workers);
     const admin = context.newAdmin();
-    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
-    const registry = new RegistryClient(realClientEnv(), { ...connection, ...timeouts });
-    context.onClose(() => registry.close());
+    const registry = context.newRegistryClient();
     const { list } = context.shared(StreamsState);
     this.#checks = {
       "Connect workers": new Source(
@@ -91,7 +88,7 @@ async function checkConnectors(workers: Workers): Promise<Findings> {
     return connectorFindings(await latest(workers.connectorList));
   } catch (error) {
     const problem = problemOf(error);
-    // The check of the workers says why there is none.
+    // If there is no worker to call, the check "Connect workers" reports why.
     if (workers.target === null) return nothing;
     if (problem.kind === "unavailable") return unreachable("Connect is unreachable.", "connect", problem);
     throw error;

@@ -39,7 +39,7 @@ export function withChanges(stored: Config, changes: readonly Change[]): Config 
   return Object.fromEntries(merged);
 }
 
-/** Those of Connect itself. A plugin can have others with this prefix. */
+/** The `errors.*` options of Connect itself. A plugin can define others with this prefix. */
 const errorsOption = /^errors\.(tolerance|restart|(retry|log|deadletterqueue)\..+)$/;
 
 /** True if the setting cannot decide where a secret is sent, or whether it is masked. */

@@ -61,7 +61,7 @@ export class Workers {
   #published = new Map<string, readonly string[]>();
   /** The Connect cluster that the console keeps to. */
   #cluster: string | null = null;
-  /** The one whose data the sources hold. */
+  /** The Connect cluster whose data is cached. */
   #loaded: string | null = null;
 
   constructor(context: ConsoleContext) {
@@ -96,7 +96,7 @@ export class Workers {
     );
   }
 
-  /** Turns to another Connect cluster, at a visitor's request. */
+  /** Switches to another Connect cluster, at a visitor's request. */
   async manage(cluster: string): Promise<void> {
     const { workers } = await this.#searchNow();
     if (!workers.some((one) => one.cluster === cluster && one.isCalled && one.problem === null))
@@ -176,7 +176,10 @@ export class Workers {
     return data.values().some(({ kind }) => kind === "connect");
   }
 
-  /** Where a standalone worker may be. A group that has not named its workers yet may have one there. */
+  /**
+   * The URL at which a standalone worker may run. Null if it could belong to a group, including one that has
+   * not reported its workers yet.
+   */
   #unclaimedUrl(groups: readonly GroupListing[]): string | null {
     const isClaimed = groups.some(({ groupId, state }) => {
       const urls = this.#published.get(groupId) ?? [];
@@ -189,7 +192,10 @@ export class Workers {
     return portOf(url) === portOf(this.#context.options.standaloneUrl);
   }
 
-  /** Another cluster may have connectors of the same names, so only a read-only console turns to it. */
+  /**
+   * Only a read-only console switches to another Connect cluster by itself, because that one may have
+   * connectors of the same names.
+   */
   #chooseAmong(workers: readonly FoundWorker[]): void {
     const { dev, isReadOnly } = this.#context.options;
     // A group still lists a worker that has died, whose port a worker of another group may have taken.

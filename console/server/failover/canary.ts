@@ -6,8 +6,8 @@ import { ClusterState } from "../cluster/cluster-state.ts";
 import { isOtherCluster, otherCluster } from "../cluster/dev-identity.ts";
 import { peek } from "../cluster/peek.ts";
 import type { ConsoleContext } from "../context.ts";
+import type { CanaryWriter } from "../options.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
-import type { CanaryWriter } from "./canary-writer.ts";
 import { Waits } from "./waits.ts";
 
 export interface CanaryStatus {

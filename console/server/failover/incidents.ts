@@ -1,17 +1,18 @@
-// core: turns each outage into an incident: how many partitions moved, the four phases, and what a producer
-// felt. An incident has counts, never names: the nodes' listeners know nothing of the login's rights.
+// core: turns each outage into an incident: how many partitions moved, the four phases, and how long a
+// producer waited. An incident has counts, never names: the nodes' listeners know nothing of the login's
+// rights.
 
 import type { NodeEvent } from "../../../operations/timeline/events.ts";
 import { marksOf, type Phases, phasesOf } from "../../../operations/timeline/phases.ts";
 import { between, type Gap } from "./history.ts";
-import { majorityLosses } from "./majority.ts";
-import { type Cause, type ControllerTerm, findOutages, type Outage, partitionOf } from "./outages.ts";
+import type { Outage } from "./outages.ts";
+import { type Cause, type ControllerTerm, findOutages, partitionOf } from "./outages.ts";
 import type { Wait } from "./waits.ts";
 
 export interface Incident {
   readonly node: number;
   readonly cause: Cause;
-  /** The first sign, unless `isStartExact`. */
+  /** When the failure happened if `isStartExact`, otherwise when it was first noticed. */
   readonly startMs: number;
   readonly isStartExact: boolean;
   readonly wasController: boolean;
@@ -146,4 +147,33 @@ function followedPartition(
   const first = (kind: string): NodeEvent | undefined =>
     events.find((event) => event.kind === kind && event.node !== node && led.has(partitionOf(event)));
   return first("first-acknowledged-write") ?? first("became-leader");
+}
+
+/**
+ * Returns a function that finds the first moment from `fromMs` on at which a majority of the voters was down,
+ * or infinity. No failover can proceed then, and there may be no node to record anything, so a phase that
+ * spans such a time would only measure how long the nodes stayed down.
+ */
+function majorityLosses(
+  events: readonly NodeEvent[],
+  outages: readonly Outage[],
+): (fromMs: number) => number {
+  const links = events.filter(({ kind }) => kind === "peer-heard" || kind === "peer-connection-lost");
+  // Every node reports its links, but only to voters. A node that reports alone has nobody to name it.
+  const voters = new Set(links.map(({ detail }) => detail.peer));
+  if (links.length > 0 && links.every(({ node }) => node === links[0]!.node)) voters.add(links[0]!.node);
+  const absences = outages
+    .filter(({ node, cause }) => voters.has(node) && cause !== "moved")
+    .map(({ node, cause, startMs, backMs }) => {
+      // No other node noticed that it stopped, so it may have been down since its last event.
+      const last =
+        cause === "restarted" ? events.findLast((one) => one.node === node && one.wallMs < startMs) : null;
+      return { node, fromMs: last?.wallMs ?? startMs, toMs: backMs ?? Number.POSITIVE_INFINITY };
+    });
+  const isLost = (atMs: number): boolean => {
+    const away = absences.filter(({ fromMs, toMs }) => fromMs <= atMs && atMs < toMs);
+    return away.length > 0 && 2 * new Set(away.map(({ node }) => node)).size >= voters.size;
+  };
+  const losses = absences.map(({ fromMs }) => fromMs).filter(isLost);
+  return (fromMs) => (isLost(fromMs) ? fromMs : Math.min(...losses.filter((ms) => ms >= fromMs)));
 }

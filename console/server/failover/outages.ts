@@ -12,7 +12,7 @@ export type ProcessEvent = "process-killed" | "process-paused" | "process-seen-p
 export interface Outage {
   readonly node: number;
   cause: Cause;
-  /** The first sign, unless `isStartExact`. */
+  /** When the failure happened if `isStartExact`, otherwise when it was first noticed. */
   readonly startMs: number;
   readonly isStartExact: boolean;
   readonly wasController: boolean;
@@ -26,7 +26,7 @@ export interface Outage {
   caughtUpMs: number | null;
 }
 
-/** From `startMs` until the next reign. */
+/** From `startMs` until the next controller's term. */
 export interface ControllerTerm {
   readonly node: number;
   readonly startMs: number;
@@ -184,7 +184,7 @@ class OutageFold {
   #fenced(id: number): void {
     const state = this.#node(id);
     const { latest, suspicion } = state;
-    // It was heard again, but too late, or as a new process.
+    // The node came back, but too late to avoid being fenced, or as a new process.
     const isLate = latest?.isFenced === false && this.#atMs - (latest.backMs ?? 0) <= sameFailureMs;
     if (latest !== null && isLate && suspicion === null) {
       latest.backMs = null;

@@ -3,8 +3,8 @@ import { Hono } from "hono";
 import { pause } from "../../../base/real/pause.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
-import type { DevBroker, DevControls } from "../dev-controls.ts";
 import { body, digits, flag, oneOf, optional, query, whole } from "../input.ts";
+import type { DevBroker, DevControls } from "../options.ts";
 import { ProblemError } from "../problem.ts";
 import { type Reading, Source } from "../source.ts";
 import { Canary, type CanaryStatus } from "./canary.ts";
@@ -75,7 +75,7 @@ async function lanes(
 
 async function brokersNow(context: ConsoleContext): Promise<BrokerNow[]> {
   const cluster = context.shared(ClusterState);
-  // These two fail or hang exactly when the page is most needed.
+  // The cluster's sources fail or hang during a failover, when this page is most needed.
   const current = <T>(source: Source<T>): Promise<T | null> =>
     Promise.race([
       source.read().then(

@@ -5,7 +5,7 @@ import { pause } from "../../../base/real/pause.ts";
 import { TimelineReader } from "../../../operations/timeline/timeline-watch.ts";
 import { HttpListeners } from "../cluster/http-listeners.ts";
 import type { ConsoleContext } from "../context.ts";
-import type { DevBroker } from "../dev-controls.ts";
+import type { DevBroker } from "../options.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
 import { Canary } from "./canary.ts";

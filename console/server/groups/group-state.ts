@@ -232,7 +232,7 @@ export class GroupState {
 
   async #worst(): Promise<{ groups: GroupSummary[]; total: number; unknown: number; isComplete: boolean }> {
     const { data, problem } = await this.list.read();
-    // The recorder would ask the same on the same connections, and delay the page.
+    // Holds the recorder off: it would send the same requests on the same connections, and delay the page.
     this.#allMeasuredMs = Number.POSITIVE_INFINITY;
     const measured = await this.#measure(data.groups.map(({ groupId }) => groupId)).finally(() => {
       this.#allMeasuredMs = performance.now();

@@ -13,7 +13,7 @@ import { openSchemaCache, type SchemaCache } from "../../../client/shells.ts";
 import { schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import { Undecoded } from "../../../registry/tools/filter.ts";
 import { type Decoded, RecordDecoder } from "../../../registry/tools/record-decoder.ts";
-import { adminTimeouts } from "../context.ts";
+import { timeouts } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 
 const attemptsMax = 2;
@@ -61,7 +61,7 @@ export class Decoding {
       } catch (error) {
         this.#signal.throwIfAborted();
         if (hasClientCode(error, "REGISTRY_UNAVAILABLE")) {
-          // With a cause, the brokers did not say whether they have a registry.
+          // If the error has a cause, the lookup failed, so the cluster may still have a registry.
           this.#hasRegistry = error.cause !== undefined;
           if (!this.#hasRegistry) return await this.decode(record, part);
           this.#outage = { message: error.message, atMs: performance.now() };
@@ -72,7 +72,6 @@ export class Decoding {
   }
 
   #connect(): { cache: SchemaCache; decoder: RecordDecoder } {
-    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
     const connection: ConnectionConfig = {
       ...this.#connection,
       ...timeouts,

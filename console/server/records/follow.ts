@@ -15,7 +15,7 @@ import { type Offline, type Send, TimeSlice } from "./reading.ts";
 import { type Row, rowOf } from "./rows.ts";
 import { partitionsMax } from "./search-range.ts";
 
-/** Twice as many as a page keeps, or as can wait. */
+/** The most rows of open transactions that are tracked: twice as many as a page keeps. */
 const openMax = 2_000;
 
 const openShape = object({ partition: whole(), offset: whole(), producerId: whole() });

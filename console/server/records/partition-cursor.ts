@@ -1,8 +1,8 @@
 // core: one partition of a search: the offsets that are left, and the records that are loaded but not yet
-// examined. A lane is finished by its position, never by counting, since compaction and transaction markers
-// leave gaps.
+// examined. It is finished when its position says so, not after a count of records, since compaction and
+// transaction markers leave gaps.
 //
-// Brokers only read forwards. So a backward lane loads a window that ends at its position, and hands out
+// Brokers only read forwards. So a backward cursor loads a window that ends at its position, and hands out
 // nothing until it has the whole window. The window doubles each time, up to about one fetch.
 import type { SkippedBatch } from "../../../client/core.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
@@ -23,13 +23,13 @@ export class PartitionCursor {
   high: number;
   /** True if `next` has been examined and matches. */
   hasMatch = false;
-  /** The timestamp at which the lane stands. Null before its first record. */
+  /** The timestamp of the last record that was passed; null before the first. */
   time: number | null = null;
   /** Why the last fetch failed. */
   failure: Error | null = null;
   /** Consecutive responses that had room for records and contained none. */
   emptyResponses = 0;
-  /** The next record is the last. */
+  /** In reverse reading order, so that the next record can be popped. */
   #loaded: Loaded[] = [];
   /** The position once all loaded records have been passed. */
   #loadedTo = 0;
@@ -102,7 +102,7 @@ export class PartitionCursor {
     this.#fetchBytes = Math.min(fetchBytesMax, Math.ceil(1.1 * wanted * bytesPerOffset) + fetchBytesMin);
   }
 
-  /** The log now begins at `start`. Returns how many offsets of the lane are lost. */
+  /** The log now begins at `start`. Returns how many unread offsets are lost. */
   cutAt(start: number): number {
     const lost = Math.min(start, this.high) - this.low;
     this.low += lost;

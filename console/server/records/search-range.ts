@@ -51,7 +51,8 @@ export async function findRange(log: TopicLog, partitions: number[], { from, at 
     known = known.filter((partition) => typeof found.get(partition) === "number");
     return found as Map<number, number>;
   };
-  // In this order, a transaction that is open throughout is counted, and no write falls between two answers.
+  // In this order, a transaction that is open throughout is counted, and no write falls between two
+  // responses.
   const ends = await lookUp("end");
   const highs = await lookUp("readable");
   const starts = await lookUp("start");

@@ -1,5 +1,5 @@
-// adapter: one request of a search. It loads records into a lane per partition, examines them up to each
-// lane's next match, and sends the matches merged by timestamp, until it reaches a limit.
+// adapter: one request of a search. It loads records into a cursor per partition, examines them up to each
+// partition's next match, and sends the matches merged by timestamp, until it reaches a limit.
 
 import { pause } from "../../../base/real/pause.ts";
 import type { LogFetchResult, TopicLog } from "../../../operations/records/topic-log.ts";
@@ -136,7 +136,7 @@ export class Search {
     return this.#cursors.reduce((sum, { low, high }) => sum + high - low, 0);
   }
 
-  /** Takes matches in order, until a lane that has to load first could have the next one. */
+  /** Takes matches in order, until a partition that has to load first could have the next one. */
   async #merge(isLast: boolean): Promise<void> {
     for (const cursor of this.#cursors) if (cursor.next !== undefined) await this.#examine(cursor);
     while (this.#matches < this.#plan.limits.matches) {
@@ -161,7 +161,7 @@ export class Search {
     return this.#plan.cursor.isBackward ? -time : time;
   }
 
-  /** Passes the lane's loaded records up to its next match. */
+  /** Passes the cursor's loaded records up to its next match. */
   async #examine(cursor: PartitionCursor): Promise<void> {
     const { filter } = this.#plan;
     if (this.#isLate()) return;
@@ -204,7 +204,8 @@ export class Search {
     let cursors = drained.filter(({ failure }) => failure === null);
     if (cursors.length > 0) this.#offlineSinceMs = null;
     else {
-      // A silent broker delays every fetch that includes it, so failed lanes wait until the others are done.
+      // A silent broker delays every fetch that includes it, so failed partitions wait until the others are
+      // done.
       this.#offlineSinceMs ??= performance.now();
       await pause(100, signal);
       await log.refresh();

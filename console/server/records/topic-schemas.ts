@@ -2,16 +2,15 @@
 // one if a subject is named after it, or if its latest records were written with one.
 import type { PartName } from "../../../base/formats/decoders.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";
-import { realClientEnv } from "../../../base/real/client-env.ts";
 import { hasClientCode, hasRules, RegistryError, type StoredSchema } from "../../../client/core.ts";
-import { RegistryClient } from "../../../client/shells.ts";
+import type { RegistryClient } from "../../../client/shells.ts";
 import type { TopicLog } from "../../../operations/records/topic-log.ts";
 import { readFrame, schemaIdHeader, schemaKeyOf } from "../../../proto/schemas/framing.ts";
 import type { SchemaKey, SchemaText } from "../../../proto/schemas/types.ts";
 import { dynamicFormats } from "../../../registry/formats/dynamic-formats.ts";
 import { schemaFormats } from "../../../registry/formats/formats.ts";
 import { RecordEncoder } from "../../../registry/tools/record-encoder.ts";
-import { adminTimeouts, type ConsoleContext } from "../context.ts";
+import type { ConsoleContext } from "../context.ts";
 import { flag, object, optional, text, type ValueOf, whole } from "../input.ts";
 import { ProblemError, problemOf } from "../problem.ts";
 import { latestRecords } from "./whole-records.ts";
@@ -47,9 +46,7 @@ class Registry {
   readonly client: RegistryClient;
 
   constructor(context: ConsoleContext) {
-    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
-    this.client = new RegistryClient(realClientEnv(), { ...context.options.connection, ...timeouts });
-    context.onClose(() => this.client.close());
+    this.client = context.newRegistryClient();
   }
 }
 
@@ -164,7 +161,10 @@ export class TopicSchemas {
     return `${facts} Such a key counts as another key. To replace or delete one, edit and resend its record.`;
   }
 
-  /** Under `expected`, or under a subject that is named after the topic and the schema's record. */
+  /**
+   * Whether the schema is registered under `expected`, or under a subject that is named after the topic and
+   * the schema's record.
+   */
   async #isRegistered({ key, stored, text }: OpenedSchema, expected: string | undefined): Promise<boolean> {
     const byName = namesOf(text).map((name) => `${this.#topic}-${name}`);
     const subjects = [expected ?? [], (await this.#subjects!).filter((one) => byName.includes(one))].flat();
@@ -178,7 +178,7 @@ export class TopicSchemas {
   async #hasNoRegistry(): Promise<boolean> {
     return await this.client.urls().then(
       () => false,
-      // With a cause, the brokers did not say whether they have one.
+      // If the error has a cause, the lookup failed, so the cluster may still have a registry.
       (error) => hasClientCode(error, "REGISTRY_UNAVAILABLE") && error.cause === undefined,
     );
   }
@@ -233,7 +233,7 @@ export class TopicSchemas {
     try {
       encoder = new RecordEncoder(schema.text);
     } catch {
-      // Other clients may well be able to use it.
+      // The console cannot use this schema, but other clients may be able to.
       return { key };
     }
     try {

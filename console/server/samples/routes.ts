@@ -2,8 +2,8 @@
 
 import { Hono } from "hono";
 import { findSampleData, findSampleTopics, removeSampleData } from "../../../operations/sample-data.ts";
-import { sampleGroups } from "../../../operations/sample-names.ts";
-import { trafficCommand } from "../../commands/samples.ts";
+import { sampleGroups } from "../../../operations/tool-topics.ts";
+import { trafficCommand } from "../../commands/cluster.ts";
 import type { ChildCommand } from "../benchmark/runner.ts";
 import { checkDevCluster } from "../cluster/dev-identity.ts";
 import { current, peek } from "../cluster/peek.ts";

@@ -1,11 +1,10 @@
 // adapter: the API of the Schemas pages.
 import { Hono } from "hono";
-import { realClientEnv } from "../../../base/real/client-env.ts";
 import { hasClientCode, RegistryError } from "../../../client/core.ts";
-import { RegistryClient } from "../../../client/shells.ts";
+import type { RegistryClient } from "../../../client/shells.ts";
 import type { SchemaType } from "../../../proto/schemas/types.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
-import { adminTimeouts, type ConsoleContext } from "../context.ts";
+import type { ConsoleContext } from "../context.ts";
 import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
 import { ProblemError, type ProblemKind, problemOf } from "../problem.ts";
 import { type Reading, Source, Sources } from "../source.ts";
@@ -55,9 +54,7 @@ const current = <T>(data: T): Reading<T> => ({ data, ageMs: 0, problem: null });
 
 export function schemasRoutes(context: ConsoleContext) {
   const { connection } = context.options;
-  const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
-  const registry = new RegistryClient(realClientEnv(), { ...connection, ...timeouts });
-  context.onClose(() => registry.close());
+  const registry = context.newRegistryClient();
   const flagsOf = async (): Promise<string[]> =>
     connection.schemaRegistry ? ["--schema-registry", (await registry.urls()).join()] : [];
   const all = new Source(async (): Promise<SubjectRow[]> => {

@@ -1,7 +1,10 @@
 // adapter: finds the Streams applications among the groups. A running one is known by its assignor, and a
 // stopped one by the metadata of its offsets.
+
 import type { Admin, GroupDescription, GroupListing } from "../../../client/index.ts";
+import type { ConsoleContext } from "../context.ts";
 import { type Problem, problemOf } from "../problem.ts";
+import { Source } from "../source.ts";
 import {
   type ApplicationState,
   type Library,
@@ -9,7 +12,8 @@ import {
   libraryOfOffsets,
   stateOf,
 } from "./application-view.ts";
-import type { Flow, Progress } from "./progress.ts";
+import type { Flow } from "./progress.ts";
+import { Progress } from "./progress.ts";
 
 export interface ApplicationRow extends Flow {
   readonly name: string;
@@ -111,4 +115,15 @@ async function perCoordinator<T>(
 ): Promise<T[]> {
   const shares = [...Map.groupBy(groups, ({ coordinatorId }) => coordinatorId).values()];
   return (await Promise.all(shares.map((share) => request(share.map(({ groupId }) => groupId))))).flat();
+}
+
+/** The list of applications, which the Streams page and the overview share. */
+export class StreamsState {
+  readonly progress = new Progress();
+  readonly list: Source<ApplicationList>;
+
+  constructor({ admin }: ConsoleContext) {
+    const applications = new Applications(admin, this.progress);
+    this.list = new Source(() => applications.list());
+  }
 }

@@ -5,7 +5,7 @@ import type { ConsoleContext } from "../context.ts";
 import { query, text } from "../input.ts";
 import { Sources } from "../source.ts";
 import { type ApplicationView, applicationView } from "./application-view.ts";
-import { StreamsState } from "./streams-state.ts";
+import { StreamsState } from "./applications.ts";
 
 export function streamsRoutes(context: ConsoleContext) {
   const { admin } = context;

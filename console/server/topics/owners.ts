@@ -6,7 +6,7 @@ import { isNamedLikeInternal } from "../../../streams/plan/plan.ts";
 import { positionsName } from "../../../streams/plan/positions.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import { peek } from "../cluster/peek.ts";
-import { adminTimeouts, type ConsoleContext } from "../context.ts";
+import { type ConsoleContext, timeouts } from "../context.ts";
 import { GroupState } from "../groups/group-state.ts";
 import { problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
@@ -180,7 +180,6 @@ export class TopicOwners {
 
   async #read(topic: string, countMax: number): Promise<FirstRecords> {
     const { options, closing } = this.#context;
-    const { apiTimeoutMs: _, ...timeouts } = adminTimeouts;
     const signal = AbortSignal.any([closing, AbortSignal.timeout(readMs)]);
     await using consumer = new Consumer({
       ...options.connection,

@@ -16,7 +16,7 @@ export interface TopicRow {
   readonly name: string;
   readonly topicId: string;
   readonly isInternal: boolean;
-  /** Of an internal topic that is not the brokers' own. */
+  /** Set for an internal topic of Connect, Streams or a schema registry. */
   readonly owner: TopicOwner | null;
   readonly partitions: number;
   readonly replicas: number;
@@ -43,7 +43,7 @@ export function rowOf({ name, topicId, isInternal, owner, partitions }: WithAddi
     isInternal,
     owner,
     partitions: partitions.length,
-    // A partition that is being moved has more.
+    // The minimum, because a partition that is being reassigned has extra replicas.
     replicas: partitions.reduce(
       (least, one) => Math.min(least, one.replicas.length),
       partitions[0]?.replicas.length ?? 0,

@@ -33,7 +33,7 @@ const measuredTopicsMax = 20;
 const keyOf = ({ topic, partition, startOffset }: HangingTransaction): string =>
   `${topic} ${partition} ${startOffset}`;
 
-/** The page then keeps what it has, and the next search leaves the topic out. */
+/** Reports a deleted topic as a transient problem, so that the page keeps its data until the next search. */
 function deletedMeanwhile(error: unknown): never {
   if (problemOf(error).kind !== "missing") throw error;
   throw new ProblemError("unavailable", "A topic was deleted during the search.");

@@ -1,4 +1,4 @@
-// core: the names of the topics, groups and state store of `ottla demo traffic`.
+// core: the names of the topics, groups and state store that `ottla demo traffic` and the canary create.
 
 export const sampleTopics = {
   flights: "sample-flights",
@@ -13,3 +13,6 @@ export const sampleGroups = {
 } as const;
 
 export const sampleStore = "delays-by-minute";
+
+/** The topic to which the canary of `ottla watch` and of the console writes. */
+export const canaryTopic = "__ottla_canary";

@@ -1,7 +1,9 @@
-// adapter: whom an internal topic belongs to.
+// adapter: how the pages show a topic's health, and the owner of an internal topic.
 import type { ReactNode } from "react";
 import type { TopicOwner } from "../../server/topics/owner-evidence.ts";
-import { Notice } from "../ui/layout.tsx";
+import type { TopicRow } from "../../server/topics/topic-state.ts";
+import { count } from "../ui/amounts.ts";
+import { Badge, Notice } from "../ui/layout.tsx";
 import { NamedLink } from "../ui/links.tsx";
 import { href } from "../ui/view.ts";
 
@@ -33,4 +35,11 @@ export function OwnerWarning({ owner: { kind, name, holds } }: { owner: TopicOwn
       {loss}
     </Notice>
   );
+}
+
+/** Whether a topic's partitions have their leaders and replicas. */
+export function Health({ topic: { offline, underReplicated } }: { topic: TopicRow }): ReactNode {
+  if (offline > 0) return <Badge tone="bad">{count(offline)} offline</Badge>;
+  if (underReplicated > 0) return <Badge tone="warning">{count(underReplicated)} out of sync</Badge>;
+  return <Badge tone="good">Healthy</Badge>;
 }
