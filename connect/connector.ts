@@ -126,15 +126,10 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   readonly sample?: SourceDefinition<T, Offset>["read"];
 }
 
-/**
- * How far a sink has caught up: all of its tasks have received the records that its topics had `ageMs` ago.
- */
+/** All tasks of the connector have received the records that its topics had `ageMs` ago. */
 export interface CaughtUp {
   readonly ageMs: number;
-  /**
-   * Topics with partitions that are paused because the sink `isFull`. `ageMs` does not cover those
-   * partitions.
-   */
+  /** Topics with partitions that `ageMs` does not cover, because `isFull` has paused them. */
   readonly pausedTopics: readonly string[];
 }
 
@@ -154,10 +149,7 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * commit fails transiently or is fenced, so check `noteOf` afterwards.
    */
   readonly commit: () => Promise<void>;
-  /**
-   * For a sink with `isFull`. Call it repeatedly: each call checks whether the group has reached the end
-   * offsets that an earlier call recorded.
-   */
+  /** For a sink with `isFull`. Poll it: each call checks the end offsets that an earlier call recorded. */
   readonly caughtUp: () => Promise<CaughtUp>;
   /** The tables that the sources of this worker group read. */
   readonly feeds: () => Promise<readonly Feed[]>;

@@ -55,10 +55,7 @@ function withWorkerLogin(command: Command): Command {
   return command;
 }
 
-/**
- * Refuses flags that would have no effect. Environment variables are tolerated: they may be for other
- * commands.
- */
+/** Refuses flags that would have no effect, but not variables, which may be meant for other commands. */
 function checkFlags(command: Command): void {
   const given = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")

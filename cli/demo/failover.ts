@@ -30,7 +30,6 @@ const heldBack = 5_500;
 const recordsPerSecond = 2_500;
 const bytesPerSecond = 5_000_000;
 
-/** Kinds of events that the demo shows. */
 const shownKinds = new Set([
   ...["session-connection-lost", "candidate", "elected", "fenced", "unfenced", "leader-moved"],
 ]);

@@ -5,7 +5,6 @@ import type { WatchedNode } from "../../operations/timeline/events.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface ComposeNode extends WatchedNode {
-  /** Id of the container. */
   readonly container: string;
   readonly service: string;
   readonly networks: readonly { readonly name: string; readonly aliases: readonly string[] }[];

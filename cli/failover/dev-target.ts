@@ -104,7 +104,6 @@ interface Running {
   readonly bootstrap: string;
   /** Cuts the connections between a broker and all others, clients included, in both directions. */
   isolate(id: number): void;
-  /** Restores all connections. */
   rejoin(): void;
   close(): Promise<void>;
 }

@@ -18,7 +18,6 @@ export function groupName(text: string): string {
   throw new UsageError(`the group id ${shown} has ${bytes} bytes; the limit is ${groupIdBytesMax}`);
 }
 
-/** Parser for a repeatable argument. */
 export function groupNames(text: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), groupName(text)];
 }

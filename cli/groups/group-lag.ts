@@ -200,7 +200,6 @@ export function lagTable(partitions: readonly PartitionLag[]): string {
   return table(["topic", "partition", "committed", "log start", "log end", ...open, "lag", "read by"], rows);
 }
 
-/** One line for each group. */
 export function lagSummary(lags: readonly GroupLag[]): string {
   const rows = lags.map(({ groupId, group, partitions, lag }) => [
     groupId,

@@ -8,7 +8,6 @@ export interface ListenerPorts {
   http: number;
 }
 
-/** Defaults of `ottla dev`. */
 export const devDefaults = { host: "127.0.0.1", firstPort: 9092, brokers: 3 } as const;
 
 /**

@@ -61,7 +61,6 @@ export class ConnectorTypes {
     return typical ?? similar[0] ?? null;
   }
 
-  /** The connector that a configuration names. */
   of(config: Config): ConnectorType | null {
     return this.find(config["connector.class"] ?? "", config);
   }

@@ -9,7 +9,6 @@ import { list, type OptionsOf, oneOf } from "../options.ts";
 
 const separators = { comma: ",", semicolon: ";", tab: "\t", pipe: "|" } as const;
 
-/** The options of every sink that writes CSV. */
 export const csvOptions = {
   "csv.columns": list("The CSV columns, in order. By default, the fields of the first records.", []),
   "csv.separator": oneOf("The CSV column separator.", ["comma", "semicolon", "tab", "pipe"], "comma"),

@@ -10,10 +10,7 @@ import type { ConnectorTaskFailure, HostedTask, TaskHost, TaskSpec } from "./tas
 
 /** Warnings, and a reason whose wording keeps changing, go to the status topic at most this often. */
 const rewordMs = 3_000;
-/**
- * The same limit for the time of the last progress. It is longer, because every worker reads the whole topic
- * when it starts.
- */
+/** The interval for the time of progress. It is long, because each worker reads the topic at its start. */
 const progressMs = 60_000;
 
 export interface TaskJobDeps extends JobDeps, Omit<WorkerLink, "onRunning"> {

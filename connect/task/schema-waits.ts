@@ -12,10 +12,7 @@ import type { TaskDeps } from "./task.ts";
 
 const checkMs = 1_000;
 
-/**
- * Without an address, it uses the registry of the cluster that has the connector's records. The caller closes
- * the cache.
- */
+/** Without an address, it uses the registry of the connector's cluster. The caller closes the cache. */
 export function openRegistry(
   env: ClientEnv,
   worker: ConnectionConfig,

@@ -10,10 +10,7 @@ import type { ElasticsearchOptions } from "./options.ts";
 
 const idBytesMax = 512;
 const timestampMaxMs = 9e12;
-/**
- * The size of the version range that a keyless record reserves. Each update of its document, by anyone, uses
- * one version.
- */
+/** How many versions a keyless record reserves. Each update of its document, by anyone, uses one. */
 const versionsPerRecord = 1_000_000;
 
 export interface Operation {

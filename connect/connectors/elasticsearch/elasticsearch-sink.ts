@@ -125,10 +125,7 @@ class ElasticsearchWriter implements SinkWriter {
     this.#writing.clear();
   }
 
-  /**
-   * An update cannot set or check a version, so keyless upserts read it first, and create the missing
-   * documents.
-   */
+  /** An update cannot set or check a version, so keyless upserts read it, and create what is missing. */
   async #withCreations(bulk: readonly Operation[]): Promise<readonly Operation[]> {
     const keyless = bulk.filter(({ action, version }) => action === "update" && version !== null);
     if (keyless.length === 0) return bulk;

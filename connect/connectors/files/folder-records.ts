@@ -184,7 +184,6 @@ const fieldOf = (row: unknown, name: string): unknown => (isObject(row) ? getFie
 
 const partialKeysMax = 100_000;
 
-/** Makes the records of one file. */
 export class RecordBuilder {
   readonly #file: FoundFile;
   readonly #context: ConnectorContext<FolderOptions>;

@@ -133,7 +133,7 @@ export class SeenItems {
     return ms === null || ms <= this.startMs;
   }
 
-  /** `items` is the listing as the server returned it. `filtersByTime`: the request contains the timestamp. */
+  /** `items` is the listing in the server's order. `filtersByTime`: the request contains the timestamp. */
   advance(items: readonly Item[], direction: Direction | null, filtersByTime: boolean): Progress {
     if (items.length === 0) return { fresh: [], offset: null };
     const ordered = direction === "DESC" ? items.toReversed() : items;

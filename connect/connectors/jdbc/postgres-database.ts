@@ -48,7 +48,6 @@ const noPassword =
   "the server requires a password. Set connection.password, or database.password for postgres-changes. " +
   "The worker's PGPASSWORD and ~/.pgpass apply only to the server in its PGHOST and PGPORT.";
 
-/** Connects as `tls` demands. */
 export async function connectPostgres(
   { host, port, database, user, password, tls }: ServerAddress,
   extra: ClientConfig = {},

@@ -31,7 +31,6 @@ export const isPem = (text: string): boolean => text.includes("-----BEGIN ");
 
 export const verifiesServer = (mode: TlsMode): boolean => mode === "verify-ca" || mode === "verify-full";
 
-/** The files that the settings name. */
 export function tlsFiles({ ca, cert, key }: TlsSettings): string[] {
   return [ca === null || isPem(ca) ? null : ca, cert, key].filter((file) => file !== null);
 }

@@ -16,10 +16,7 @@ import { beginLateSnapshot, mayHaveKeys, readSnapshot } from "./snapshot.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, type Survey } from "./table-selection.ts";
 
-/**
- * If more keys of a transaction may have been deleted wrongly, the table is read again instead of looking
- * them up.
- */
+/** With more possibly wrong deletes in a transaction, the table is read again instead of looked up. */
 const doubtsMax = 1_000;
 
 class ChangeReader {

@@ -38,10 +38,7 @@ interface Partition {
   readonly topic: string;
   readonly partition: number;
   readonly rounds: FileRounds<Rows>;
-  /**
-   * The files that already existed at higher offsets when the task first wrote to a folder, by prefix and
-   * extension.
-   */
+  /** The files at later offsets when the task first wrote to a folder, by prefix and extension. */
   readonly ahead: Map<string, ListedFile[]>;
 }
 

@@ -6,7 +6,6 @@ import { ConfigError } from "../../errors.ts";
 
 const minuteMs = 60_000;
 
-/** The offsets of a time zone from UTC. */
 export class ZoneOffsets {
   /** Null for UTC. */
   readonly #format: Intl.DateTimeFormat | null = null;

@@ -16,7 +16,6 @@ export const readCommitted = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMI
 const unsignedFlag = 32;
 const binaryCharset = 63;
 
-/** Translates the protocol's type codes. */
 function typeOf(field: MysqlField): ColumnType {
   const { columnType, flags, decimals, columnLength, characterSet, extendedFormat } = field;
   const isUnsigned = (flags & unsignedFlag) !== 0;

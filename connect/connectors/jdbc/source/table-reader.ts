@@ -115,10 +115,7 @@ export class TableReader {
     yield* this.#rowsBetween(start, top, !isSettled);
   }
 
-  /**
-   * `isDerived` is true if the position must be stored, because computing it again later could give another
-   * one.
-   */
+  /** `isDerived`: the position must be stored, because computing it again later could give another one. */
   async #start(time: DatabaseTime | null): Promise<{ start: Position; isDerived: boolean }> {
     const { offset, options } = this.#context;
     // The stored instant needs no zone if the column has become one of instants.
@@ -235,7 +232,7 @@ export class TableReader {
     };
   }
 
-  /** With `checksUncommitted`, each page is first read with uncommitted rows, and ends before the first of those. */
+  /** With `checksUncommitted`, a page is first read with uncommitted rows, and ends before the first one. */
   async *#rowsBetween(start: Position, top: Position, checksUncommitted: boolean): AsyncGenerator<Records> {
     const plan = this.#plan;
     let readsUncommitted = checksUncommitted;
