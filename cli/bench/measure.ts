@@ -109,16 +109,18 @@ export function deliver(
   });
 }
 
-/** Columns that fit beside the names. The others follow in another table. */
+/** Columns that fit beside the names. More are spread evenly over several tables. */
 const columnsMax = 10;
 
 function show(text: ReportText): void {
   const { head, rows, command, notes } = text;
   print([...introLines(text), command, ""].join("\n"));
-  for (let from = nameColumns; from < head.length && rows.length > 0; from += columnsMax) {
+  const figures = head.length - nameColumns;
+  const width = Math.ceil(figures / Math.ceil(figures / columnsMax));
+  for (let from = nameColumns; from < head.length && rows.length > 0; from += width) {
     const part = (cells: readonly string[]): string[] => [
       ...cells.slice(0, nameColumns),
-      ...cells.slice(from, from + columnsMax),
+      ...cells.slice(from, from + width),
     ];
     // Two lines, because the name of the other system would make the column too wide.
     const names = part(head).map((name) => name.replace(" over ", " over\n"));
