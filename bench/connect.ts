@@ -220,6 +220,9 @@ async function takeover(cluster: BenchCluster, folder: string, shape: ConnectSha
     longest = Math.max(longest, record.timestamp - (last.get(record.topic) ?? record.timestamp));
     last.set(record.topic, record.timestamp);
   }
+  // Without a record after the gap, the gap would go unnoticed.
+  const resumed = [...last.values()].filter((timestamp) => timestamp > killedMs + 500);
+  if (resumed.length < 2) throw new Error("the task was not taken over within 5 s");
   return { value: longest };
 }
 
