@@ -90,12 +90,12 @@ function HowMeasured({ setup }: { setup: Setup }): ReactNode {
   const { load, machine, pairs } = setup;
   const pace =
     load.recordsPerSecond === null ? "at full speed" : `at ${count(load.recordsPerSecond)} records/s`;
-  const turns = pairs === 1 ? "One turn" : `Median of ${pairs} turns`;
+  const runs = pairs === 1 ? "One run" : `Median of ${pairs} runs`;
   const texts = {
     Load: `${counted(load.producers, "producer")} ${pace}, ${counted(load.consumers, "consumer")}`,
     Records: `${bytes(load.recordBytes)} each, ${count(load.recordsPerBatch)} per batch, codec ${load.codec}`,
     Replication: `${counted(load.replicas, "replica")}, acks=${load.acks === -1 ? "all" : load.acks}`,
-    "Each point": `${turns} of ${duration(load.measureMs)}`,
+    "Each point": `${runs} of ${duration(load.measureMs)}`,
     Machine: `${counted(machine.cores, "core")} (${machine.cpu}), ${count(machine.memoryGiB)} GiB`,
     Started: `${moment(Date.parse(setup.date))}, with Ottla ${setup.ottla}`,
     Command: setup.command,
