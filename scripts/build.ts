@@ -44,11 +44,18 @@ const programs = find(
 );
 const entries = [...Object.values(library), ...programs];
 
-/** Each further file here splits the chunks of the others. */
+/** Those that need only a part of the client come before it. Each further file splits the others' chunks. */
 const quickToLoad = [
-  ...Object.values(library),
-  ...programs.filter((file) => file.endsWith("thread-main.ts")),
-  ...["cli/main.ts", "cli/launch/dev.ts", "cli/records/produce.ts", "cli/node/start.ts", "services/start.ts"],
+  "cli/main.ts",
+  "registry/index.ts",
+  "services/cleaning/thread-main.ts",
+  "registry/decisions/thread-main.ts",
+  "cli/records/produce.ts",
+  "cli/launch/dev.ts",
+  "cli/node/start.ts",
+  ...Object.values(library).filter((file) => file !== "registry/index.ts"),
+  "connect/real/thread-main.ts",
+  "services/start.ts",
 ];
 
 rmSync(dist, { recursive: true, force: true });

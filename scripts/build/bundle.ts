@@ -60,18 +60,18 @@ function importedBy(file: string, context: ChunkingContext): Set<string> {
 /**
  * Names a module's chunk after those of `files` that import it. By default every command and dynamic import
  * has a say, which scatters the client over dozens of chunks. Everything imports some of the client, so its
- * modules are divided only by their smallest importer.
+ * modules are divided only by their first importer.
  */
 function chunkByImporters(files: readonly string[]): (id: string, context: ChunkingContext) => string | null {
-  let smallestFirst: { name: string; modules: Set<string> }[] | undefined;
+  let closures: { name: string; modules: Set<string> }[] | undefined;
   return (id, context) => {
-    smallestFirst ??= files
-      .map((file) => ({
-        name: file.replace(/(\/index)?\.ts$/, "").replaceAll("/", "-"),
-        modules: importedBy(file, context),
-      }))
-      .sort((one, other) => one.modules.size - other.modules.size);
-    const importers = smallestFirst.filter(({ modules }) => modules.has(id)).map(({ name }) => name);
+    // A thread's program must not be in a chunk that others import: it runs when it is loaded.
+    if (id.endsWith("-main.ts")) return null;
+    closures ??= files.map((file) => ({
+      name: file.replace(/(\/index)?\.ts$/, "").replaceAll("/", "-"),
+      modules: importedBy(file, context),
+    }));
+    const importers = closures.filter(({ modules }) => modules.has(id)).map(({ name }) => name);
     return importers.includes("client") ? `client_${importers[0]}` : importers.join("_") || null;
   };
 }
