@@ -62,7 +62,7 @@ export const limits = {
   /** Schemas that a client or a broker keeps parsed. */
   schemasCachedMax: 1_000,
   /** One response of a schema registry, which may list many schemas. */
-  registryAnswerBytesMax: 32 * MiB,
+  registryResponseBytesMax: 32 * MiB,
   /** Decompressed records of a batch, in bytes. */
   batchDecompressedBytesMax: 128 * MiB,
   /** zstd frames or snappy blocks in a batch. Each costs a call of the library, however small it is. */

@@ -8,19 +8,19 @@ export interface HttpCall {
   readonly body: string | null;
   /** For an https URL. Null means that it is verified with Node's authorities. */
   readonly tls: ClientTls | null;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly signal: AbortSignal;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
-  /** Null if it is larger than `answerBytesMax`. */
+  /** Null if it is larger than `responseBytesMax`. */
   readonly body: string | null;
 }
 
 export interface HttpClient {
   /** Does not follow redirects. Rejects if no complete response arrives, or when the signal is aborted. */
-  request(call: HttpCall): Promise<HttpAnswer>;
+  request(call: HttpCall): Promise<HttpResponse>;
 }
 
 export interface FormPost {

@@ -57,11 +57,11 @@ export async function getFromNode(
 }
 
 export const realHttpClient: HttpClient = {
-  async request({ method, url, headers, body, tls, answerBytesMax, signal }) {
+  async request({ method, url, headers, body, tls, responseBytesMax, signal }) {
     try {
       const request = { method, headers, ...(body !== null && { body }), redirect: "error", signal } as const;
       const response = await fetchWith({ tls, authorization: null }, new URL(url), request);
-      return { status: response.status, body: await boundedText(response, answerBytesMax) };
+      return { status: response.status, body: await boundedText(response, responseBytesMax) };
     } catch (error) {
       // The error of fetch says only "fetch failed".
       const cause = error instanceof TypeError ? (error.cause ?? error) : error;

@@ -2,7 +2,7 @@
 // registry's own format counts: anything else may come from a proxy or from a wrong address.
 import { limits } from "../../base/limits.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
-import type { HttpAnswer, HttpCall } from "../../base/ports/http.ts";
+import type { HttpCall, HttpResponse } from "../../base/ports/http.ts";
 import { untilAborted } from "../../base/with-timeout.ts";
 import { asError, ClientError, RegistryError } from "../errors.ts";
 import type { ConnectionOptions } from "../options/connection-options.ts";
@@ -115,14 +115,14 @@ export class RegistryRequests {
       ...(body !== null && { "content-type": mediaType }),
       ...(authorization !== null && { authorization }),
     };
-    const answerBytesMax = limits.registryAnswerBytesMax;
+    const responseBytesMax = limits.registryResponseBytesMax;
     const call = {
       method: request.method,
       url: url + request.path,
       headers,
       body,
       tls,
-      answerBytesMax,
+      responseBytesMax,
       signal,
     };
     return resultOf(request, await http.request(call), advice);
@@ -138,9 +138,9 @@ class UnusableResponse extends Error {
   }
 }
 
-function resultOf<Result>(request: RegistryRequest<Result>, response: HttpAnswer, advice: string): Result {
+function resultOf<Result>(request: RegistryRequest<Result>, response: HttpResponse, advice: string): Result {
   const { status, body } = response;
-  if (body === null) throw new UnusableResponse(status, `more than ${limits.registryAnswerBytesMax} bytes`);
+  if (body === null) throw new UnusableResponse(status, `more than ${limits.registryResponseBytesMax} bytes`);
   const json = parsed(body);
   const result = status === 200 && json !== undefined ? request.read(json) : undefined;
   if (result !== undefined) return result;

@@ -118,7 +118,7 @@ it("logs in over HTTP, follows no redirect, and bounds answers and time", async 
   await using server = createServer((request, response) => {
     if (request.url === "/subjects") response.end(JSON.stringify([request.headers.authorization]));
     else if (request.url === "/mode") response.writeHead(302, { location: "/subjects" }).end();
-    else if (request.url === "/config") response.end(Buffer.alloc(limits.registryAnswerBytesMax + 1));
+    else if (request.url === "/config") response.end(Buffer.alloc(limits.registryResponseBytesMax + 1));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

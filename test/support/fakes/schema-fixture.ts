@@ -1,6 +1,6 @@
 // test: a fake cluster with a small schema registry in virtual time, and a codec whose payload is text.
 import type { ClientEnv } from "../../../base/ports/env.ts";
-import type { HttpAnswer, HttpCall } from "../../../base/ports/http.ts";
+import type { HttpCall, HttpResponse } from "../../../base/ports/http.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import type { Codec } from "../../../client/topics/codecs.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
@@ -32,14 +32,17 @@ export function textCodec(text = "own", options: SchemaCodecOptions = {}): Codec
   );
 }
 
-export const answer = (status: number, body: unknown): HttpAnswer => ({ status, body: JSON.stringify(body) });
+export const answer = (status: number, body: unknown): HttpResponse => ({
+  status,
+  body: JSON.stringify(body),
+});
 
 export class SchemaFixture extends TransactionFixture {
   /** The id of a schema is its index plus one. */
   readonly schemas = ["first", "second"];
   readonly calls: HttpCall[] = [];
   /** Null lets the registry answer. */
-  fault: (call: HttpCall) => HttpAnswer | "away" | "silent" | null = () => null;
+  fault: (call: HttpCall) => HttpResponse | "away" | "silent" | null = () => null;
   readonly env: ClientEnv = { ...this.cluster.client, http: { request: (call) => this.#respond(call) } };
   readonly connection = { bootstrap: this.cluster.bootstrap, schemaRegistry: "http://registry.test" };
 
@@ -57,7 +60,7 @@ export class SchemaFixture extends TransactionFixture {
     return this.world.run(sleep(this.env.clock, ms));
   }
 
-  async #respond(call: HttpCall): Promise<HttpAnswer> {
+  async #respond(call: HttpCall): Promise<HttpResponse> {
     this.calls.push(call);
     await sleep(this.env.clock, 2);
     const fault = this.fault(call);
