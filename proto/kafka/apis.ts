@@ -1,146 +1,39 @@
 // core: the list of all APIs of the Kafka protocol that this release can encode and decode. The ApiVersions
 // response and docs/reference/protocol.md are made from it.
 import type { ApiDefinition, ApiName } from "./api.ts";
-import {
-  apiVersionsApi,
-  describeClusterApi,
-  metadataApi,
-  unregisterBrokerApi,
-  updateFeaturesApi,
-} from "./apis/cluster.ts";
-import {
-  alterClientQuotasApi,
-  alterConfigsApi,
-  describeClientQuotasApi,
-  describeConfigsApi,
-  incrementalAlterConfigsApi,
-  listClientMetricsResourcesApi,
-} from "./apis/configs.ts";
-import { fetchApi, listOffsetsApi, offsetForLeaderEpochApi } from "./apis/fetch.ts";
-import {
-  consumerGroupDescribeApi,
-  deleteGroupsApi,
-  describeGroupsApi,
-  listGroupsApi,
-  offsetCommitApi,
-  offsetDeleteApi,
-  offsetFetchApi,
-} from "./apis/groups.ts";
-import {
-  consumerGroupHeartbeatApi,
-  findCoordinatorApi,
-  heartbeatApi,
-  joinGroupApi,
-  leaveGroupApi,
-  syncGroupApi,
-} from "./apis/members.ts";
-import { initProducerIdApi, produceApi } from "./apis/produce.ts";
-import { addRaftVoterApi, describeQuorumApi, removeRaftVoterApi } from "./apis/quorum.ts";
-import {
-  alterPartitionReassignmentsApi,
-  alterReplicaLogDirsApi,
-  assignReplicasToDirsApi,
-  describeLogDirsApi,
-  electLeadersApi,
-  listPartitionReassignmentsApi,
-} from "./apis/replicas.ts";
-import {
-  alterUserScramCredentialsApi,
-  createAclsApi,
-  createDelegationTokenApi,
-  deleteAclsApi,
-  describeAclsApi,
-  describeDelegationTokenApi,
-  describeUserScramCredentialsApi,
-  expireDelegationTokenApi,
-  renewDelegationTokenApi,
-  saslAuthenticateApi,
-  saslHandshakeApi,
-} from "./apis/security.ts";
-import {
-  createPartitionsApi,
-  createTopicsApi,
-  deleteRecordsApi,
-  deleteTopicsApi,
-  describeTopicPartitionsApi,
-} from "./apis/topics.ts";
-import {
-  addOffsetsToTxnApi,
-  addPartitionsToTxnApi,
-  describeProducersApi,
-  describeTransactionsApi,
-  endTxnApi,
-  listTransactionsApi,
-  txnOffsetCommitApi,
-  writeTxnMarkersApi,
-} from "./apis/transactions.ts";
+import * as cluster from "./apis/cluster.ts";
+import * as configs from "./apis/configs.ts";
+import * as fetch from "./apis/fetch.ts";
+import * as groups from "./apis/groups.ts";
+import * as members from "./apis/members.ts";
+import * as produce from "./apis/produce.ts";
+import * as quorum from "./apis/quorum.ts";
+import * as replicas from "./apis/replicas.ts";
+import * as security from "./apis/security.ts";
+import * as topics from "./apis/topics.ts";
+import * as transactions from "./apis/transactions.ts";
 
 export type { ApiDefinition, ApiName, RequestOf, ResponseOf } from "./api.ts";
 
-export const apis = {
-  Produce: produceApi,
-  Fetch: fetchApi,
-  ListOffsets: listOffsetsApi,
-  Metadata: metadataApi,
-  OffsetCommit: offsetCommitApi,
-  OffsetFetch: offsetFetchApi,
-  FindCoordinator: findCoordinatorApi,
-  JoinGroup: joinGroupApi,
-  Heartbeat: heartbeatApi,
-  LeaveGroup: leaveGroupApi,
-  SyncGroup: syncGroupApi,
-  DescribeGroups: describeGroupsApi,
-  ListGroups: listGroupsApi,
-  SaslHandshake: saslHandshakeApi,
-  ApiVersions: apiVersionsApi,
-  CreateTopics: createTopicsApi,
-  DeleteTopics: deleteTopicsApi,
-  DeleteRecords: deleteRecordsApi,
-  InitProducerId: initProducerIdApi,
-  OffsetForLeaderEpoch: offsetForLeaderEpochApi,
-  AddPartitionsToTxn: addPartitionsToTxnApi,
-  AddOffsetsToTxn: addOffsetsToTxnApi,
-  EndTxn: endTxnApi,
-  WriteTxnMarkers: writeTxnMarkersApi,
-  TxnOffsetCommit: txnOffsetCommitApi,
-  DescribeAcls: describeAclsApi,
-  CreateAcls: createAclsApi,
-  DeleteAcls: deleteAclsApi,
-  DescribeConfigs: describeConfigsApi,
-  AlterConfigs: alterConfigsApi,
-  AlterReplicaLogDirs: alterReplicaLogDirsApi,
-  DescribeLogDirs: describeLogDirsApi,
-  SaslAuthenticate: saslAuthenticateApi,
-  CreatePartitions: createPartitionsApi,
-  CreateDelegationToken: createDelegationTokenApi,
-  RenewDelegationToken: renewDelegationTokenApi,
-  ExpireDelegationToken: expireDelegationTokenApi,
-  DescribeDelegationToken: describeDelegationTokenApi,
-  DeleteGroups: deleteGroupsApi,
-  ElectLeaders: electLeadersApi,
-  IncrementalAlterConfigs: incrementalAlterConfigsApi,
-  AlterPartitionReassignments: alterPartitionReassignmentsApi,
-  ListPartitionReassignments: listPartitionReassignmentsApi,
-  OffsetDelete: offsetDeleteApi,
-  DescribeClientQuotas: describeClientQuotasApi,
-  AlterClientQuotas: alterClientQuotasApi,
-  DescribeUserScramCredentials: describeUserScramCredentialsApi,
-  AlterUserScramCredentials: alterUserScramCredentialsApi,
-  DescribeQuorum: describeQuorumApi,
-  UpdateFeatures: updateFeaturesApi,
-  DescribeCluster: describeClusterApi,
-  DescribeProducers: describeProducersApi,
-  UnregisterBroker: unregisterBrokerApi,
-  DescribeTransactions: describeTransactionsApi,
-  ListTransactions: listTransactionsApi,
-  ConsumerGroupHeartbeat: consumerGroupHeartbeatApi,
-  ConsumerGroupDescribe: consumerGroupDescribeApi,
-  AssignReplicasToDirs: assignReplicasToDirsApi,
-  ListClientMetricsResources: listClientMetricsResourcesApi,
-  DescribeTopicPartitions: describeTopicPartitionsApi,
-  AddRaftVoter: addRaftVoterApi,
-  RemoveRaftVoter: removeRaftVoterApi,
+// Each of these files exports only definitions, under the names of their APIs.
+const definitions = {
+  ...cluster,
+  ...configs,
+  ...fetch,
+  ...groups,
+  ...members,
+  ...produce,
+  ...quorum,
+  ...replicas,
+  ...security,
+  ...topics,
+  ...transactions,
 } as const satisfies Record<ApiName, ApiDefinition>;
+
+/** By name, in the order of their keys. */
+export const apis = Object.fromEntries(
+  Object.entries(definitions).sort(([, one], [, other]) => one.key - other.key),
+) as typeof definitions;
 
 /** The APIs that a broker's handlers serve. Those of the login are handled by the connection. */
 export type ServedApiName = Exclude<
@@ -149,7 +42,7 @@ export type ServedApiName = Exclude<
 >;
 
 export function isLoginApi({ key }: { readonly key: number }): boolean {
-  return key === saslHandshakeApi.key || key === saslAuthenticateApi.key;
+  return key === security.SaslHandshake.key || key === security.SaslAuthenticate.key;
 }
 
 const byKey: ReadonlyMap<number, ApiDefinition> = new Map(
@@ -163,8 +56,6 @@ export function apiByKey(key: number): ApiDefinition | null {
 
 /** The entries of an ApiVersions response, by key. */
 export const offeredVersions: readonly { apiKey: number; minVersion: number; maxVersion: number }[] =
-  Object.values<ApiDefinition>(apis)
-    .flatMap(({ key: apiKey, offered }) =>
-      offered === null ? [] : [{ apiKey, minVersion: offered.min, maxVersion: offered.max }],
-    )
-    .sort((one, other) => one.apiKey - other.apiKey);
+  Object.values<ApiDefinition>(apis).flatMap(({ key: apiKey, offered }) =>
+    offered === null ? [] : [{ apiKey, minVersion: offered.min, maxVersion: offered.max }],
+  );

@@ -3,7 +3,7 @@
 import { defineApi } from "../api.ts";
 import { field, list } from "../schema.ts";
 
-export const apiVersionsApi = defineApi("ApiVersions", {
+export const ApiVersions = defineApi("ApiVersions", {
   key: 18,
   versions: "0-4",
   flexible: "3+",
@@ -36,7 +36,7 @@ export const apiVersionsApi = defineApi("ApiVersions", {
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
 
-export const metadataApi = defineApi("Metadata", {
+export const Metadata = defineApi("Metadata", {
   key: 3,
   versions: "0-12",
   flexible: "9+",
@@ -88,7 +88,7 @@ export const metadataApi = defineApi("Metadata", {
 });
 
 /** The tagged fields with number 10000 are Ottla's own: a client can ask which principal it is. */
-export const describeClusterApi = defineApi("DescribeCluster", {
+export const DescribeCluster = defineApi("DescribeCluster", {
   key: 60,
   versions: "0-2",
   flexible: "0+",
@@ -122,7 +122,7 @@ export const describeClusterApi = defineApi("DescribeCluster", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const unregisterBrokerApi = defineApi("UnregisterBroker", {
+export const UnregisterBroker = defineApi("UnregisterBroker", {
   key: 64,
   versions: "0",
   flexible: "0+",
@@ -136,7 +136,7 @@ export const unregisterBrokerApi = defineApi("UnregisterBroker", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const updateFeaturesApi = defineApi("UpdateFeatures", {
+export const UpdateFeatures = defineApi("UpdateFeatures", {
   key: 57,
   versions: "0-2",
   flexible: "0+",

@@ -3,7 +3,7 @@
 import { defineApi, type RequestError } from "../api.ts";
 import { field, list } from "../schema.ts";
 
-export const describeConfigsApi = defineApi("DescribeConfigs", {
+export const DescribeConfigs = defineApi("DescribeConfigs", {
   key: 32,
   versions: "0-4",
   flexible: "4+",
@@ -44,7 +44,7 @@ export const describeConfigsApi = defineApi("DescribeConfigs", {
   errorResponse: ({ resources }, error) => ({ results: resourcesWithError(resources, error) }),
 });
 
-export const alterConfigsApi = defineApi("AlterConfigs", {
+export const AlterConfigs = defineApi("AlterConfigs", {
   key: 33,
   versions: "0-2",
   flexible: "2+",
@@ -72,7 +72,7 @@ export const alterConfigsApi = defineApi("AlterConfigs", {
   errorResponse: ({ resources }, error) => ({ responses: resourcesWithError(resources, error) }),
 });
 
-export const incrementalAlterConfigsApi = defineApi("IncrementalAlterConfigs", {
+export const IncrementalAlterConfigs = defineApi("IncrementalAlterConfigs", {
   key: 44,
   versions: "0-1",
   flexible: "1+",
@@ -101,7 +101,7 @@ export const incrementalAlterConfigsApi = defineApi("IncrementalAlterConfigs", {
   errorResponse: ({ resources }, error) => ({ responses: resourcesWithError(resources, error) }),
 });
 
-export const listClientMetricsResourcesApi = defineApi("ListClientMetricsResources", {
+export const ListClientMetricsResources = defineApi("ListClientMetricsResources", {
   key: 74,
   versions: "0",
   flexible: "0+",
@@ -113,7 +113,7 @@ export const listClientMetricsResourcesApi = defineApi("ListClientMetricsResourc
   ],
 });
 
-export const describeClientQuotasApi = defineApi("DescribeClientQuotas", {
+export const DescribeClientQuotas = defineApi("DescribeClientQuotas", {
   key: 48,
   versions: "0-1",
   flexible: "1+",
@@ -141,7 +141,7 @@ export const describeClientQuotasApi = defineApi("DescribeClientQuotas", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message, entries: null }),
 });
 
-export const alterClientQuotasApi = defineApi("AlterClientQuotas", {
+export const AlterClientQuotas = defineApi("AlterClientQuotas", {
   key: 49,
   versions: "0-1",
   flexible: "1+",

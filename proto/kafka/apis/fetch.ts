@@ -3,7 +3,7 @@ import { defineApi } from "../api.ts";
 import { field, list, struct } from "../schema.ts";
 
 /** Version 18 adds only a tagged field for followers, which readers skip (KIP-1166). */
-export const fetchApi = defineApi("Fetch", {
+export const Fetch = defineApi("Fetch", {
   key: 1,
   versions: "0-18",
   flexible: "12+",
@@ -97,7 +97,7 @@ export const fetchApi = defineApi("Fetch", {
   newErrors: [{ error: "KAFKA_STORAGE_ERROR", since: 6, before: "NOT_LEADER_OR_FOLLOWER" }],
 });
 
-export const listOffsetsApi = defineApi("ListOffsets", {
+export const ListOffsets = defineApi("ListOffsets", {
   key: 2,
   versions: "0-10",
   flexible: "6+",
@@ -139,7 +139,7 @@ export const listOffsetsApi = defineApi("ListOffsets", {
   newErrors: [{ error: "OFFSET_NOT_AVAILABLE", since: 5, before: "LEADER_NOT_AVAILABLE" }],
 });
 
-export const offsetForLeaderEpochApi = defineApi("OffsetForLeaderEpoch", {
+export const OffsetForLeaderEpoch = defineApi("OffsetForLeaderEpoch", {
   key: 23,
   versions: "0-4",
   flexible: "4+",

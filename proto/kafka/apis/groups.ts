@@ -3,7 +3,7 @@
 import { defineApi } from "../api.ts";
 import { field, list, struct } from "../schema.ts";
 
-export const describeGroupsApi = defineApi("DescribeGroups", {
+export const DescribeGroups = defineApi("DescribeGroups", {
   key: 15,
   versions: "0-5",
   flexible: "5+",
@@ -41,7 +41,7 @@ const assignmentInResponse = [
   ]),
 ];
 
-export const consumerGroupDescribeApi = defineApi("ConsumerGroupDescribe", {
+export const ConsumerGroupDescribe = defineApi("ConsumerGroupDescribe", {
   key: 69,
   versions: "0-1",
   flexible: "0+",
@@ -78,7 +78,7 @@ export const consumerGroupDescribeApi = defineApi("ConsumerGroupDescribe", {
   }),
 });
 
-export const listGroupsApi = defineApi("ListGroups", {
+export const ListGroups = defineApi("ListGroups", {
   key: 16,
   versions: "0-5",
   flexible: "3+",
@@ -97,7 +97,7 @@ export const listGroupsApi = defineApi("ListGroups", {
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
 
-export const deleteGroupsApi = defineApi("DeleteGroups", {
+export const DeleteGroups = defineApi("DeleteGroups", {
   key: 42,
   versions: "0-2",
   flexible: "2+",
@@ -119,7 +119,7 @@ export const deleteGroupsApi = defineApi("DeleteGroups", {
  * The tagged field `topicId` is Ottla's own: the topic that the offsets were read from. If another topic has
  * its name now, its partitions get UNKNOWN_TOPIC_ID.
  */
-export const offsetCommitApi = defineApi("OffsetCommit", {
+export const OffsetCommit = defineApi("OffsetCommit", {
   key: 8,
   versions: "0-9",
   flexible: "8+",
@@ -160,7 +160,7 @@ export const offsetCommitApi = defineApi("OffsetCommit", {
   }),
 });
 
-export const offsetFetchApi = defineApi("OffsetFetch", {
+export const OffsetFetch = defineApi("OffsetFetch", {
   key: 9,
   versions: "0-9",
   flexible: "6+",
@@ -226,7 +226,7 @@ export const offsetFetchApi = defineApi("OffsetFetch", {
   }),
 });
 
-export const offsetDeleteApi = defineApi("OffsetDelete", {
+export const OffsetDelete = defineApi("OffsetDelete", {
   key: 47,
   versions: "0",
   flexible: "none",

@@ -3,7 +3,7 @@
 import { defineApi } from "../api.ts";
 import { field, list, struct } from "../schema.ts";
 
-export const findCoordinatorApi = defineApi("FindCoordinator", {
+export const FindCoordinator = defineApi("FindCoordinator", {
   key: 10,
   versions: "0-6",
   flexible: "3+",
@@ -44,7 +44,7 @@ export const findCoordinatorApi = defineApi("FindCoordinator", {
   }),
 });
 
-export const joinGroupApi = defineApi("JoinGroup", {
+export const JoinGroup = defineApi("JoinGroup", {
   key: 11,
   versions: "0-9",
   flexible: "6+",
@@ -86,7 +86,7 @@ export const joinGroupApi = defineApi("JoinGroup", {
   }),
 });
 
-export const syncGroupApi = defineApi("SyncGroup", {
+export const SyncGroup = defineApi("SyncGroup", {
   key: 14,
   versions: "0-5",
   flexible: "4+",
@@ -117,7 +117,7 @@ export const syncGroupApi = defineApi("SyncGroup", {
  * The tagged fields with number 10000 are Ottla's own: a client that sets `asksForInterval` gets the interval
  * in which the broker wants its heartbeats. Clients and brokers skip the tags that they do not know.
  */
-export const heartbeatApi = defineApi("Heartbeat", {
+export const Heartbeat = defineApi("Heartbeat", {
   key: 12,
   versions: "0-4",
   flexible: "4+",
@@ -137,7 +137,7 @@ export const heartbeatApi = defineApi("Heartbeat", {
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
 
-export const leaveGroupApi = defineApi("LeaveGroup", {
+export const LeaveGroup = defineApi("LeaveGroup", {
   key: 13,
   versions: "0-5",
   flexible: "4+",
@@ -163,7 +163,7 @@ export const leaveGroupApi = defineApi("LeaveGroup", {
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
 
-export const consumerGroupHeartbeatApi = defineApi("ConsumerGroupHeartbeat", {
+export const ConsumerGroupHeartbeat = defineApi("ConsumerGroupHeartbeat", {
   key: 68,
   versions: "0-1",
   flexible: "0+",

@@ -2,7 +2,7 @@
 import { defineApi } from "../api.ts";
 import { field, list, struct } from "../schema.ts";
 
-export const produceApi = defineApi("Produce", {
+export const Produce = defineApi("Produce", {
   key: 0,
   versions: "0-12",
   flexible: "9+",
@@ -65,7 +65,7 @@ export const produceApi = defineApi("Produce", {
   ],
 });
 
-export const initProducerIdApi = defineApi("InitProducerId", {
+export const InitProducerId = defineApi("InitProducerId", {
   key: 22,
   versions: "0-5",
   flexible: "2+",

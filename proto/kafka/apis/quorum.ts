@@ -10,7 +10,7 @@ const replicaStateInResponse = [
   field("lastCaughtUpTimestamp", "int64", "1+; = -1; ignorable"),
 ];
 
-export const describeQuorumApi = defineApi("DescribeQuorum", {
+export const DescribeQuorum = defineApi("DescribeQuorum", {
   key: 55,
   versions: "0-2",
   flexible: "0+",
@@ -49,7 +49,7 @@ export const describeQuorumApi = defineApi("DescribeQuorum", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const addRaftVoterApi = defineApi("AddRaftVoter", {
+export const AddRaftVoter = defineApi("AddRaftVoter", {
   key: 80,
   versions: "0",
   flexible: "0+",
@@ -73,7 +73,7 @@ export const addRaftVoterApi = defineApi("AddRaftVoter", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const removeRaftVoterApi = defineApi("RemoveRaftVoter", {
+export const RemoveRaftVoter = defineApi("RemoveRaftVoter", {
   key: 81,
   versions: "0",
   flexible: "0+",

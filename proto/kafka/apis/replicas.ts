@@ -3,7 +3,7 @@
 import { defineApi } from "../api.ts";
 import { field, list } from "../schema.ts";
 
-export const electLeadersApi = defineApi("ElectLeaders", {
+export const ElectLeaders = defineApi("ElectLeaders", {
   key: 43,
   versions: "0-2",
   flexible: "2+",
@@ -41,7 +41,7 @@ export const electLeadersApi = defineApi("ElectLeaders", {
   }),
 });
 
-export const alterPartitionReassignmentsApi = defineApi("AlterPartitionReassignments", {
+export const AlterPartitionReassignments = defineApi("AlterPartitionReassignments", {
   key: 45,
   versions: "0",
   flexible: "0+",
@@ -72,7 +72,7 @@ export const alterPartitionReassignmentsApi = defineApi("AlterPartitionReassignm
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const listPartitionReassignmentsApi = defineApi("ListPartitionReassignments", {
+export const ListPartitionReassignments = defineApi("ListPartitionReassignments", {
   key: 46,
   versions: "0",
   flexible: "0+",
@@ -101,7 +101,7 @@ export const listPartitionReassignmentsApi = defineApi("ListPartitionReassignmen
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const describeLogDirsApi = defineApi("DescribeLogDirs", {
+export const DescribeLogDirs = defineApi("DescribeLogDirs", {
   key: 35,
   versions: "0-4",
   flexible: "2+",
@@ -143,7 +143,7 @@ export const describeLogDirsApi = defineApi("DescribeLogDirs", {
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
 
-export const alterReplicaLogDirsApi = defineApi("AlterReplicaLogDirs", {
+export const AlterReplicaLogDirs = defineApi("AlterReplicaLogDirs", {
   key: 34,
   versions: "0-2",
   flexible: "2+",
@@ -169,7 +169,7 @@ export const alterReplicaLogDirsApi = defineApi("AlterReplicaLogDirs", {
 });
 
 /** Brokers send this to the controller. They do not offer it to clients. */
-export const assignReplicasToDirsApi = defineApi("AssignReplicasToDirs", {
+export const AssignReplicasToDirs = defineApi("AssignReplicasToDirs", {
   key: 73,
   versions: "0",
   flexible: "0+",

@@ -2,7 +2,7 @@
 import { defineApi } from "../api.ts";
 import { field, list } from "../schema.ts";
 
-export const saslHandshakeApi = defineApi("SaslHandshake", {
+export const SaslHandshake = defineApi("SaslHandshake", {
   key: 17,
   versions: "0-1",
   offered: "0-1",
@@ -12,7 +12,7 @@ export const saslHandshakeApi = defineApi("SaslHandshake", {
   errorResponse: (_, { code }) => ({ errorCode: code, mechanisms: [] }),
 });
 
-export const saslAuthenticateApi = defineApi("SaslAuthenticate", {
+export const SaslAuthenticate = defineApi("SaslAuthenticate", {
   key: 36,
   versions: "0-2",
   offered: "0-2",
@@ -27,7 +27,7 @@ export const saslAuthenticateApi = defineApi("SaslAuthenticate", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const describeUserScramCredentialsApi = defineApi("DescribeUserScramCredentials", {
+export const DescribeUserScramCredentials = defineApi("DescribeUserScramCredentials", {
   key: 50,
   versions: "0",
   flexible: "0+",
@@ -50,7 +50,7 @@ export const describeUserScramCredentialsApi = defineApi("DescribeUserScramCrede
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const alterUserScramCredentialsApi = defineApi("AlterUserScramCredentials", {
+export const AlterUserScramCredentials = defineApi("AlterUserScramCredentials", {
   key: 51,
   versions: "0",
   flexible: "0+",
@@ -82,7 +82,7 @@ export const alterUserScramCredentialsApi = defineApi("AlterUserScramCredentials
   },
 });
 
-export const createDelegationTokenApi = defineApi("CreateDelegationToken", {
+export const CreateDelegationToken = defineApi("CreateDelegationToken", {
   key: 38,
   versions: "0-3",
   flexible: "2+",
@@ -110,7 +110,7 @@ export const createDelegationTokenApi = defineApi("CreateDelegationToken", {
   ],
 });
 
-export const renewDelegationTokenApi = defineApi("RenewDelegationToken", {
+export const RenewDelegationToken = defineApi("RenewDelegationToken", {
   key: 39,
   versions: "0-2",
   flexible: "2+",
@@ -122,7 +122,7 @@ export const renewDelegationTokenApi = defineApi("RenewDelegationToken", {
   ],
 });
 
-export const expireDelegationTokenApi = defineApi("ExpireDelegationToken", {
+export const ExpireDelegationToken = defineApi("ExpireDelegationToken", {
   key: 40,
   versions: "0-2",
   flexible: "2+",
@@ -134,7 +134,7 @@ export const expireDelegationTokenApi = defineApi("ExpireDelegationToken", {
   ],
 });
 
-export const describeDelegationTokenApi = defineApi("DescribeDelegationToken", {
+export const DescribeDelegationToken = defineApi("DescribeDelegationToken", {
   key: 41,
   versions: "0-3",
   flexible: "2+",
@@ -165,7 +165,7 @@ export const describeDelegationTokenApi = defineApi("DescribeDelegationToken", {
   ],
 });
 
-export const describeAclsApi = defineApi("DescribeAcls", {
+export const DescribeAcls = defineApi("DescribeAcls", {
   key: 29,
   versions: "0-3",
   flexible: "2+",
@@ -198,7 +198,7 @@ export const describeAclsApi = defineApi("DescribeAcls", {
   errorResponse: (_, { code, message }) => ({ errorCode: code, errorMessage: message }),
 });
 
-export const createAclsApi = defineApi("CreateAcls", {
+export const CreateAcls = defineApi("CreateAcls", {
   key: 30,
   versions: "0-3",
   flexible: "2+",
@@ -226,7 +226,7 @@ export const createAclsApi = defineApi("CreateAcls", {
   }),
 });
 
-export const deleteAclsApi = defineApi("DeleteAcls", {
+export const DeleteAcls = defineApi("DeleteAcls", {
   key: 31,
   versions: "0-3",
   flexible: "2+",

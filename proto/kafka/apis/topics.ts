@@ -3,7 +3,7 @@
 import { defineApi } from "../api.ts";
 import { field, list, struct } from "../schema.ts";
 
-export const createTopicsApi = defineApi("CreateTopics", {
+export const CreateTopics = defineApi("CreateTopics", {
   key: 19,
   versions: "0-7",
   flexible: "5+",
@@ -50,7 +50,7 @@ export const createTopicsApi = defineApi("CreateTopics", {
   newErrors: [{ error: "THROTTLING_QUOTA_EXCEEDED", since: 6, before: "REQUEST_TIMED_OUT" }],
 });
 
-export const deleteTopicsApi = defineApi("DeleteTopics", {
+export const DeleteTopics = defineApi("DeleteTopics", {
   key: 20,
   versions: "0-6",
   flexible: "4+",
@@ -83,7 +83,7 @@ export const deleteTopicsApi = defineApi("DeleteTopics", {
   ],
 });
 
-export const describeTopicPartitionsApi = defineApi("DescribeTopicPartitions", {
+export const DescribeTopicPartitions = defineApi("DescribeTopicPartitions", {
   key: 75,
   versions: "0",
   flexible: "0+",
@@ -126,7 +126,7 @@ export const describeTopicPartitionsApi = defineApi("DescribeTopicPartitions", {
   }),
 });
 
-export const createPartitionsApi = defineApi("CreatePartitions", {
+export const CreatePartitions = defineApi("CreatePartitions", {
   key: 37,
   versions: "0-3",
   flexible: "2+",
@@ -154,7 +154,7 @@ export const createPartitionsApi = defineApi("CreatePartitions", {
   newErrors: [{ error: "THROTTLING_QUOTA_EXCEEDED", since: 3, before: "REQUEST_TIMED_OUT" }],
 });
 
-export const deleteRecordsApi = defineApi("DeleteRecords", {
+export const DeleteRecords = defineApi("DeleteRecords", {
   key: 21,
   versions: "0-2",
   flexible: "2+",

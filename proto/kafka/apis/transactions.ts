@@ -26,7 +26,7 @@ const addPartitionsToTxnTopicResultInResponse = [
 ];
 
 /** Versions 4 and 5 are for brokers, which ask each other through PeerApi here. */
-export const addPartitionsToTxnApi = defineApi("AddPartitionsToTxn", {
+export const AddPartitionsToTxn = defineApi("AddPartitionsToTxn", {
   key: 24,
   versions: "0-5",
   flexible: "3+",
@@ -67,7 +67,7 @@ export const addPartitionsToTxnApi = defineApi("AddPartitionsToTxn", {
   newErrors: [producerFencedSince(2), abortableSince(5)],
 });
 
-export const addOffsetsToTxnApi = defineApi("AddOffsetsToTxn", {
+export const AddOffsetsToTxn = defineApi("AddOffsetsToTxn", {
   key: 25,
   versions: "0-4",
   flexible: "3+",
@@ -83,7 +83,7 @@ export const addOffsetsToTxnApi = defineApi("AddOffsetsToTxn", {
   newErrors: [producerFencedSince(2), abortableSince(4)],
 });
 
-export const endTxnApi = defineApi("EndTxn", {
+export const EndTxn = defineApi("EndTxn", {
   key: 26,
   versions: "0-5",
   flexible: "3+",
@@ -104,7 +104,7 @@ export const endTxnApi = defineApi("EndTxn", {
   newErrors: [producerFencedSince(2), abortableSince(4)],
 });
 
-export const writeTxnMarkersApi = defineApi("WriteTxnMarkers", {
+export const WriteTxnMarkers = defineApi("WriteTxnMarkers", {
   key: 27,
   versions: "0-1",
   flexible: "1+",
@@ -145,7 +145,7 @@ export const writeTxnMarkersApi = defineApi("WriteTxnMarkers", {
 });
 
 /** The tagged field `topicId` is Ottla's own, as in OffsetCommit. */
-export const txnOffsetCommitApi = defineApi("TxnOffsetCommit", {
+export const TxnOffsetCommit = defineApi("TxnOffsetCommit", {
   key: 28,
   versions: "0-5",
   flexible: "3+",
@@ -188,7 +188,7 @@ export const txnOffsetCommitApi = defineApi("TxnOffsetCommit", {
   newErrors: [abortableSince(4)],
 });
 
-export const describeTransactionsApi = defineApi("DescribeTransactions", {
+export const DescribeTransactions = defineApi("DescribeTransactions", {
   key: 65,
   versions: "0",
   flexible: "0+",
@@ -215,7 +215,7 @@ export const describeTransactionsApi = defineApi("DescribeTransactions", {
   }),
 });
 
-export const listTransactionsApi = defineApi("ListTransactions", {
+export const ListTransactions = defineApi("ListTransactions", {
   key: 66,
   versions: "0-1",
   flexible: "0+",
@@ -238,7 +238,7 @@ export const listTransactionsApi = defineApi("ListTransactions", {
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
 
-export const describeProducersApi = defineApi("DescribeProducers", {
+export const DescribeProducers = defineApi("DescribeProducers", {
   key: 61,
   versions: "0",
   flexible: "0+",
