@@ -61,28 +61,26 @@ export interface PeerStream<Out, In> {
 
 // ---- Client and server ----
 
-export interface PeerCaller {
-  forward(request: ForwardRequest, options: { timeoutMs: number }): Promise<ForwardResponse>;
-  registerBroker(
-    request: RegisterBrokerRequest,
+interface UnaryApi {
+  forward(request: ForwardRequest): Promise<ForwardResponse>;
+  registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse>;
+  alterPartition(request: AlterPartitionRequest): Promise<AlterPartitionResponse>;
+  allocateProducerIds(request: AllocateProducerIdsRequest): Promise<AllocateProducerIdsResponse>;
+  addTxnPartitions(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse>;
+  writeTxnMarkers(request: TxnMarkersRequest): Promise<TxnMarkersResponse>;
+  leaderEpochs(request: LeaderEpochsRequest): Promise<LeaderEpochsResponse>;
+  readSchemas(request: SchemaReadRequest): Promise<SchemaReadResponse>;
+  writeSchemas(request: SchemaWriteRequest): Promise<SchemaWriteResponse>;
+}
+
+type UnaryCalls = {
+  [Name in keyof UnaryApi]: (
+    request: Parameters<UnaryApi[Name]>[0],
     options: { timeoutMs: number },
-  ): Promise<RegisterBrokerResponse>;
-  alterPartition(
-    request: AlterPartitionRequest,
-    options: { timeoutMs: number },
-  ): Promise<AlterPartitionResponse>;
-  allocateProducerIds(
-    request: AllocateProducerIdsRequest,
-    options: { timeoutMs: number },
-  ): Promise<AllocateProducerIdsResponse>;
-  addTxnPartitions(
-    request: TxnPartitionsRequest,
-    options: { timeoutMs: number },
-  ): Promise<TxnPartitionsResponse>;
-  writeTxnMarkers(request: TxnMarkersRequest, options: { timeoutMs: number }): Promise<TxnMarkersResponse>;
-  leaderEpochs(request: LeaderEpochsRequest, options: { timeoutMs: number }): Promise<LeaderEpochsResponse>;
-  readSchemas(request: SchemaReadRequest, options: { timeoutMs: number }): Promise<SchemaReadResponse>;
-  writeSchemas(request: SchemaWriteRequest, options: { timeoutMs: number }): Promise<SchemaWriteResponse>;
+  ) => ReturnType<UnaryApi[Name]>;
+};
+
+export interface PeerCaller extends UnaryCalls {
   openSession(): PeerStream<SessionBeat, SessionAnswer>;
   openRaft(): PeerStream<RaftMessage, RaftMessage>;
   openPull(): PeerStream<PullPositions, PullData>;
@@ -97,16 +95,7 @@ export interface Peers {
 }
 
 /** Implemented by each node for its peers. The stream methods must call `stream.start` before they return. */
-export interface PeerApi {
-  forward(request: ForwardRequest): Promise<ForwardResponse>;
-  registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse>;
-  alterPartition(request: AlterPartitionRequest): Promise<AlterPartitionResponse>;
-  allocateProducerIds(request: AllocateProducerIdsRequest): Promise<AllocateProducerIdsResponse>;
-  addTxnPartitions(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse>;
-  writeTxnMarkers(request: TxnMarkersRequest): Promise<TxnMarkersResponse>;
-  leaderEpochs(request: LeaderEpochsRequest): Promise<LeaderEpochsResponse>;
-  readSchemas(request: SchemaReadRequest): Promise<SchemaReadResponse>;
-  writeSchemas(request: SchemaWriteRequest): Promise<SchemaWriteResponse>;
+export interface PeerApi extends UnaryApi {
   session(stream: PeerStream<SessionAnswer, SessionBeat>): void;
   raft(stream: PeerStream<RaftMessage, RaftMessage>): void;
   pull(stream: PeerStream<PullData, PullPositions>): void;

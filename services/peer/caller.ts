@@ -14,7 +14,7 @@ import { limits } from "../../base/limits.ts";
 import { hostText } from "../../base/text.ts";
 import { type CallName, peerCodecs, unaryMethods } from "../../proto/peer/codec.ts";
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
-import { type AnyMethod, methodOf, peerDefinitions, serviceWith } from "./definitions.ts";
+import { methodOf } from "./definitions.ts";
 import { clientStream, followerCodecs, isMisplaced, type StreamCodecs, targetMetadata } from "./stream.ts";
 import type { PeerTls } from "./tls.ts";
 import { PeerCredentials } from "./tls.ts";
@@ -51,17 +51,13 @@ export function grpcPeers(tls: PeerTls | null = null): Peers {
 }
 
 function callerOver(connections: GrpcConnections): PeerCaller {
-  const { control, consensus, replication, calls } = peerDefinitions();
   const { SessionBeat, SessionAnswer, RaftMessage, CallRequests, CallResponses } = peerCodecs;
   return {
     ...unaryMethods((name, request, options) => connections.unary(name, request, options)),
-    openSession: () =>
-      connections.stream("control", methodOf(control, "Session"), { out: SessionBeat, in: SessionAnswer }),
-    openRaft: () =>
-      connections.stream("control", methodOf(consensus, "Raft"), { out: RaftMessage, in: RaftMessage }),
-    openPull: () => connections.stream("pull", methodOf(replication, "Pull"), followerCodecs),
-    openCalls: () =>
-      connections.stream("control", methodOf(calls, "Exchange"), { out: CallRequests, in: CallResponses }),
+    openSession: () => connections.stream("control", "Session", { out: SessionBeat, in: SessionAnswer }),
+    openRaft: () => connections.stream("control", "Raft", { out: RaftMessage, in: RaftMessage }),
+    openPull: () => connections.stream("pull", "Pull", followerCodecs),
+    openCalls: () => connections.stream("control", "Exchange", { out: CallRequests, in: CallResponses }),
     close: () => connections.close(),
   };
 }
@@ -113,7 +109,7 @@ class GrpcConnections {
 
   unary(callName: CallName, request: object, options: { timeoutMs: number }): Promise<object> {
     const name = callName[0]!.toUpperCase() + callName.slice(1);
-    const method = methodOf(serviceWith(name), name);
+    const method = methodOf(name);
     const deadline = Date.now() + options.timeoutMs;
     const { path, requestSerialize, responseDeserialize } = method;
     const client = this.clients.control;
@@ -139,11 +135,8 @@ class GrpcConnections {
     });
   }
 
-  stream<Out, In>(
-    kind: ConnectionKind,
-    method: AnyMethod,
-    codecs: StreamCodecs<Out, In>,
-  ): PeerStream<Out, In> {
+  stream<Out, In>(kind: ConnectionKind, name: string, codecs: StreamCodecs<Out, In>): PeerStream<Out, In> {
+    const method = methodOf(name);
     const client = this.clients[kind];
     const call = client.makeBidiStreamRequest<Uint8Array, Uint8Array>(
       method.path,

@@ -3,21 +3,18 @@
 // are passed as bytes, since stream.ts encodes them itself to know their size.
 import { fileURLToPath } from "node:url";
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
-import { type AnyDefinition, loadSync } from "@grpc/proto-loader";
+import { loadSync } from "@grpc/proto-loader";
 import { assert } from "../../base/assert.ts";
 import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
 
 export type AnyMethod = MethodDefinition<unknown, unknown>;
 
-function load(file: string): Record<string, AnyDefinition> {
+/** The services of a .proto, by their full names. */
+function loadServices(file: string): [string, ServiceDefinition][] {
   const path = fileURLToPath(new URL(`../../proto/peer/${file}`, import.meta.url));
-  return loadSync(path, { keepCase: false, longs: Number, enums: String, defaults: true });
-}
-
-function serviceOf(definitions: Record<string, AnyDefinition>, name: string): ServiceDefinition {
-  const found = definitions[name];
-  assert(found !== undefined && !("format" in found), `${name} should be a service of its .proto`);
-  return found as ServiceDefinition;
+  const definitions = loadSync(path, { keepCase: false, longs: Number, enums: String, defaults: true });
+  // Messages and enums have a format.
+  return Object.entries(definitions).filter(([, one]) => !("format" in one)) as [string, ServiceDefinition][];
 }
 
 type Codec = MessageCodec<unknown>;
@@ -48,42 +45,26 @@ function withOurCodec(service: ServiceDefinition): ServiceDefinition {
 }
 
 interface PeerDefinitions {
-  readonly control: ServiceDefinition;
-  readonly transactions: ServiceDefinition;
-  readonly schemas: ServiceDefinition;
-  readonly calls: ServiceDefinition;
-  readonly consensus: ServiceDefinition;
-  readonly replication: ServiceDefinition;
+  /** By their full names, such as "ottla.peer.v1.Control". */
+  readonly services: ReadonlyMap<string, ServiceDefinition>;
   readonly health: ServiceDefinition;
 }
 
 let loaded: PeerDefinitions | null = null;
 
-/** Reads the .proto at the first call. */
+/** Reads the .proto files at the first call. */
 export function peerDefinitions(): PeerDefinitions {
-  if (loaded !== null) return loaded;
-  const peer = load("peer.proto");
-  loaded = {
-    control: withOurCodec(serviceOf(peer, "ottla.peer.v1.Control")),
-    transactions: withOurCodec(serviceOf(peer, "ottla.peer.v1.Transactions")),
-    schemas: withOurCodec(serviceOf(peer, "ottla.peer.v1.Schemas")),
-    calls: withOurCodec(serviceOf(peer, "ottla.peer.v1.Calls")),
-    consensus: withOurCodec(serviceOf(peer, "ottla.peer.v1.Consensus")),
-    replication: withOurCodec(serviceOf(peer, "ottla.peer.v1.Replication")),
-    health: serviceOf(load("health.proto"), "grpc.health.v1.Health"),
+  loaded ??= {
+    services: new Map(loadServices("peer.proto").map(([name, service]) => [name, withOurCodec(service)])),
+    health: new Map(loadServices("health.proto")).get("grpc.health.v1.Health")!,
   };
   return loaded;
 }
 
-export function methodOf(service: ServiceDefinition, name: string): AnyMethod {
-  const method = service[name];
-  assert(method !== undefined, `the service should have a method ${name}`);
-  return method as AnyMethod;
-}
-
 /** No two services have a method of the same name. */
-export function serviceWith(methodName: string): ServiceDefinition {
-  const service = Object.values(peerDefinitions()).find((one) => methodName in one);
-  assert(service !== undefined, `a service should have a method ${methodName}`);
-  return service;
+export function methodOf(name: string): AnyMethod {
+  const { services, health } = peerDefinitions();
+  const method = [...services.values(), health].find((service) => name in service)?.[name];
+  assert(method !== undefined, `a service should have a method ${name}`);
+  return method as AnyMethod;
 }

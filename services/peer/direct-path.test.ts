@@ -42,7 +42,7 @@ function limited<Out, In>(codecs: StreamCodecs<Out, In>, limit: string): StreamC
 
 /** Returns before the follower is connected. */
 async function open({ follower = followerCodecs, leader = leaderCodecs, options = {} }) {
-  const { replication } = peerDefinitions();
+  const replication = peerDefinitions().services.get("ottla.peer.v1.Replication")!;
   const server = new Server();
   const accepted = Promise.withResolvers<End<PullData, PullPositions>>();
   const pull = (call: ServerDuplexStream<Uint8Array, Uint8Array>): void =>
@@ -56,7 +56,7 @@ async function open({ follower = followerCodecs, leader = leaderCodecs, options 
     client.close();
     server.forceShutdown();
   });
-  const { path, requestSerialize, responseDeserialize } = methodOf(replication, "Pull");
+  const { path, requestSerialize, responseDeserialize } = methodOf("Pull");
   const call = client.makeBidiStreamRequest<Uint8Array, Uint8Array>(
     path,
     requestSerialize,

@@ -250,7 +250,7 @@ describe("streams between nodes", () => {
     const server = await serve({ raft: (stream) => void receive(stream) });
     const client = new Client(`127.0.0.1:${server.address.port}`, credentials.createInsecure());
     closers.push(() => client.close());
-    const method = methodOf(peerDefinitions().consensus, "Raft");
+    const method = methodOf("Raft");
     const call = client.makeBidiStreamRequest(
       method.path,
       method.requestSerialize,
@@ -306,7 +306,7 @@ describe("calls on a stream", () => {
   it("are unary calls if the peer's release lacks the service", patient, async () => {
     const server = new Server();
     closers.push(() => server.forceShutdown());
-    server.addService(peerDefinitions().replication, {
+    server.addService(peerDefinitions().services.get("ottla.peer.v1.Replication")!, {
       leaderEpochs: (_: unknown, respond: sendUnaryData<object>) => respond(null, { leaderEpochs: [1] }),
     });
     const port = await new Promise<number>((resolve) =>
@@ -329,7 +329,7 @@ describe("the server for other nodes", () => {
     const server = await serve({});
     const client = new Client(`127.0.0.1:${server.address.port}`, credentials.createInsecure());
     closers.push(() => client.close());
-    const method = methodOf(peerDefinitions().health, "Check");
+    const method = methodOf("Check");
     const check = (service: string): Promise<unknown> =>
       new Promise((resolve) =>
         client.makeUnaryRequest(
@@ -343,6 +343,7 @@ describe("the server for other nodes", () => {
     expect(await check("")).toEqual({ status: "SERVING" });
     server.serving.now = false;
     expect(await check("ottla.peer.v1.Consensus")).toEqual({ status: "NOT_SERVING" });
+    expect(await check("ottla.peer.v1.Schemas")).toEqual({ status: "NOT_SERVING" });
     expect(await check("nothing")).toBe(status.NOT_FOUND);
   });
 
@@ -350,7 +351,7 @@ describe("the server for other nodes", () => {
     const server = await serve({});
     const client = new Client(`127.0.0.1:${server.address.port}`, credentials.createInsecure());
     closers.push(() => client.close());
-    const { path, requestSerialize, responseDeserialize } = methodOf(peerDefinitions().health, "Watch");
+    const { path, requestSerialize, responseDeserialize } = methodOf("Watch");
     const watch = (): unknown[] => {
       const seen: unknown[] = [];
       client

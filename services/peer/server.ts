@@ -72,11 +72,8 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
       if (refusal === null) open(call);
       else call.emit("error", refusal);
     };
-  const { health: healthDefinition, ...peerServices } = peerDefinitions();
-  const services = ["Control", "Transactions", "Calls", "Consensus", "Replication"].map(
-    (name) => `ottla.peer.v1.${name}`,
-  );
-  const health = new HealthService({ isServing: options.isServing, services });
+  const { services, health: healthDefinition } = peerDefinitions();
+  const health = new HealthService({ isServing: options.isServing, services: [...services.keys()] });
   const handlers = {
     ...unaryHandlers(options),
     session: streams((call) =>
@@ -91,7 +88,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
     pull: streams((call) => api.pull(serverStream(call, leaderCodecs))),
   };
   // Each service takes the handlers of its own methods, and ignores the others.
-  for (const service of Object.values(peerServices)) server.addService(service, handlers);
+  for (const service of services.values()) server.addService(service, handlers);
   server.addService(healthDefinition, health.implementation);
   const secure = options.tls ? await listenWithTls(server, options, options.tls) : null;
   const port = secure?.port ?? (await bind(server, options));
