@@ -119,8 +119,8 @@ function topicsTable(): string {
   const rows = [...topicSettings.values()]
     .filter(({ effect }) => effect)
     .map((row) => {
-      const synonyms = (topicSynonyms[row.name]?.from ?? []).map(
-        ({ name }) => allSettings.find((setting) => setting.name === name)!,
+      const synonyms = Object.keys(topicSynonyms[row.name] ?? {}).map(
+        (name) => allSettings.find((setting) => setting.name === name)!,
       );
       const names = synonyms.map((one) => `\`${one.name}\`${dynamicMark(one).replace(" (dynamic)", "")}`);
       // Only the last of several has a default, and its unit is hours.

@@ -1,7 +1,7 @@
 // adapter: a disk and key-value stores in memory, for brokers in a test. They last as long as the object, and
 // a sync has nothing to do.
 import type { Disk, DiskFile, DiskLock } from "../ports/disk.ts";
-import type { KeyValueStore, KeyValueStores, KvChange } from "../ports/kv.ts";
+import type { KeyValueStore, KeyValueStores, KvChange, KvEntry, KvRange } from "../ports/kv.ts";
 import { type FileBytes, FileTree, Folder, fileError } from "./file-tree.ts";
 
 /** The reported size. The heap would run out long before it is reached. */
@@ -185,11 +185,7 @@ class MemoryStore implements KeyValueStore {
     }
   }
 
-  async range(options: {
-    from: string;
-    to: string;
-    limit: number;
-  }): Promise<{ key: string; value: Uint8Array }[]> {
+  async range(options: KvRange): Promise<KvEntry[]> {
     const from = Buffer.from(options.from);
     const to = Buffer.from(options.to);
     return [...this.#entries("read")]

@@ -3,7 +3,9 @@
 //
 // Buffers: values passed to the store belong to it, and values returned belong to the caller.
 
-export type KvChange = { key: string; value: Uint8Array } | { key: string; value: null };
+export type KvEntry = { key: string; value: Uint8Array };
+export type KvChange = KvEntry | { key: string; value: null };
+export type KvRange = { from: string; to: string; limit: number };
 
 export interface KeyValueStore {
   get(key: string): Promise<Uint8Array | null>;
@@ -12,7 +14,7 @@ export interface KeyValueStore {
    */
   write(changes: readonly KvChange[]): Promise<void>;
   /** The keys in [from, to) with their values, in order, at most `limit`. */
-  range(options: { from: string; to: string; limit: number }): Promise<{ key: string; value: Uint8Array }[]>;
+  range(options: KvRange): Promise<KvEntry[]>;
   close(): Promise<void>;
 }
 

@@ -4,7 +4,7 @@
 import { dirname } from "node:path";
 import type { Level } from "level";
 import { DiskError } from "../disk-error.ts";
-import type { KeyValueStore, KeyValueStores, KvChange } from "../ports/kv.ts";
+import type { KeyValueStore, KeyValueStores, KvChange, KvEntry, KvRange } from "../ports/kv.ts";
 import { untilDescriptorFree } from "./descriptor-pool.ts";
 import { syncDirectory } from "./disk.ts";
 
@@ -62,13 +62,9 @@ class LevelStore implements KeyValueStore {
     this.mustReopen = false;
   }
 
-  async range(options: {
-    from: string;
-    to: string;
-    limit: number;
-  }): Promise<{ key: string; value: Uint8Array }[]> {
+  async range(options: KvRange): Promise<KvEntry[]> {
     const { from, to, limit } = options;
-    const found: { key: string; value: Uint8Array }[] = [];
+    const found: KvEntry[] = [];
     for await (const [key, value] of this.database.iterator({ gte: from, lt: to, limit })) {
       found.push({ key, value });
     }

@@ -1,7 +1,7 @@
 // adapter: the simulated key-value stores of one machine. A store is in a folder of the simulated disk, and
 // is removed with it. A write that resolved is durable. A crash keeps the first few writes in progress and
 // loses the others.
-import type { KeyValueStore, KeyValueStores, KvChange } from "../ports/kv.ts";
+import type { KeyValueStore, KeyValueStores, KvChange, KvEntry, KvRange } from "../ports/kv.ts";
 import type { VirtualDisk } from "./disk.ts";
 import { type Life, never } from "./life.ts";
 import { normalPath, refuse } from "./name-tree.ts";
@@ -75,7 +75,7 @@ class VirtualStore implements KeyValueStore {
     });
   }
 
-  range(options: { from: string; to: string; limit: number }): Promise<{ key: string; value: Uint8Array }[]> {
+  range(options: KvRange): Promise<KvEntry[]> {
     return this.read("kv.range", () =>
       [...this.content.entries.keys()]
         .filter((key) => compareUtf8(key, options.from) >= 0 && compareUtf8(key, options.to) < 0)

@@ -14,15 +14,19 @@ export type ConfigSubject =
    */
   | { readonly type: "allBrokers" };
 
+/** Indexed by the protocol's number for the source. */
+const sources = [
+  "unknown",
+  "topic",
+  "dynamicBroker",
+  "dynamicDefault",
+  "static",
+  "default",
+  "logger",
+] as const;
+
 /** Where a value comes from. "dynamicBroker" and "dynamicDefault" were set with `alterConfigs`. */
-export type ConfigSource =
-  | "unknown"
-  | "topic"
-  | "dynamicBroker"
-  | "dynamicDefault"
-  | "static"
-  | "default"
-  | "logger";
+export type ConfigSource = (typeof sources)[number];
 
 export interface ConfigEntry {
   readonly name: string;
@@ -51,16 +55,6 @@ export interface ConfigChange {
   readonly subtract?: Readonly<Record<string, string>>;
 }
 
-/** Indexed by the protocol's number for the source. */
-const sources: readonly ConfigSource[] = [
-  "unknown",
-  "topic",
-  "dynamicBroker",
-  "dynamicDefault",
-  "static",
-  "default",
-  "logger",
-];
 const resourceTypes = { topic: 2, broker: 4, allBrokers: 4 } as const;
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 
@@ -127,11 +121,7 @@ export async function alterConfigs(
   options: { readonly validateOnly?: boolean },
 ): Promise<void> {
   // Apache Kafka accepts a broker's settings only at that broker, which validates and forwards them.
-  const batches = new Map<number | null, ConfigChange[]>();
-  for (const change of changes) {
-    const brokerId = change.subject.type === "broker" ? change.subject.id : null;
-    (batches.get(brokerId) ?? batches.set(brokerId, []).get(brokerId)!).push(change);
-  }
+  const batches = Map.groupBy(changes, ({ subject }) => (subject.type === "broker" ? subject.id : null));
   const outcomes = await Promise.allSettled(
     [...batches].map(([brokerId, batch]) => alterConfigsAt(calls, brokerId, batch, options)),
   );

@@ -206,22 +206,17 @@ export async function assignorData(
   const query = { kind: "group", what: `look up the members of ${groupId}`, ids: [groupId] } as const;
   const found = await onCoordinators(calls, query, async ({ ids, send }) => {
     const response = await send(apis.DescribeGroups, { groups: ids });
-    return new Map(
-      response.groups.map((group) => {
-        const isOfConsumers = group.protocolType === consumerProtocolType;
-        const data = new Map<string, Uint8Array>();
-        for (const { memberId, memberMetadata, memberAssignment } of isOfConsumers ? group.members : []) {
-          const decoded =
-            of === "assignment" ? decodeAssignment(memberAssignment) : decodeSubscription(memberMetadata);
-          const userData = decoded?.userData ?? null;
-          if (userData !== null) data.set(memberId, userData);
-        }
-        return [group.groupId, data];
-      }),
-    );
+    return new Map(response.groups.map((group) => [group.groupId, group]));
   });
-  const data = found.get(groupId)!;
-  if (data instanceof Error) throw data;
+  const group = found.get(groupId)!;
+  if (group instanceof Error) throw group;
+  const data = new Map<string, Uint8Array>();
+  if (group.protocolType !== consumerProtocolType) return data;
+  for (const { memberId, memberMetadata, memberAssignment } of group.members) {
+    const decoded =
+      of === "assignment" ? decodeAssignment(memberAssignment) : decodeSubscription(memberMetadata);
+    if (decoded?.userData) data.set(memberId, decoded.userData);
+  }
   return data;
 }
 

@@ -40,25 +40,15 @@ export function aclFinder(
     const { resourceName, principal, patternType } = filter;
     let candidates = acls;
     if (resourceName !== undefined && patternType !== "MATCH") {
-      byName ??= groupBy(acls, "resourceName");
+      byName ??= Map.groupBy(acls, (acl) => acl.resourceName);
       candidates = byName.get(resourceName) ?? [];
     }
     if (principal !== undefined) {
-      byPrincipal ??= groupBy(acls, "principal");
+      byPrincipal ??= Map.groupBy(acls, (acl) => acl.principal);
       const ofPrincipal = byPrincipal.get(principal) ?? [];
       if (ofPrincipal.length < candidates.length) candidates = ofPrincipal;
     }
     onScan?.(candidates.length);
     return candidates.filter((acl) => matchesFilter(acl, filter));
   };
-}
-
-function groupBy(acls: readonly Acl[], field: "resourceName" | "principal"): Map<string, Acl[]> {
-  const groups = new Map<string, Acl[]>();
-  for (const acl of acls) {
-    const group = groups.get(acl[field]);
-    if (group === undefined) groups.set(acl[field], [acl]);
-    else group.push(acl);
-  }
-  return groups;
 }

@@ -10,18 +10,17 @@ import { findTopic, machineCount, type TopicImage } from "../../cluster/metadata
 import { offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
-import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import type { BrokerDeps } from "./deps.ts";
-import { forwardToController, waitForImage } from "./forwarding.ts";
+import { createTopicsAndWait } from "./forwarding.ts";
 import { brokerAddress, isAlive } from "./lookups.ts";
 
 type FoundCoordinator = ResponseOf<"FindCoordinator">["coordinators"][number];
 
 const firstVersionWithManyKeys = 4;
 const createTimeoutMs = 5_000;
-const createApiVersion = 7;
 /** How long this broker waits until its metadata has the new topic. */
-const imageTimeoutMs = 2_000;
+const appliedTimeoutMs = 2_000;
 
 /** What a key type stands for, and the settings of its topic. */
 interface CoordinatorKind {
@@ -169,26 +168,10 @@ async function createTopic(
   ];
   if (minInsyncReplicas !== null)
     configs.push({ name: "min.insync.replicas", value: String(values.need(minInsyncReplicas)) });
-  const response = await forwardToController(deps, apis.CreateTopics, {
-    request: {
-      topics: [
-        {
-          name,
-          numPartitions: values.need(kind.partitions),
-          replicationFactor: Math.min(values.need(kind.replicas), expectedMachines(deps)),
-          configs,
-        },
-      ],
-      timeoutMs: createTimeoutMs,
-      validateOnly: false,
-    },
-    context: { apiVersion: createApiVersion, clientId },
-    timeoutMs: createTimeoutMs,
-  });
-  const created = response.topics[0];
-  const exists =
-    created?.errorCode === ErrorCode.NONE || created?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
-  if (exists) await waitForImage(deps, (image) => findTopic(image, name) !== undefined, imageTimeoutMs);
+  const replicationFactor = Math.min(values.need(kind.replicas), expectedMachines(deps));
+  const topics = [{ name, numPartitions: values.need(kind.partitions), replicationFactor, configs }];
+  const options = { clientId, timeoutMs: createTimeoutMs, appliedTimeoutMs };
+  const [created] = await createTopicsAndWait(deps, topics, options);
   const topic = findTopic(deps.metadata.image, name);
   if (topic !== undefined) return topic;
   const why = created?.errorMessage ?? "it is being created";

@@ -13,6 +13,7 @@ import type { BrokerDeps } from "./deps.ts";
 
 /** The minimum timeout of a request, because the controller may have to be found first. */
 const timeoutMinMs = 500;
+const createTopicsVersion = 7;
 const describeQuorumTimeoutMs = 5_000;
 const removeVoterTimeoutMs = 20_000;
 /** How long a new voter may take to catch up, when the request does not say. */
@@ -71,6 +72,30 @@ export async function waitForImage(
 ): Promise<void> {
   const isApplied = (): boolean => metadata.isComplete && isExpected(metadata.image);
   if (!isApplied()) await waitForChange(clock, timeoutMs, [metadata], isApplied);
+}
+
+/**
+ * Creates topics on the broker's own initiative, and waits up to `appliedTimeoutMs` until it knows those that
+ * exist afterwards. Resolves with the controller's results.
+ */
+export async function createTopicsAndWait(
+  deps: Pick<BrokerDeps, "metadata" | "controller" | "clock">,
+  topics: readonly Input<RequestOf<"CreateTopics">["topics"][number]>[],
+  options: { clientId: string; principal?: string; timeoutMs: number; appliedTimeoutMs: number },
+): Promise<ResponseOf<"CreateTopics">["topics"]> {
+  const { timeoutMs, appliedTimeoutMs, ...sender } = options;
+  const response = await forwardToController(deps, apis.CreateTopics, {
+    request: { topics, timeoutMs, validateOnly: false },
+    context: { apiVersion: createTopicsVersion, ...sender },
+    timeoutMs,
+  });
+  const existing = response.topics.filter(
+    ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
+  );
+  const isThere = (image: MetadataImage): boolean =>
+    existing.every(({ name }) => image.topicIdsByName.has(name));
+  if (existing.length > 0) await waitForImage(deps, isThere, appliedTimeoutMs);
+  return response.topics;
 }
 
 export async function handleUpdateFeatures(

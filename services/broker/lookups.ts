@@ -118,24 +118,14 @@ export function isAlive(image: MetadataImage, nodeId: number): boolean {
   return image.brokers.get(nodeId)?.fenced === false;
 }
 
-/** Sorted by id. */
-export function aliveBrokers(image: MetadataImage, listenerName: string): NodeAddress[] {
-  return addressesOf(
-    [...image.brokers.values()].filter(({ fenced }) => !fenced),
-    listenerName,
-  );
-}
-
-/** Brokers that are registered but fenced: down, or not caught up yet. Sorted by id. */
-export function fencedBrokers(image: MetadataImage, listenerName: string): NodeAddress[] {
-  return addressesOf(
-    [...image.brokers.values()].filter(({ fenced }) => fenced),
-    listenerName,
-  );
-}
-
-function addressesOf(brokers: readonly BrokerImage[], listenerName: string): NodeAddress[] {
-  return brokers
+/** Sorted by id. Fenced brokers are registered, but down or not caught up yet. */
+export function brokerAddresses(
+  image: MetadataImage,
+  listenerName: string,
+  state: "alive" | "fenced",
+): NodeAddress[] {
+  return [...image.brokers.values()]
+    .filter(({ fenced }) => fenced === (state === "fenced"))
     .map((broker) => brokerAddress(broker, listenerName))
     .filter((address) => address !== null)
     .sort((one, other) => one.nodeId - other.nodeId);

@@ -2,6 +2,7 @@
 // applied, and ApiVersions. Broker addresses are those of the listener that the request came in on.
 //
 // Source: kafka-protocol Metadata; KIP-516 (topic ids), KIP-511 (client software in ApiVersions)
+
 import { zeroUuid } from "../../base/uuid.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { findTopic } from "../../cluster/metadata/image.ts";
@@ -17,12 +18,13 @@ import {
 import type { RequestContext, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { offeredVersions, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import { aclOperationCodes, type ResourceType } from "../../proto/security/acl.ts";
+import { operationsByResourceType } from "../../proto/security/authorizer.ts";
 import type { BrokerDeps } from "./deps.ts";
 import {
-  aliveBrokers,
   brokerAddress,
+  brokerAddresses,
   controllerForClients,
-  fencedBrokers,
   isAlive,
   isValidTopicName,
   type NodeAddress,
@@ -42,7 +44,7 @@ export function handleMetadata(
 ): MetadataResponse {
   const { image } = deps.metadata;
   const { listenerName, rights } = context;
-  const brokers = aliveBrokers(image, listenerName);
+  const brokers = brokerAddresses(image, listenerName, "alive");
   const scope = { image, listenerName, notCreatable, rights, ...request };
   const topics =
     request.topics === null
@@ -224,8 +226,8 @@ export function handleDescribeCluster(
     throw new BrokerError(isKnown ? "MISMATCHED_ENDPOINT_TYPE" : "UNSUPPORTED_ENDPOINT_TYPE", text);
   }
   const { image } = deps.metadata;
-  const alive = aliveBrokers(image, context.listenerName);
-  const fenced = request.includeFencedBrokers ? fencedBrokers(image, context.listenerName) : [];
+  const alive = brokerAddresses(image, context.listenerName, "alive");
+  const fenced = request.includeFencedBrokers ? brokerAddresses(image, context.listenerName, "fenced") : [];
   const parentOf = (id: number): number =>
     request.asksForParents ? (image.brokers.get(id)?.parentId ?? -1) : -1;
   const entries = (brokers: readonly NodeAddress[], isFenced: boolean) =>
@@ -250,47 +252,17 @@ export function handleDescribeCluster(
   };
 }
 
-/** The numbers of Kafka's AclOperation. */
-const read = 3;
-const write = 4;
-const create = 5;
-const remove = 6;
-const alter = 7;
-const describe = 8;
-const clusterAction = 9;
-const describeConfigs = 10;
-const alterConfigs = 11;
-const idempotentWrite = 12;
-
-function bits(operations: readonly number[]): number {
-  return operations.reduce((set, operation) => set | (1 << operation), 0);
+/** The bit field of all operations that have a meaning for this type of resource. */
+function allOperations(type: ResourceType): number {
+  return operationsByResourceType[type].reduce((bits, name) => bits | (1 << aclOperationCodes[name]), 0);
 }
 
 /** The value of the operations' field when the request does not ask for them. */
 export const operationsNotRequested = -2_147_483_648;
 
-const allTopicOperations = bits([
-  read,
-  write,
-  create,
-  remove,
-  alter,
-  describe,
-  describeConfigs,
-  alterConfigs,
-]);
-
-const allClusterOperations = bits([
-  create,
-  alter,
-  describe,
-  clusterAction,
-  describeConfigs,
-  alterConfigs,
-  idempotentWrite,
-]);
-
-export const allGroupOperations = bits([read, remove, describe, describeConfigs, alterConfigs]);
+const allTopicOperations = allOperations("TOPIC");
+const allClusterOperations = allOperations("CLUSTER");
+export const allGroupOperations = allOperations("GROUP");
 
 // The names and versions that KIP-511 allows.
 const softwarePattern = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;

@@ -7,7 +7,7 @@ import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { dynamicText } from "../config/dynamic-settings.ts";
 import type { BrokerDeps } from "./deps.ts";
-import { deadline, forwardToController, waitForImage } from "./forwarding.ts";
+import { createTopicsAndWait, deadline, forwardToController, waitForImage } from "./forwarding.ts";
 import { isValidTopicName } from "./lookups.ts";
 
 export async function handleCreateTopics(
@@ -199,7 +199,6 @@ const creationTimeoutMs = 5_000;
 const appliedTimeoutMs = 1_000;
 /** Missing topics beyond this number are left for later requests. */
 const topicsPerRequestMax = 100;
-const createTopicsVersion = 7;
 
 /**
  * Creates the requested topics that are missing, where the request and the settings allow it. Resolves with
@@ -239,20 +238,14 @@ async function createTopics(
   context: RequestContext,
 ): Promise<void> {
   const topics = names.map((name) => ({ name, numPartitions: -1, replicationFactor: -1 }));
-  const request = { topics, timeoutMs: creationTimeoutMs, validateOnly: false };
   const { clientId, principal } = context;
   try {
-    const response = await forwardToController(deps, apis.CreateTopics, {
-      request,
-      context: { apiVersion: createTopicsVersion, clientId, principal },
+    await createTopicsAndWait(deps, topics, {
+      clientId,
+      principal,
       timeoutMs: creationTimeoutMs,
+      appliedTimeoutMs,
     });
-    const created = response.topics
-      .filter(({ errorCode: code }) => code === ErrorCode.NONE || code === ErrorCode.TOPIC_ALREADY_EXISTS)
-      .map(({ name }) => name);
-    const isThere = (): boolean =>
-      created.every((name) => findTopic(deps.metadata.image, name) !== undefined);
-    await waitForImage(deps, isThere, appliedTimeoutMs);
   } catch (error) {
     // The Metadata response then says that the topic is unknown, and the client asks again.
     if (!(error instanceof BrokerError)) throw error;

@@ -20,7 +20,7 @@ import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metad
 import { isRegistryTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
 import type { NodeConfig } from "./node-config.ts";
-import { type ConfigDefinition, ConfigError, plainText, string, type ValueType } from "./setting-types.ts";
+import { type ConfigDefinition, plainText, string, type ValueType, valueProblem } from "./setting-types.ts";
 import {
   convertSynonym,
   type TopicSettingName,
@@ -56,10 +56,6 @@ const allBrokers = [...perBroker, ...allBrokersOnly];
 
 const definitions: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((one) => [one.name, one]));
 
-function brokerSettingDefinition(name: string): ConfigDefinition | undefined {
-  return definitions.get(name);
-}
-
 /** The names of settings that can be changed for one broker, or for all brokers. */
 export function dynamicNames(scope: "broker" | "allBrokers"): readonly string[] {
   return scope === "broker" ? perBroker : allBrokers;
@@ -74,13 +70,7 @@ function whyNotDynamic(name: string): string | null {
 
 /** Returns why brokers cannot have this value, or null. */
 export function brokerSettingProblem(name: string, value: string): string | null {
-  try {
-    definitions.get(name)?.type.parse(name, value);
-    return null;
-  } catch (error) {
-    if (error instanceof ConfigError) return error.message;
-    throw error;
-  }
+  return valueProblem(typeOf("broker", name), name, value);
 }
 
 /** Returns the effective value for this broker; null when it is not set and has no default. */
@@ -122,16 +112,16 @@ type TopicConfigsBasis = Pick<
   "nodeId" | "values" | "flushPolicy" | "produceValidation" | "producerExpirationMs"
 >;
 
-/**
- * The effective topic settings on this broker. The first of these that is set applies: the topic's
- * own value, the dynamic value of this broker, that of all brokers, the value from the broker's start, the
- * default.
- */
 const reserveUsers: ReadonlyMap<string, ReserveUser> = new Map([
   [offsetsTopic, "groups"],
   [transactionsTopic, "transactions"],
 ]);
 
+/**
+ * The effective topic settings on this broker. The first of these that is set applies: the topic's
+ * own value, the dynamic value of this broker, that of all brokers, the value from the broker's start, the
+ * default.
+ */
 export class TopicConfigs {
   readonly #config: TopicConfigsBasis;
   readonly #image: () => MetadataImage;
@@ -233,29 +223,19 @@ export class TopicConfigs {
   synonyms(topicName: string, name: string): SettingSynonym[] {
     const { configs } = this.#image();
     const found: SettingSynonym[] = [];
-    const add = (key: string, setting: string, source: number, factor: number): void => {
-      const text = configs.get(key)?.get(setting);
-      if (text !== undefined) found.push({ name: setting, text: convertSynonym(text, factor), source });
-    };
-    add(`topic:${topicName}`, name, configSource.topic, 1);
+    const ofTopic = configs.get(`topic:${topicName}`)?.get(name);
+    if (ofTopic !== undefined) found.push({ name, text: ofTopic, source: configSource.topic });
     const { nodeId, values } = this.#config;
-    for (const from of topicSynonyms[name]?.from ?? []) {
-      add(`broker:${nodeId}`, from.name, configSource.dynamicBroker, from.factor);
-      add("broker:", from.name, configSource.dynamicDefaultBroker, from.factor);
-      const entry = values.entry(from.name);
-      if (entry === null) continue;
-      const { text, source, definition } = entry;
-      if (source !== "default" && text !== null) {
-        found.push({
-          name: from.name,
-          text: convertSynonym(text, from.factor),
-          source: configSource.staticBroker,
-        });
-      }
-      const { defaultText } = definition;
-      if (defaultText === null) continue;
-      const converted = convertSynonym(defaultText, from.factor);
-      found.push({ name: from.name, text: converted, source: configSource.default });
+    for (const [setting, factor] of Object.entries(topicSynonyms[name] ?? {})) {
+      const add = (text: string | null | undefined, source: number): void => {
+        if (typeof text === "string")
+          found.push({ name: setting, text: convertSynonym(text, factor), source });
+      };
+      const entry = values.entry(setting);
+      add(configs.get(`broker:${nodeId}`)?.get(setting), configSource.dynamicBroker);
+      add(configs.get("broker:")?.get(setting), configSource.dynamicDefaultBroker);
+      if (entry?.source !== "default") add(entry?.text, configSource.staticBroker);
+      add(entry?.definition.defaultText, configSource.default);
     }
     const own = topicSettings.get(name)?.defaultText ?? null;
     if (own !== null) found.push({ name, text: own, source: configSource.default });
@@ -294,7 +274,7 @@ export function controllerSettings(config: NodeConfig, clusterId: string): Contr
       inForce: (image, { scope, resourceName }, name) =>
         scope === "topic"
           ? effective(image, resourceName, name).text
-          : (brokerSettingDefinition(name)?.defaultText ?? ""),
+          : (definitions.get(name)?.defaultText ?? ""),
     },
     leaderRebalance: (image) => leaderRebalance(config, image),
     replaceDeadAfterMs: (image) => Number(dynamicText(config, image, "ottla.broker.replace.after.ms") ?? -1),
@@ -313,7 +293,7 @@ const changeable: Omit<ChangeableSettings, "inForce"> = {
 };
 
 function typeOf(scope: ConfigScope, name: string): ValueType {
-  const definition = scope === "topic" ? topicSettings.get(name) : brokerSettingDefinition(name);
+  const definition = scope === "topic" ? topicSettings.get(name) : definitions.get(name);
   return definition?.type ?? string;
 }
 

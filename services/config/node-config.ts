@@ -89,6 +89,7 @@ function timesOf(values: ConfigValues) {
     disconnectGraceMs: values.need("ottla.session.disconnect.grace.ms"),
     electionTimeoutMs: values.need("controller.quorum.election.timeout.ms"),
     replicaLagTimeMaxMs: values.need("replica.lag.time.max.ms"),
+    /** -1: connections are never closed for being idle. */
     connectionIdleMs: values.need("connections.max.idle.ms"),
     producerExpirationMs: values.need("producer.id.expiration.ms"),
     retentionCheckIntervalMs: values.need("log.retention.check.interval.ms"),
@@ -103,6 +104,7 @@ function boundsOf(values: ConfigValues) {
     connectionsMax: values.need("max.connections"),
     connectionsPerAddressMax: values.need("max.connections.per.ip"),
     fetchBytesMax: values.need("fetch.max.bytes"),
+    /** Records leave this many bytes free on each disk. */
     diskReserveBytes: values.need("ottla.log.dir.reserve.bytes"),
   };
 }
@@ -145,9 +147,7 @@ function replicationFactorOf(values: ConfigValues): number {
   return factor;
 }
 
-// ---- Topics ----
-
-export interface NodeConfig {
+export interface NodeConfig extends Readonly<ReturnType<typeof timesOf> & ReturnType<typeof boundsOf>> {
   readonly nodeId: number;
   /** Null: the id in the formatted folders is used. */
   readonly clusterId: Uuid | null;
@@ -176,31 +176,14 @@ export interface NodeConfig {
   readonly metadataLogDir: string;
   readonly flushPolicy: "durable" | "os";
   readonly produceValidation: "full" | "header";
-  readonly heartbeatIntervalMs: number;
-  readonly sessionTimeoutMs: number;
-  readonly disconnectGraceMs: number;
-  readonly electionTimeoutMs: number;
   /** Whether a controller that is not a voter makes itself one. */
   readonly autoJoin: boolean;
-  readonly replicaLagTimeMaxMs: number;
-  readonly snapshotEveryBytes: number;
-  readonly metadataTrailingRecords: number;
   readonly controlledShutdown: boolean;
-  readonly requestBytesMax: number;
-  readonly connectionsMax: number;
-  readonly connectionsPerAddressMax: number;
-  /** -1: connections are never closed for being idle. */
-  readonly connectionIdleMs: number;
-  readonly fetchBytesMax: number;
   readonly deleteTopicEnabled: boolean;
   /** The number of partitions of a topic that is created without one. */
   readonly partitionsDefault: number;
   /** -1: 3, or the number of nodes with a broker if that is smaller. */
   readonly replicationFactorDefault: number;
-  readonly producerExpirationMs: number;
-  readonly retentionCheckIntervalMs: number;
-  /** Records leave this many bytes free on each disk. */
-  readonly diskReserveBytes: number;
   readonly logLevel: "trace" | "debug" | "info" | "warn" | "error";
   /** All settings with their texts and sources, for DescribeConfigs. */
   readonly values: ConfigValues;

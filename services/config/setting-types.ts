@@ -134,6 +134,17 @@ export class ConfigError extends Error {
   }
 }
 
+/** Returns why a setting of this type cannot have the value, or null. */
+export function valueProblem(type: ValueType, name: string, text: string): string | null {
+  try {
+    type.parse(name, text);
+    return null;
+  } catch (error) {
+    if (error instanceof ConfigError) return error.message;
+    throw error;
+  }
+}
+
 export interface ConfigDefinition<T = unknown> {
   readonly name: string;
   readonly type: ValueType<T>;

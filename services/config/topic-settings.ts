@@ -3,7 +3,6 @@
 import {
   boolean,
   type ConfigDefinition,
-  ConfigError,
   choice,
   fraction,
   int,
@@ -12,6 +11,7 @@ import {
   long,
   longMaxText,
   setting,
+  valueProblem,
   withoutEffect,
 } from "./setting-types.ts";
 
@@ -182,13 +182,7 @@ export function topicSettingProblem(name: string, value: string | null): string 
   const definition = topicSettings.get(name);
   if (definition === undefined) return `"${name}" is not a topic setting`;
   if (value === null) return `${name}: there is no value`;
-  try {
-    definition.type.parse(name, value);
-    return null;
-  } catch (error) {
-    if (error instanceof ConfigError) return error.message;
-    throw error;
-  }
+  return valueProblem(definition.type, name, value);
 }
 
 /** The settings of brokers that give the defaults of topics. */
@@ -309,59 +303,39 @@ export const topicDefaultSettings = [
   withoutEffect("log.preallocate", boolean, "false", "Whether segment files are preallocated."),
 ] as const;
 
-interface Synonym {
-  /** The broker settings that give the default. The first one that is set is used, times `factor`. */
-  readonly from: readonly { readonly name: string; readonly factor: number }[];
-}
-
-function same(...names: string[]): Synonym {
-  return { from: names.map((name) => ({ name, factor: 1 })) };
-}
-
 /**
- * The broker settings that give the default of each topic setting, in order of precedence.
+ * The broker settings that give the default of each topic setting, in order of precedence, each with the
+ * factor that converts it to the topic setting's unit.
  * Source: Kafka, ServerTopicConfigSynonyms
  */
-export const topicSynonyms: Readonly<Record<string, Synonym>> = {
-  "cleanup.policy": same("log.cleanup.policy"),
+export const topicSynonyms: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  "cleanup.policy": { "log.cleanup.policy": 1 },
   "retention.ms": {
-    from: [
-      { name: "log.retention.ms", factor: 1 },
-      { name: "log.retention.minutes", factor: 60_000 },
-      { name: "log.retention.hours", factor: 3_600_000 },
-    ],
+    "log.retention.ms": 1,
+    "log.retention.minutes": 60_000,
+    "log.retention.hours": 3_600_000,
   },
-  "retention.bytes": same("log.retention.bytes"),
-  "segment.bytes": same("log.segment.bytes"),
-  "segment.ms": {
-    from: [
-      { name: "log.roll.ms", factor: 1 },
-      { name: "log.roll.hours", factor: 3_600_000 },
-    ],
-  },
-  "segment.jitter.ms": {
-    from: [
-      { name: "log.roll.jitter.ms", factor: 1 },
-      { name: "log.roll.jitter.hours", factor: 3_600_000 },
-    ],
-  },
-  "segment.index.bytes": same("log.index.size.max.bytes"),
-  "index.interval.bytes": same("log.index.interval.bytes"),
-  "max.message.bytes": same("message.max.bytes"),
-  "min.insync.replicas": same("min.insync.replicas"),
-  "compression.type": same("compression.type"),
-  "message.timestamp.type": same("log.message.timestamp.type"),
-  "message.timestamp.before.max.ms": same("log.message.timestamp.before.max.ms"),
-  "message.timestamp.after.max.ms": same("log.message.timestamp.after.max.ms"),
-  "delete.retention.ms": same("log.cleaner.delete.retention.ms"),
-  "min.compaction.lag.ms": same("log.cleaner.min.compaction.lag.ms"),
-  "max.compaction.lag.ms": same("log.cleaner.max.compaction.lag.ms"),
-  "min.cleanable.dirty.ratio": same("log.cleaner.min.cleanable.ratio"),
-  "file.delete.delay.ms": same("log.segment.delete.delay.ms"),
-  "flush.messages": same("log.flush.interval.messages"),
-  "flush.ms": same("log.flush.interval.ms"),
-  preallocate: same("log.preallocate"),
-  "unclean.leader.election.enable": same("unclean.leader.election.enable"),
+  "retention.bytes": { "log.retention.bytes": 1 },
+  "segment.bytes": { "log.segment.bytes": 1 },
+  "segment.ms": { "log.roll.ms": 1, "log.roll.hours": 3_600_000 },
+  "segment.jitter.ms": { "log.roll.jitter.ms": 1, "log.roll.jitter.hours": 3_600_000 },
+  "segment.index.bytes": { "log.index.size.max.bytes": 1 },
+  "index.interval.bytes": { "log.index.interval.bytes": 1 },
+  "max.message.bytes": { "message.max.bytes": 1 },
+  "min.insync.replicas": { "min.insync.replicas": 1 },
+  "compression.type": { "compression.type": 1 },
+  "message.timestamp.type": { "log.message.timestamp.type": 1 },
+  "message.timestamp.before.max.ms": { "log.message.timestamp.before.max.ms": 1 },
+  "message.timestamp.after.max.ms": { "log.message.timestamp.after.max.ms": 1 },
+  "delete.retention.ms": { "log.cleaner.delete.retention.ms": 1 },
+  "min.compaction.lag.ms": { "log.cleaner.min.compaction.lag.ms": 1 },
+  "max.compaction.lag.ms": { "log.cleaner.max.compaction.lag.ms": 1 },
+  "min.cleanable.dirty.ratio": { "log.cleaner.min.cleanable.ratio": 1 },
+  "file.delete.delay.ms": { "log.segment.delete.delay.ms": 1 },
+  "flush.messages": { "log.flush.interval.messages": 1 },
+  "flush.ms": { "log.flush.interval.ms": 1 },
+  preallocate: { "log.preallocate": 1 },
+  "unclean.leader.election.enable": { "unclean.leader.election.enable": 1 },
 };
 
 /** Converts to the topic setting's unit: hours and minutes become milliseconds. -1 (no limit) stays. */

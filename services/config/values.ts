@@ -18,37 +18,27 @@ import { topicDefaultSettings } from "./topic-settings.ts";
 import { transactionSettings } from "./transaction-settings.ts";
 import { fillVariables } from "./variables.ts";
 
-type AnySetting =
-  | (typeof brokerSettings)[number]
-  | (typeof httpSettings)[number]
-  | (typeof schemaSettings)[number]
-  | (typeof topicDefaultSettings)[number]
-  | (typeof groupSettings)[number]
-  | (typeof bootstrapUserSettings)[number]
-  | (typeof transactionSettings)[number]
-  | (typeof loginSettings)[number]
-  | (typeof tlsSettings)[number]
-  | (typeof authorizerSettings)[number]
-  | (typeof quotaSettings)[number]
-  | (typeof kafkaSettings)[number];
+const tables = [
+  brokerSettings,
+  httpSettings,
+  schemaSettings,
+  topicDefaultSettings,
+  groupSettings,
+  transactionSettings,
+  loginSettings,
+  tlsSettings,
+  authorizerSettings,
+  bootstrapUserSettings,
+  quotaSettings,
+  kafkaSettings,
+] as const;
+
+type AnySetting = (typeof tables)[number][number];
 export type SettingName = AnySetting["name"];
 type ValueOf<Name extends SettingName> =
   Extract<AnySetting, { name: Name }> extends ConfigDefinition<infer T> ? T : never;
 
-export const allSettings: readonly ConfigDefinition[] = [
-  ...brokerSettings,
-  ...httpSettings,
-  ...schemaSettings,
-  ...topicDefaultSettings,
-  ...groupSettings,
-  ...transactionSettings,
-  ...loginSettings,
-  ...tlsSettings,
-  ...authorizerSettings,
-  ...bootstrapUserSettings,
-  ...quotaSettings,
-  ...kafkaSettings,
-];
+export const allSettings: readonly ConfigDefinition[] = tables.flat();
 const byName: ReadonlyMap<string, ConfigDefinition> = new Map(allSettings.map((one) => [one.name, one]));
 /** The names of all settings. */
 export const knownSettings: readonly string[] = [...byName.keys()];

@@ -16,7 +16,7 @@ import { realNetwork } from "../../base/real/network.ts";
 import { realRandom } from "../../base/real/random.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { findTopic, type MetadataImage, type PartitionImage } from "../../cluster/metadata/image.ts";
+import { findTopic, type PartitionImage } from "../../cluster/metadata/image.ts";
 import { BrokerMachine, type ClusterEnvironment, ClusterLog, type Storage } from "./broker-machine.ts";
 import {
   ClusterError,
@@ -44,7 +44,7 @@ export class EmbeddedCluster {
   readonly #machines: readonly BrokerMachine[];
   readonly #environment: ClusterEnvironment;
   readonly #log: ClusterLog;
-  readonly #folder: TemporaryFolder | null;
+  readonly #folder: string | null;
   #stopping: Promise<void> | null = null;
 
   private constructor(plan: ClusterPlan, security: ClusterSecurity | null) {
@@ -62,7 +62,7 @@ export class EmbeddedCluster {
     };
     // Checked before anything is created, so that a wrong setting leaves nothing behind.
     for (const id of ids) configOfBroker(plan, { ...identityOf(id, ["data"]), port: 0 });
-    this.#folder = plan.data === "disk" ? makeTemporaryFolder() : null;
+    this.#folder = plan.data === "disk" ? mkdtempSync(join(tmpdir(), "ottla-testing-")) : null;
     this.#machines = ids.map((id) => {
       const storage = storageOf(plan, id, this.#folder);
       return new BrokerMachine({
@@ -129,14 +129,15 @@ export class EmbeddedCluster {
 
   /** Returns the id of the active controller, as the reachable brokers know it; -1 when there is none. */
   controllerId(): number {
-    return activeController(
-      this.#machines.map(({ id, node }) => ({
-        id,
-        isReachable: this.brokers[id - 1]!.takesPart,
-        leaderId: node?.raft.leaderId() ?? -1,
-        term: node?.raft.term() ?? 0,
-      })),
-    );
+    const reachable = this.#reachable();
+    const newest = Math.max(0, ...reachable.map(({ node }) => node?.raft.term() ?? 0));
+    const known = reachable.find(({ node }) => node?.raft.term() === newest && node.raft.leaderId() >= 0);
+    return reachable.find(({ id }) => id === known?.node?.raft.leaderId())?.id ?? -1;
+  }
+
+  /** The machines whose broker runs and is not isolated from the others. */
+  #reachable(): BrokerMachine[] {
+    return this.#machines.filter(({ id }) => this.brokers[id - 1]!.takesPart);
   }
 
   /** Returns the leader of a partition, or null when it has none or does not exist. */
@@ -151,9 +152,8 @@ export class EmbeddedCluster {
 
   /** In the active controller's metadata; during an election, in the newest metadata of any broker. */
   #findTopic(name: string): ReturnType<typeof findTopic> {
-    const images = this.#machines
-      .filter(({ id, node }) => node !== null && this.brokers[id - 1]!.takesPart)
-      .map(({ node }) => node!.image)
+    const images = this.#reachable()
+      .flatMap(({ node }) => node?.image ?? [])
       .sort((one, other) => other.end - one.end);
     const image = this.#machines[this.controllerId() - 1]?.node?.image ?? images[0];
     return image === undefined ? undefined : findTopic(image, name);
@@ -167,22 +167,14 @@ export class EmbeddedCluster {
   async waitForReady(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     if (this.#plan.secure) await this.waitForMetadata("waitForReady", options.timeoutMs);
     await this.#waitUntil("waitForReady", options.timeoutMs, () =>
-      whyUnsettled(
-        this.#machines.map(({ id, node }) => ({
-          id,
-          isReachable: this.brokers[id - 1]!.takesPart,
-          image: node?.image ?? null,
-          notReady: node?.notReady() ?? [],
-        })),
-      ),
+      whyUnsettled(this.#machines, this.#reachable()),
     );
   }
 
   /** Waits until all reachable brokers know the topic and the cluster is stable. */
   async waitForTopic(name: string, options: { readonly timeoutMs?: number } = {}): Promise<void> {
     await this.#waitUntil(`waiting for topic ${name}`, options.timeoutMs, () =>
-      this.#machines
-        .filter(({ id }) => this.brokers[id - 1]!.takesPart)
+      this.#reachable()
         .filter(({ node }) => node === null || findTopic(node.image, name) === undefined)
         .map(({ id }) => `broker ${id} does not know it`),
     );
@@ -191,10 +183,9 @@ export class EmbeddedCluster {
 
   /** Waits until all reachable brokers have the metadata that any of them has now. */
   async waitForMetadata(what: string, timeoutMs?: number): Promise<void> {
-    const reachable = () => this.#machines.filter(({ id }) => this.brokers[id - 1]!.takesPart);
-    const end = Math.max(0, ...reachable().map(({ node }) => node?.image.end ?? 0));
+    const end = Math.max(0, ...this.#reachable().map(({ node }) => node?.image.end ?? 0));
     await this.#waitUntil(what, timeoutMs, () =>
-      reachable()
+      this.#reachable()
         .filter(({ node }) => (node?.image.end ?? 0) < end)
         .map(({ id }) => `broker ${id} lacks the latest users and ACLs`),
     );
@@ -209,7 +200,7 @@ export class EmbeddedCluster {
   async #stop(): Promise<void> {
     const end = { kind: "killed", reason: "the cluster was stopped" } as const;
     await Promise.all(this.#machines.map((machine) => machine.end(end)));
-    await this.#folder?.remove();
+    if (this.#folder !== null) await rm(this.#folder, { recursive: true, force: true, maxRetries: 3 });
   }
 
   async #waitUntilServing(broker: EmbeddedBroker): Promise<void> {
@@ -260,22 +251,12 @@ function realEnvironment(): ClusterEnvironment {
   };
 }
 
-function storageOf(plan: ClusterPlan, id: number, folder: TemporaryFolder | null): Storage {
-  const root = `${folder?.path ?? ""}/${machineName(id)}`;
+function storageOf(plan: ClusterPlan, id: number, folder: string | null): Storage {
+  const root = `${folder ?? ""}/${machineName(id)}`;
   const logDirs = Array.from({ length: plan.logDirs }, (_, index) => `${root}/data-${index + 1}`);
   if (folder !== null) return { disk: realDisk(), stores: realStores(), logDirs };
   const disk = new MemoryDisk();
   return { disk, stores: disk.stores, logDirs };
-}
-
-/** What the checks below need to know of a broker. */
-interface BrokerView {
-  readonly id: number;
-  /** The broker runs and others can reach it. */
-  readonly isReachable: boolean;
-  /** Null until the broker has metadata. */
-  readonly image: MetadataImage | null;
-  readonly notReady: readonly string[];
 }
 
 /**
@@ -283,27 +264,30 @@ interface BrokerView {
  * and see the same, the others are fenced, and each partition with replicas on reachable brokers has one of
  * these as its leader and all of them in sync.
  */
-function whyUnsettled(brokers: readonly BrokerView[]): string[] {
-  const reachable = brokers.filter(({ isReachable }) => isReachable);
+function whyUnsettled(all: readonly BrokerMachine[], reachable: readonly BrokerMachine[]): string[] {
   if (reachable.length === 0) return ["no reachable broker is running"];
+  const reachableIds = new Set(reachable.map(({ id }) => id));
   return reachable.flatMap((broker) => [
-    ...broker.notReady.map((reason) => `broker ${broker.id}: ${reason}`),
-    ...differencesSeenBy(broker, brokers),
+    ...(broker.node?.notReady() ?? []).map((reason) => `broker ${broker.id}: ${reason}`),
+    ...differencesSeenBy(broker, all, reachableIds),
   ]);
 }
 
-function differencesSeenBy({ id, image }: BrokerView, brokers: readonly BrokerView[]): string[] {
-  if (image === null) return [`broker ${id} is starting`];
+function differencesSeenBy(
+  { id, node }: BrokerMachine,
+  all: readonly BrokerMachine[],
+  reachable: ReadonlySet<number>,
+): string[] {
+  if (node === null) return [`broker ${id} is starting`];
   const reasons: string[] = [];
-  for (const other of brokers) {
-    const isFenced = image.brokers.get(other.id)?.fenced ?? true;
-    if (other.isReachable && isFenced)
+  for (const other of all) {
+    const isFenced = node.image.brokers.get(other.id)?.fenced ?? true;
+    if (reachable.has(other.id) && isFenced)
       reasons.push(`broker ${id} does not see broker ${other.id} as available yet`);
-    if (!other.isReachable && !isFenced)
+    if (!reachable.has(other.id) && !isFenced)
       reasons.push(`broker ${id} has not noticed that ${other.id} is down`);
   }
-  const reachable = new Set(brokers.filter(({ isReachable }) => isReachable).map((broker) => broker.id));
-  for (const topic of image.topics.values()) {
+  for (const topic of node.image.topics.values()) {
     for (const partition of topic.partitions) {
       const reason = whyPartitionUnsettled(partition, reachable);
       if (reason !== null) reasons.push(`${topic.name}-${partition.partition} ${reason}`);
@@ -318,26 +302,4 @@ function whyPartitionUnsettled(partition: PartitionImage, reachable: ReadonlySet
   if (!reachable.has(partition.leader)) return "has no leader";
   const late = replicas.filter((id) => !partition.isr.includes(id));
   return late.length === 0 ? null : `has replicas that are not in sync: ${late.join(", ")}`;
-}
-
-/**
- * Returns the active controller of the newest term that reachable brokers know; -1 when it is not reachable.
- */
-function activeController(
-  brokers: readonly { readonly id: number; readonly isReachable: boolean; leaderId: number; term: number }[],
-): number {
-  const reachable = brokers.filter(({ isReachable }) => isReachable);
-  const newest = Math.max(0, ...reachable.map(({ term }) => term));
-  const known = reachable.find(({ term, leaderId }) => term === newest && leaderId >= 0);
-  return reachable.find(({ id }) => id === known?.leaderId)?.id ?? -1;
-}
-
-interface TemporaryFolder {
-  readonly path: string;
-  remove(): Promise<void>;
-}
-
-function makeTemporaryFolder(): TemporaryFolder {
-  const path = mkdtempSync(join(tmpdir(), "ottla-testing-"));
-  return { path, remove: () => rm(path, { recursive: true, force: true, maxRetries: 3 }) };
 }

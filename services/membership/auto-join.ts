@@ -14,8 +14,9 @@ import type { Uuid } from "../../base/uuid.ts";
 import type { RaftNode } from "../../cluster/raft/driver/raft-node.ts";
 import type { RaftStatus } from "../../cluster/raft/driver/raft-status.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
-import { apis } from "../../proto/kafka/apis.ts";
+import { type ApiDefinition, apis, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
+import type { Input } from "../../proto/kafka/schema.ts";
 import type { ControllerPort } from "../broker/deps.ts";
 import type { HostPort } from "../config/listeners.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -44,7 +45,7 @@ export function startAutoJoin(
     intervalMs: config.electionTimeoutMs,
     status: () => raft.status(),
     isRegistered,
-    forward: (request) => controller.forward({ ...request, clientId: `controller-${config.nodeId}` }),
+    forward: (request) => controller.forward(request),
   });
   join.start();
   return join;
@@ -63,23 +64,15 @@ interface AutoJoinOptions {
   status(): RaftStatus | null;
   /** For a node that is also a broker: the controller accepted it, so no other node runs with its id. */
   isRegistered(): boolean;
-  forward(request: {
-    apiKey: number;
-    apiVersion: number;
-    body: Uint8Array;
-    timeoutMs: number;
-  }): Promise<Uint8Array>;
+  readonly forward: ControllerPort["forward"];
 }
 
-const apiVersion = 0;
+const voterApiVersion = 0;
 const describeQuorumVersion = 2;
 const requestTimeoutMs = 5_000;
 const catchUpMs = 60_000;
 
-interface QuorumMember {
-  readonly replicaId: number;
-  readonly replicaDirectoryId: Uuid;
-}
+type QuorumMembers = ResponseOf<"DescribeQuorum">["topics"][number]["partitions"][number]["observers"];
 
 export class AutoJoin {
   readonly #options: AutoJoinOptions;
@@ -151,37 +144,22 @@ export class AutoJoin {
     log.info({ directoryId }, "this controller has become a voter of the metadata log");
   }
 
-  async #describeQuorum(): Promise<{ voters: readonly QuorumMember[]; observers: readonly QuorumMember[] }> {
-    const { DescribeQuorum } = apis;
-    const version = describeQuorumVersion;
+  async #describeQuorum(): Promise<Record<"voters" | "observers", QuorumMembers>> {
     const request = { topics: [{ topicName: metadataTopic, partitions: [{ partitionIndex: 0 }] }] };
-    const body = await this.#options.forward({
-      apiKey: DescribeQuorum.key,
-      apiVersion: version,
-      body: encodeMessage(DescribeQuorum.request, version, request),
-      timeoutMs: requestTimeoutMs,
-    });
-    const partition = decodeMessage(DescribeQuorum.response, version, body).topics[0]?.partitions[0];
+    const response = await this.#send(apis.DescribeQuorum, describeQuorumVersion, request);
+    const partition = response.topics[0]?.partitions[0];
     return { voters: partition?.currentVoters ?? [], observers: partition?.observers ?? [] };
   }
 
   async #removeVoter(voterDirectoryId: Uuid): Promise<void> {
-    const { RemoveRaftVoter } = apis;
     const request = { clusterId: null, voterId: this.#options.nodeId, voterDirectoryId };
-    const body = await this.#options.forward({
-      apiKey: RemoveRaftVoter.key,
-      apiVersion,
-      body: encodeMessage(RemoveRaftVoter.request, apiVersion, request),
-      timeoutMs: requestTimeoutMs,
-    });
-    const response = decodeMessage(RemoveRaftVoter.response, apiVersion, body);
+    const response = await this.#send(apis.RemoveRaftVoter, voterApiVersion, request);
     // An earlier request may have removed it and lost its response.
     if (response.errorCode !== ErrorCode.VOTER_NOT_FOUND) throwIfFailed(response);
   }
 
   /** Resolves with false when an earlier request may have added it. The next check finds out. */
   async #addVoter(): Promise<boolean> {
-    const { AddRaftVoter } = apis;
     const { nodeId, directoryId, address } = this.#options;
     const request = {
       clusterId: null,
@@ -190,16 +168,27 @@ export class AutoJoin {
       voterDirectoryId: directoryId,
       listeners: [{ name: "CONTROLLER", host: address.host, port: address.port }],
     };
-    const body = await this.#options.forward({
-      apiKey: AddRaftVoter.key,
-      apiVersion,
-      body: encodeMessage(AddRaftVoter.request, apiVersion, request),
-      timeoutMs: catchUpMs + requestTimeoutMs,
-    });
-    const response = decodeMessage(AddRaftVoter.response, apiVersion, body);
+    const response = await this.#send(
+      apis.AddRaftVoter,
+      voterApiVersion,
+      request,
+      catchUpMs + requestTimeoutMs,
+    );
     if (response.errorCode === ErrorCode.DUPLICATE_VOTER) return false;
     throwIfFailed(response);
     return true;
+  }
+
+  async #send<Req, Res>(
+    api: ApiDefinition<Req, Res>,
+    apiVersion: number,
+    request: Input<Req>,
+    timeoutMs = requestTimeoutMs,
+  ): Promise<Res> {
+    const clientId = `controller-${this.#options.nodeId}`;
+    const body = encodeMessage(api.request, apiVersion, request);
+    const response = await this.#options.forward({ apiKey: api.key, apiVersion, clientId, body, timeoutMs });
+    return decodeMessage(api.response, apiVersion, response);
   }
 
   /** Logs the same problem once. */
@@ -210,12 +199,6 @@ export class AutoJoin {
   }
 }
 
-function throwIfFailed({
-  errorCode,
-  errorMessage,
-}: {
-  errorCode: number;
-  errorMessage: string | null;
-}): void {
+function throwIfFailed({ errorCode, errorMessage }: ResponseOf<"AddRaftVoter">): void {
   if (errorCode !== ErrorCode.NONE) throw BrokerError.fromCode(errorCode, errorMessage ?? undefined);
 }

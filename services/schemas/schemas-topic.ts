@@ -5,10 +5,9 @@ import { messageOf } from "../../base/message-of.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../../cluster/metadata/image.ts";
 import { isRegistryOn, schemasTopic, unsafeSchemasConfig } from "../../cluster/metadata/schema-registry.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
-import { apis } from "../../proto/kafka/apis.ts";
 import type { SchemaReadResponse, SchemaWriteResponse } from "../../proto/peer/peer-api.ts";
 import { expectedMachines } from "../broker/find-coordinator.ts";
-import { forwardToController, waitForImage } from "../broker/forwarding.ts";
+import { createTopicsAndWait } from "../broker/forwarding.ts";
 import type { SchemaDeps } from "./schema-deps.ts";
 
 /** gRPC's status for a method that the server does not know. */
@@ -73,22 +72,12 @@ export async function createSchemasTopic(deps: SchemaDeps, timeoutMs: number): P
   }).map(([name, value]) => ({ name, value }));
   const replicationFactor = Math.min(replicasMax, expectedMachines(deps));
   const topics = [{ name: schemasTopic, numPartitions: 1, replicationFactor, configs }];
-  const response = await forwardToController(deps, apis.CreateTopics, {
-    request: { topics, timeoutMs, validateOnly: false },
-    context: { apiVersion: 7, clientId: "schema-registry" },
-    timeoutMs,
-  });
-  const { errorCode, errorMessage } = response.topics[0]!;
-  const { metadata, env } = deps;
-  if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS)
-    await waitForImage(
-      { metadata, clock: env.clock },
-      (image) => image.topicIdsByName.has(schemasTopic),
-      timeoutMs,
-    );
+  const { metadata, controller, env } = deps;
+  const options = { clientId: "schema-registry", timeoutMs, appliedTimeoutMs: timeoutMs };
+  const [created] = await createTopicsAndWait({ metadata, controller, clock: env.clock }, topics, options);
   const topic = usableTopic(metadata.image);
   if (topic !== null) return topic;
-  throw new BrokerError("LEADER_NOT_AVAILABLE", errorMessage ?? `${schemasTopic} is being created`);
+  throw new BrokerError("LEADER_NOT_AVAILABLE", created?.errorMessage ?? `${schemasTopic} is being created`);
 }
 
 // The other fields of a response from the leader that reports an error.

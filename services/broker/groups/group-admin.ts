@@ -1,10 +1,12 @@
 // shell: DescribeGroups, ConsumerGroupDescribe, ListGroups and DeleteGroups, for the groups that this broker
 // coordinates.
+
 import { describeConsumerGroup } from "../../../cluster/coordinator/consumer/describe.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { validateGroupId } from "../find-coordinator.ts";
+import { expectedError } from "../lookups.ts";
 import { allGroupOperations, operationsNotRequested } from "../metadata.ts";
 
 type DescribedGroup = ResponseOf<"DescribeGroups">["groups"][number];
@@ -30,9 +32,8 @@ function describeClassicGroup(
     const described = deps.groups.shardFor(groupId).describeClassicGroup(groupId);
     return { errorCode: ErrorCode.NONE, ...described };
   } catch (error) {
-    if (!(error instanceof BrokerError)) throw error;
     const empty = { groupState: "", protocolType: "", protocolData: "", members: [] };
-    return { errorCode: error.code, groupId, ...empty };
+    return { errorCode: expectedError(error).code, groupId, ...empty };
   }
 }
 
@@ -47,15 +48,10 @@ export async function handleConsumerGroupDescribe(
       const described = deps.groups.shardFor(groupId).describeConsumerGroup(groupId);
       return { ...described, authorizedOperations };
     } catch (error) {
-      if (!(error instanceof BrokerError)) throw error;
+      const { code: errorCode, message: errorMessage } = expectedError(error);
       const context = { image: deps.metadata.image, settings: deps.groupSettings() };
       const empty = describeConsumerGroup(null, groupId, context);
-      return {
-        ...empty,
-        errorCode: error.code,
-        errorMessage: error.message,
-        authorizedOperations: operationsNotRequested,
-      };
+      return { ...empty, errorCode, errorMessage, authorizedOperations: operationsNotRequested };
     }
   });
   return { throttleTimeMs: 0, groups };
@@ -91,8 +87,7 @@ export async function handleDeleteGroups(
         await deps.groups.shardFor(groupId).deleteGroup(groupId);
         return { groupId, errorCode: ErrorCode.NONE };
       } catch (error) {
-        if (!(error instanceof BrokerError)) throw error;
-        return { groupId, errorCode: error.code };
+        return { groupId, errorCode: expectedError(error).code };
       }
     }),
   );
