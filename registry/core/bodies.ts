@@ -7,7 +7,7 @@ import { runJob } from "./job-steps.ts";
 import { canonicalFields, jsonOfFields } from "./kept-json.ts";
 import { checkSize } from "./records.ts";
 import { bareMediaType, mediaTypes, quoted, Refusal, requestBytesMax } from "./responses.ts";
-import type { Call } from "./routes.ts";
+import type { Call } from "./route-context.ts";
 import { readContent } from "./schema-content.ts";
 import type { Bodies, JobResult, Refused, Steps } from "./schema-jobs.ts";
 import type { JsonObject } from "./state.ts";

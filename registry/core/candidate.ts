@@ -5,8 +5,7 @@ import { SchemaError } from "../formats/schema-error.ts";
 import { accepted } from "./bodies.ts";
 import { batchOf, runJob, withImports } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
-import type { RouteContext } from "./route-context.ts";
-import { flag } from "./routes.ts";
+import { flag, type RouteContext } from "./route-context.ts";
 import { isSameContent, isSameReferences } from "./schema-content.ts";
 import type { Bodies, JobResult, KeyKind, Steps } from "./schema-jobs.ts";
 import {

@@ -4,8 +4,7 @@ import { readBody } from "./bodies.ts";
 import { Candidate } from "./candidate.ts";
 import { batchOf, runJob } from "./job-steps.ts";
 import { quoted, Refusal } from "./responses.ts";
-import { chosenVersion, type Outcome, type RouteContext } from "./route-context.ts";
-import { flag } from "./routes.ts";
+import { chosenVersion, flag, type Outcome, type RouteContext } from "./route-context.ts";
 import type { Comparison, Invalid, Steps } from "./schema-jobs.ts";
 import { effectiveConfig, type Version, versionsOf } from "./state.ts";
 

@@ -5,10 +5,10 @@ import {
   checkWritable,
   chosenVersion,
   existingVersions,
+  flag,
   type Outcome,
   type RouteContext,
 } from "./route-context.ts";
-import { flag } from "./routes.ts";
 import { type Leftover, type RegistryState, referrersOf, type Version } from "./state.ts";
 import { contextOf } from "./subject-names.ts";
 

@@ -5,11 +5,12 @@ import { quoted, Refusal } from "./responses.ts";
 import {
   chosenVersion,
   existingVersions,
+  flag,
   type Outcome,
+  page,
   type RouteContext,
   versionFields,
 } from "./route-context.ts";
-import { flag, page } from "./routes.ts";
 import { contentFields } from "./schema-content.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { type IdEntry, idKey, referrersOf, type StoredSchema, type Version, versionAt } from "./state.ts";

@@ -9,11 +9,11 @@ import {
   checkName,
   checkWritable,
   existingVersions,
+  flag,
   type Outcome,
   type RouteContext,
   versionFields,
 } from "./route-context.ts";
-import { flag } from "./routes.ts";
 import { guidOf, isSameContent } from "./schema-content.ts";
 import type { Bodies, Steps } from "./schema-jobs.ts";
 import { sketchOf } from "./sketch.ts";

@@ -1,64 +1,14 @@
 // core: decides a request of the REST API on a state. state.ts explains how the folder works.
-import { schemaFormats } from "../formats/formats.ts";
 import { SchemaError } from "../formats/schema-error.ts";
-import { checkCompatibility } from "./compatibility.ts";
-import { deleteSubject, deleteVersion } from "./deletes.ts";
 import type { RegistryDecision, RegistryDeps, RegistryRequest, RegistryResponse } from "./exchange.ts";
 import { jsonOf } from "./kept-json.ts";
-import * as reads from "./reads.ts";
 import { takeOverRecords } from "./records.ts";
-import { lookUp, register } from "./register.ts";
 import { errorCodes, errorResponse, Refusal, textResponse } from "./responses.ts";
-import type { Outcome, RouteContext } from "./route-context.ts";
-import { type Route, readCall } from "./routes.ts";
+import type { RouteContext } from "./route-context.ts";
+import { handlerOf, readCall } from "./routes.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { SchemaParser } from "./schema-parser.ts";
-import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./settings.ts";
 import type { RegistryState } from "./state.ts";
-
-function describeCluster({ deps }: RouteContext): Outcome {
-  const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
-  return { json: { scope: { path: [], clusters }, id: deps.clusterId() } };
-}
-
-const handlers: Readonly<Record<Route, (routeContext: RouteContext) => Outcome | Steps<Outcome>>> = {
-  "GET /": () => ({ json: {} }),
-  "POST /": () => ({ json: {} }),
-  "GET /schemas/types": () => ({ json: Object.keys(schemaFormats) }),
-  "GET /v1/metadata/id": describeCluster,
-  "GET /associations/resources/K/K": () => ({ json: [] }),
-  "GET /contexts": reads.listContexts,
-  "GET /schemas": reads.listSchemas,
-  "GET /schemas/ids/K": reads.schemaById,
-  "GET /schemas/ids/K/schema": reads.textById,
-  "GET /schemas/ids/K/versions": reads.versionsOfId,
-  "GET /schemas/ids/K/subjects": reads.subjectsOfId,
-  "GET /schemas/guids/K": reads.schemaByGuid,
-  "GET /schemas/guids/K/ids": reads.idsOfGuid,
-  "GET /subjects": reads.listSubjects,
-  "POST /subjects/S": lookUp,
-  "DELETE /subjects/S": deleteSubject,
-  "GET /subjects/S/versions": reads.listVersions,
-  "POST /subjects/S/versions": register,
-  "GET /subjects/S/versions/V": reads.showVersion,
-  "DELETE /subjects/S/versions/V": deleteVersion,
-  "GET /subjects/S/versions/V/schema": reads.textOfVersion,
-  "GET /subjects/S/versions/V/referencedby": reads.referencedBy,
-  "POST /compatibility/subjects/S/versions": checkCompatibility,
-  "POST /compatibility/subjects/S/versions/V": checkCompatibility,
-  "GET /config": getConfig,
-  "PUT /config": putConfig,
-  "DELETE /config": deleteConfig,
-  "GET /config/S": getConfig,
-  "PUT /config/S": putConfig,
-  "DELETE /config/S": deleteConfig,
-  "GET /mode": getMode,
-  "PUT /mode": putMode,
-  "DELETE /mode": deleteMode,
-  "GET /mode/S": getMode,
-  "PUT /mode/S": putMode,
-  "DELETE /mode/S": deleteMode,
-};
 
 /** Holds only caches, so one instance serves any generation of the state. */
 export class RegistryCore {
@@ -89,7 +39,7 @@ export class RegistryCore {
   *begin(state: RegistryState, request: RegistryRequest): Steps<RegistryDecision> {
     try {
       const call = readCall(request);
-      const begun = handlers[call.route]({ state, call, keyHashes: this.#keyHashes, deps: this.#deps });
+      const begun = handlerOf(call.route)({ state, call, keyHashes: this.#keyHashes, deps: this.#deps });
       const outcome = "next" in begun ? yield* begun : begun;
       if ("text" in outcome) return { records: [], response: textResponse(200, outcome.text, request) };
       if ("items" in outcome) return { records: [], response: listResponse(outcome.items, request) };

@@ -1,8 +1,7 @@
 // core: what the handler of a route gets and returns, and the checks that several handlers share.
-import type { RegistryDeps } from "./exchange.ts";
+import type { RegistryDeps, RegistryRequest } from "./exchange.ts";
 import type { NewRecord } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
-import type { Call } from "./routes.ts";
 import { contentFields } from "./schema-content.ts";
 import type { KeyKind } from "./schema-jobs.ts";
 import {
@@ -14,6 +13,15 @@ import {
   versionsOf,
 } from "./state.ts";
 import { splitSubject } from "./subject-names.ts";
+
+export interface Call {
+  /** In its stored spelling. Empty if the path has none. */
+  readonly subject: string;
+  readonly version: number | "latest" | null;
+  readonly key: string;
+  readonly query: URLSearchParams;
+  readonly request: RegistryRequest;
+}
 
 export interface RouteContext {
   readonly state: RegistryState;
@@ -31,6 +39,22 @@ export type Outcome =
 
 const subjectLengthMax = 1000;
 const contextLengthMax = 255;
+
+/** Python's client writes `True`. */
+export function flag(call: Call, name: string): boolean {
+  return call.query.get(name)?.toLowerCase() === "true";
+}
+
+/** Applies `offset` and `limit`. A negative limit means all. */
+export function page<Item>(call: Call, items: readonly Item[]): Item[] {
+  const [offset, limit] = ["offset", "limit"].map((name) => {
+    const text = call.query.get(name) || "-1";
+    if (/^-?\d+$/.test(text)) return Number(text);
+    throw new Refusal("badRequest", `The parameter ${name} is ${quoted(text)}, not a whole number.`);
+  }) as [number, number];
+  const start = Math.max(offset, 0);
+  return items.slice(start, limit < 0 ? undefined : start + limit);
+}
 
 export function scopeName(scope: string): string {
   return scope === "" ? "The registry" : `Subject ${quoted(scope)}`;

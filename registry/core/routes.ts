@@ -1,51 +1,68 @@
-// core: the routes of the REST API, and what each needs from the node that serves it.
+// core: the routes of the REST API: what each needs from the node that serves it, and its handler.
+import { schemaFormats } from "../formats/formats.ts";
+import { checkCompatibility } from "./compatibility.ts";
+import { deleteSubject, deleteVersion } from "./deletes.ts";
 import type { RegistryRequest, RequestClass } from "./exchange.ts";
+import * as reads from "./reads.ts";
+import { lookUp, register } from "./register.ts";
 import { quoted, Refusal } from "./responses.ts";
+import type { Call, Outcome, RouteContext } from "./route-context.ts";
+import type { Steps } from "./schema-jobs.ts";
+import { deleteConfig, deleteMode, getConfig, getMode, putConfig, putMode } from "./settings.ts";
 import { isIdOrVersion, numberMax } from "./state.ts";
 import { qualified } from "./subject-names.ts";
 
+type Handler = (context: RouteContext) => Outcome | Steps<Outcome>;
+
+function describeCluster({ deps }: RouteContext): Outcome {
+  const clusters = { "kafka-cluster": deps.clusterId(), "schema-registry-cluster": "schema-registry" };
+  return { json: { scope: { path: [], clusters }, id: deps.clusterId() } };
+}
+
 /** S is a subject, V a version, and K an id, a guid or another key. */
 const routes = {
-  "GET /": "fixed",
-  "POST /": "fixed",
-  "GET /schemas/types": "fixed",
-  "GET /v1/metadata/id": "fixed",
-  "GET /associations/resources/K/K": "fixed",
-  "GET /contexts": "fresh",
-  "GET /schemas": "fresh",
-  "GET /schemas/ids/K": "memory",
-  "GET /schemas/ids/K/schema": "memory",
-  "GET /schemas/ids/K/versions": "fresh",
-  "GET /schemas/ids/K/subjects": "fresh",
-  "GET /schemas/guids/K": "memory",
-  "GET /schemas/guids/K/ids": "fresh",
-  "GET /subjects": "fresh",
-  "POST /subjects/S": "fresh",
-  "DELETE /subjects/S": "write",
-  "GET /subjects/S/versions": "fresh",
-  "POST /subjects/S/versions": "write",
-  "GET /subjects/S/versions/V": "memory",
-  "DELETE /subjects/S/versions/V": "write",
-  "GET /subjects/S/versions/V/schema": "memory",
-  "GET /subjects/S/versions/V/referencedby": "fresh",
-  "POST /compatibility/subjects/S/versions": "fresh",
-  "POST /compatibility/subjects/S/versions/V": "fresh",
-  "GET /config": "fresh",
-  "PUT /config": "write",
-  "DELETE /config": "write",
-  "GET /config/S": "fresh",
-  "PUT /config/S": "write",
-  "DELETE /config/S": "write",
-  "GET /mode": "fresh",
-  "PUT /mode": "write",
-  "DELETE /mode": "write",
-  "GET /mode/S": "fresh",
-  "PUT /mode/S": "write",
-  "DELETE /mode/S": "write",
-} as const satisfies Record<string, RequestClass["kind"]>;
+  "GET /": ["fixed", () => ({ json: {} })],
+  "POST /": ["fixed", () => ({ json: {} })],
+  "GET /schemas/types": ["fixed", () => ({ json: Object.keys(schemaFormats) })],
+  "GET /v1/metadata/id": ["fixed", describeCluster],
+  "GET /associations/resources/K/K": ["fixed", () => ({ json: [] })],
+  "GET /contexts": ["fresh", reads.listContexts],
+  "GET /schemas": ["fresh", reads.listSchemas],
+  "GET /schemas/ids/K": ["memory", reads.schemaById],
+  "GET /schemas/ids/K/schema": ["memory", reads.textById],
+  "GET /schemas/ids/K/versions": ["fresh", reads.versionsOfId],
+  "GET /schemas/ids/K/subjects": ["fresh", reads.subjectsOfId],
+  "GET /schemas/guids/K": ["memory", reads.schemaByGuid],
+  "GET /schemas/guids/K/ids": ["fresh", reads.idsOfGuid],
+  "GET /subjects": ["fresh", reads.listSubjects],
+  "POST /subjects/S": ["fresh", lookUp],
+  "DELETE /subjects/S": ["write", deleteSubject],
+  "GET /subjects/S/versions": ["fresh", reads.listVersions],
+  "POST /subjects/S/versions": ["write", register],
+  "GET /subjects/S/versions/V": ["memory", reads.showVersion],
+  "DELETE /subjects/S/versions/V": ["write", deleteVersion],
+  "GET /subjects/S/versions/V/schema": ["memory", reads.textOfVersion],
+  "GET /subjects/S/versions/V/referencedby": ["fresh", reads.referencedBy],
+  "POST /compatibility/subjects/S/versions": ["fresh", checkCompatibility],
+  "POST /compatibility/subjects/S/versions/V": ["fresh", checkCompatibility],
+  "GET /config": ["fresh", getConfig],
+  "PUT /config": ["write", putConfig],
+  "DELETE /config": ["write", deleteConfig],
+  "GET /config/S": ["fresh", getConfig],
+  "PUT /config/S": ["write", putConfig],
+  "DELETE /config/S": ["write", deleteConfig],
+  "GET /mode": ["fresh", getMode],
+  "PUT /mode": ["write", putMode],
+  "DELETE /mode": ["write", deleteMode],
+  "GET /mode/S": ["fresh", getMode],
+  "PUT /mode/S": ["write", putMode],
+  "DELETE /mode/S": ["write", deleteMode],
+} as const satisfies Record<string, readonly [RequestClass["kind"], Handler]>;
 
 export type Route = keyof typeof routes;
 export const allRoutes: readonly Route[] = Object.keys(routes) as Route[];
+
+export const handlerOf = (route: Route): Handler => routes[route][1];
 
 function segmentsOf(path: string): string[] {
   const segments = path.split("/");
@@ -58,14 +75,8 @@ const patterns = allRoutes.map((route) => {
   return { route, method, parts: segmentsOf(path) };
 });
 
-export interface Call {
+export interface RoutedCall extends Call {
   readonly route: Route;
-  /** In its stored spelling. Empty if the path has none. */
-  readonly subject: string;
-  readonly version: number | "latest" | null;
-  readonly key: string;
-  readonly query: URLSearchParams;
-  readonly request: RegistryRequest;
 }
 
 function decoded(segment: string): string {
@@ -86,7 +97,7 @@ function readVersion(text: string): number | "latest" {
 }
 
 /** Throws Refusal. */
-export function readCall(request: RegistryRequest): Call {
+export function readCall(request: RegistryRequest): RoutedCall {
   const segments = segmentsOf(request.path);
   const matches = patterns.filter(
     ({ parts }) =>
@@ -119,26 +130,11 @@ export function readCall(request: RegistryRequest): Call {
 export function classify(request: RegistryRequest): RequestClass {
   try {
     const { route, subject, version } = readCall(request);
-    const kind = routes[route] === "memory" && version === "latest" ? "fresh" : routes[route];
+    const [usual] = routes[route];
+    const kind = usual === "memory" && version === "latest" ? "fresh" : usual;
     return { kind, subject: subject === "" ? null : subject };
   } catch (error) {
     if (error instanceof Refusal) return { kind: "fixed", subject: null };
     throw error;
   }
-}
-
-/** Python's client writes `True`. */
-export function flag(call: Call, name: string): boolean {
-  return call.query.get(name)?.toLowerCase() === "true";
-}
-
-/** Applies `offset` and `limit`. A negative limit means all. */
-export function page<Item>(call: Call, items: readonly Item[]): Item[] {
-  const [offset, limit] = ["offset", "limit"].map((name) => {
-    const text = call.query.get(name) || "-1";
-    if (/^-?\d+$/.test(text)) return Number(text);
-    throw new Refusal("badRequest", `The parameter ${name} is ${quoted(text)}, not a whole number.`);
-  }) as [number, number];
-  const start = Math.max(offset, 0);
-  return items.slice(start, limit < 0 ? undefined : start + limit);
 }

@@ -6,8 +6,14 @@ import { permanently } from "./deletes.ts";
 import { KeptJson } from "./kept-json.ts";
 import { highestIdsRecords, type NewRecord, scopeRecord, tombstones } from "./records.ts";
 import { quoted, Refusal } from "./responses.ts";
-import { checkName, checkWritable, type Outcome, type RouteContext, scopeName } from "./route-context.ts";
-import { flag } from "./routes.ts";
+import {
+  checkName,
+  checkWritable,
+  flag,
+  type Outcome,
+  type RouteContext,
+  scopeName,
+} from "./route-context.ts";
 import type { Steps } from "./schema-jobs.ts";
 import { effectiveConfig, effectiveMode } from "./state.ts";
 import { isInScope } from "./subject-names.ts";

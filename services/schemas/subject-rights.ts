@@ -1,7 +1,8 @@
 // shell: what the cluster's ACLs let the sender of one request do in the registry. A subject is treated as
 // the topic of its name without "-key" or "-value". What affects all subjects belongs to the cluster.
 import { type AclOperation, clusterResourceName } from "../../proto/security/acl.ts";
-import { type Call, flag, type Route } from "../../registry/core/routes.ts";
+import { flag } from "../../registry/core/route-context.ts";
+import type { Route, RoutedCall } from "../../registry/core/routes.ts";
 import { SharedMap } from "../../registry/core/shared-map.ts";
 import {
   type IdEntry,
@@ -95,10 +96,10 @@ function rightsOf({ decisions, record }: RegistryAcls, { principal, host }: Regi
 export class SubjectRights {
   readonly #acls: RegistryAcls;
   readonly #rights: RequestRights;
-  readonly #call: Call;
+  readonly #call: RoutedCall;
   readonly #need: Need;
 
-  constructor(acls: RegistryAcls, caller: RegistryCaller, call: Call) {
+  constructor(acls: RegistryAcls, caller: RegistryCaller, call: RoutedCall) {
     this.#acls = acls;
     this.#rights = rightsOf(acls, caller);
     this.#call = call;
