@@ -11,6 +11,7 @@ import {
   isSecurityProperty,
   parseBootstrap,
 } from "../../client/core.ts";
+import { orElse } from "../errors.ts";
 import type { Config } from "../options.ts";
 
 export const defaultBootstrap = "127.0.0.1:9092";
@@ -56,12 +57,8 @@ function layerOf(config: Config, prefix: string, inheritedBootstrap: string): La
 function isWithin(bootstrap: string, cluster: string): boolean {
   const addresses = (list: string): Set<string> =>
     new Set(parseBootstrap(list).map(({ host, port }) => `${host.toLowerCase()}:${port}`));
-  try {
-    return bootstrap === cluster || addresses(bootstrap).isSubsetOf(addresses(cluster));
-  } catch {
-    // The client's own check reports the malformed list.
-    return false;
-  }
+  // The client's own check reports a malformed list.
+  return bootstrap === cluster || orElse(() => addresses(bootstrap).isSubsetOf(addresses(cluster)), false);
 }
 
 /** `withheld` is true if a login was not inherited. */

@@ -1,7 +1,7 @@
 // core: turns a configuration as the user wrote it into one that can run. Validation, preview, the planning
 // of tasks and the tasks themselves all start here, so they apply the same checks and hide the same secrets.
 import type { SourcePartition } from "../connector.ts";
-import { fullMessage } from "../errors.ts";
+import { fullMessage, orElse } from "../errors.ts";
 import { type Config, type Findings, filePath, type OptionTable, readOptions } from "../options.ts";
 import { findType, predicates } from "../transforms/known-transforms.ts";
 import { filesOfSetting } from "./client-security.ts";
@@ -38,19 +38,12 @@ export interface ListedStep {
 
 /** Mistakes in the lists are skipped here, because `readRecordSteps` reports them. */
 export function listedSteps(config: Config, { transforms }: StepsContext): ListedStep[] {
-  const orElse = <T>(fallback: T, read: () => T): T => {
-    try {
-      return read();
-    } catch {
-      return fallback;
-    }
-  };
   return (["transforms", "predicates"] as const).flatMap((kind) => {
     const types: ReadonlyMap<string, { readonly options: OptionTable }> =
       kind === "transforms" ? transforms : predicates;
-    return orElse([], () => namesIn(config, kind)).map((name) => {
+    return orElse(() => namesIn(config, kind), []).map((name) => {
       const className = config[`${kind}.${name}.type`]?.trim() ?? "";
-      return { kind, name, options: orElse({}, () => findType(types, className, "type").options) };
+      return { kind, name, options: orElse(() => findType(types, className, "type").options, {}) };
     });
   });
 }

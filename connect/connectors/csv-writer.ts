@@ -4,7 +4,7 @@ import { csvRowsOf } from "../../base/formats/csv.ts";
 import { jsonForm } from "../data/json-form.ts";
 import { isRawJSON, jsonText } from "../data/json-text.ts";
 import { type Data, isObject } from "../data/schema.ts";
-import { DataError } from "../errors.ts";
+import { DataError, orElse } from "../errors.ts";
 import { list, type OptionsOf, oneOf } from "../options.ts";
 
 const separators = { comma: ",", semicolon: ";", tab: "\t", pipe: "|" } as const;
@@ -68,11 +68,7 @@ export class CsvWriter {
     const escaper = new CsvWriter([], options);
     const unescaped = (name: string): string =>
       name.startsWith("'") && escaper.#needsApostrophe(name.slice(1)) ? name.slice(1) : name;
-    try {
-      return new CsvWriter(csvRowsOf(header, dialect)[0]!.cells.map(unescaped), options);
-    } catch {
-      return null;
-    }
+    return orElse(() => new CsvWriter(csvRowsOf(header, dialect)[0]!.cells.map(unescaped), options), null);
   }
 
   /** The first line, with its line end. */

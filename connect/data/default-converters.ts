@@ -1,5 +1,6 @@
 // core: the converters of a connector that names none. Values are plain JSON, and keys are text unless they
 // have fields, so that any client can read them. A schema header lets a sink restore the types.
+import { orElse } from "../errors.ts";
 import { fromUtf8 } from "./bytes.ts";
 import {
   type Converter,
@@ -59,14 +60,9 @@ export function defaultValueConverter(): Converter {
 function untypedKey(bytes: Uint8Array | null): Data {
   const text = bytes === null ? null : fromUtf8(bytes);
   if (bytes !== null && text === null) return { schema: optionalBytes, value: bytes };
-  if (text?.startsWith("{")) {
-    try {
-      return { schema: null, value: parseJson(text) };
-    } catch {
-      // Text that only looks like JSON.
-    }
-  }
-  return { schema: optionalString, value: text };
+  // Text may only look like JSON.
+  const json = text?.startsWith("{") ? orElse(() => parseJson(text), null) : null;
+  return json === null ? { schema: optionalString, value: text } : { schema: null, value: json };
 }
 
 /** The inverse of `keyText`. */

@@ -1,5 +1,5 @@
 // core: Kafka Connect's JsonConverter: plain JSON, or an envelope of schema and payload.
-import { DataError } from "../errors.ts";
+import { DataError, orElse } from "../errors.ts";
 import { fromUtf8 } from "./bytes.ts";
 import { fromPayload, type PayloadFormat, toPayload } from "./json-payload.ts";
 import { isSchemaJson, schemaFromJson, schemaToJson } from "./json-schema.ts";
@@ -92,13 +92,8 @@ export class JsonConverter {
   #readWithCachedSchema(text: string, prefix: string): Data | null {
     const schema = this.#schemas.get(prefix);
     if (schema === undefined || !text.endsWith("}")) return null;
-    let payload: unknown;
-    try {
-      payload = parseJson(text.slice(prefix.length + payloadKey.length, -1));
-    } catch {
-      return null;
-    }
-    return this.#typed(schema, payload);
+    const payload = orElse(() => parseJson(text.slice(prefix.length + payloadKey.length, -1)), undefined);
+    return payload === undefined ? null : this.#typed(schema, payload);
   }
 
   /** Throws DataError. */
@@ -123,9 +118,5 @@ export class JsonConverter {
 
 /** False if the first `"payload"` of the text was inside the schema. */
 function endsAfterSchema(prefix: string): boolean {
-  try {
-    return isEnvelope(JSON.parse(`${prefix}${payloadKey}null}`));
-  } catch {
-    return false;
-  }
+  return orElse(() => isEnvelope(JSON.parse(`${prefix}${payloadKey}null}`)), false);
 }

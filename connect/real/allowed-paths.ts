@@ -1,6 +1,7 @@
 // adapter: checks whether a path stays inside a set of folders once symbolic links are followed.
 import { lstatSync, readlinkSync, realpathSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, resolve, sep } from "node:path";
+import { orElse } from "../errors.ts";
 
 /** Linux's limit. */
 const linksMax = 40;
@@ -25,13 +26,7 @@ function physicalPath(path: string, links = 0): string {
   return physicalPath(isAbsolute(target) ? target : folder + sep + target, links + 1);
 }
 
-function tryPhysicalPath(path: string): string | null {
-  try {
-    return physicalPath(path);
-  } catch {
-    return null;
-  }
-}
+const tryPhysicalPath = (path: string): string | null => orElse(() => physicalPath(path), null);
 
 /** "link/../x" is one file for the operating system, and another for code that normalizes the path first. */
 function targetsOf(path: string): (string | null)[] {

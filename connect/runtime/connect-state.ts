@@ -4,6 +4,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { AdminClient, Announcements, ProducerClient, type TableRecord } from "../../client/shells.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
+import { orElse } from "../errors.ts";
 import {
   type ConfigCommand,
   ConfigState,
@@ -170,12 +171,7 @@ export class ConnectState {
 }
 
 function parsed({ key, value }: TableRecord): ConfigTopicRecord {
-  if (value === null) return { key, value };
-  try {
-    return { key, value: JSON.parse(value) };
-  } catch {
-    return { key, value: "not JSON" };
-  }
+  return { key, value: value === null ? null : orElse(() => JSON.parse(value), "not JSON") };
 }
 
 function written({ key, value }: ConfigTopicRecord): TableRecord {

@@ -10,6 +10,7 @@ import { resolveConnector } from "../config/resolve-connector.ts";
 import { resolveVariables } from "../config/variables.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
 import type { Feed } from "../connector.ts";
+import { orElse } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { ConfigCommand, ConnectorEntry } from "../state/config-state.ts";
 import { topicRecord, type WorkName } from "../state/status-table.ts";
@@ -230,11 +231,8 @@ export class Herder {
   /** Returns null if this worker does not have the connector. Other problems fail the job when it starts. */
   #settingsOf(config: Config): ConnectorSettings | null {
     if (!this.#settings.has(config)) {
-      try {
-        this.#settings.set(config, resolveConnector(this.#deps.context, userSettingsOf(config)).settings);
-      } catch {
-        this.#settings.set(config, null);
-      }
+      const read = () => resolveConnector(this.#deps.context, userSettingsOf(config)).settings;
+      this.#settings.set(config, orElse(read, null));
     }
     return this.#settings.get(config)!;
   }

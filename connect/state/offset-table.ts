@@ -2,6 +2,7 @@
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { isObject } from "../data/schema.ts";
+import { orElse } from "../errors.ts";
 
 export interface StoredSourceOffset {
   readonly partition: SourcePartition;
@@ -42,12 +43,7 @@ export class OffsetTable {
   readonly #offsets = new Map<string, Map<string, StoredSourceOffset & { readonly key: string }>>();
 
   apply(key: string, value: string | null): void {
-    let parts: unknown;
-    try {
-      parts = parseJson(key);
-    } catch {
-      return;
-    }
+    const parts = orElse(() => parseJson(key), null);
     if (!Array.isArray(parts) || typeof parts[0] !== "string") return;
     const connector = parts[0];
     const partition = (parts[1] ?? {}) as SourcePartition;

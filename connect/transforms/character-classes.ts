@@ -1,4 +1,5 @@
 // core: the named character classes of Java's regular expressions, and its rules for ignoring case.
+import { orElse } from "../errors.ts";
 
 export type CharTest = (codePoint: number) => boolean;
 
@@ -38,12 +39,8 @@ const classes = new Map<string, readonly [ascii: string, unicode?: string]>([
 ]);
 
 function compile(members: string): CharTest | null {
-  try {
-    const pattern = new RegExp(`[${members}]`, "u");
-    return (code) => pattern.test(String.fromCodePoint(code));
-  } catch {
-    return null;
-  }
+  const pattern = orElse(() => new RegExp(`[${members}]`, "u"), null);
+  return pattern && ((code) => pattern.test(String.fromCodePoint(code)));
 }
 
 /** A general category, binary property or script. */

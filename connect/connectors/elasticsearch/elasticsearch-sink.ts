@@ -7,7 +7,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
-import { ConfigError, DataError, fullMessage, retriable } from "../../errors.ts";
+import { ConfigError, DataError, fullMessage, orElse, retriable } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import { failureText, type HttpRequest, parseUrl, send, shownUrl } from "../http/request.ts";
 import { placeholderTest } from "../jdbc/sink/toast-placeholder.ts";
@@ -234,7 +234,7 @@ class ElasticsearchWriter implements SinkWriter {
       return [...(await this.#send(bulk.slice(0, half))), ...(await this.#send(bulk.slice(half)))];
     }
     if (!response.isOk) throw new Error(failureText(response));
-    const items = itemsOf(response.body);
+    const items = orElse(() => itemsOf(response.body), null);
     if (items?.length !== bulk.length) {
       throw new Error(`${shownUrl(url)} did not return a result for each document. Is it a search server?`);
     }
@@ -242,13 +242,9 @@ class ElasticsearchWriter implements SinkWriter {
   }
 }
 
-function itemsOf(body: Buffer): BulkItem[] | null {
-  try {
-    const { items } = JSON.parse(body.toString("utf8")) as { items: Record<string, BulkItem>[] };
-    return items.map((item) => Object.values(item)[0]!);
-  } catch {
-    return null;
-  }
+function itemsOf(body: Buffer): BulkItem[] {
+  const { items } = JSON.parse(body.toString("utf8")) as { items: Record<string, BulkItem>[] };
+  return items.map((item) => Object.values(item)[0]!);
 }
 
 export const elasticsearchSink: Sink = sink({

@@ -2,6 +2,7 @@
 import { readdirSync, readlinkSync } from "node:fs";
 import { type FileHandle, lstat, open, realpath, stat } from "node:fs/promises";
 import { basename } from "node:path";
+import { orElse } from "../../errors.ts";
 
 /** The code of a system call's error, such as ENOENT, also if it is the cause of another error. */
 export function systemCode(error: unknown): string | null {
@@ -27,18 +28,11 @@ export async function readAt(handle: FileHandle, from: number, length: number): 
  */
 export function findWriters(): (path: string) => Promise<boolean> {
   // /proc is in memory, so synchronous calls do not wait, and they are many times cheaper.
-  const tried = <T>(read: () => T, fallback: T): T => {
-    try {
-      return read();
-    } catch {
-      return fallback;
-    }
-  };
   const pathsIn = (folder: string): string[] =>
-    tried(() => readdirSync(folder), []).flatMap((name) => (/^\d+$/.test(name) ? `${folder}/${name}` : []));
+    orElse(() => readdirSync(folder), []).flatMap((name) => (/^\d+$/.test(name) ? `${folder}/${name}` : []));
   const links = pathsIn("/proc").flatMap((folder) => pathsIn(`${folder}/fd`));
   // Only the last name is compared, because the writer may have mounted the folder elsewhere.
-  const byName = Map.groupBy(links, (link) => basename(tried(() => readlinkSync(link), "")));
+  const byName = Map.groupBy(links, (link) => basename(orElse(() => readlinkSync(link), "")));
   return async (path) => {
     const writes = async (link: string): Promise<boolean> => {
       const [{ mode }, opened, file] = await Promise.all([lstat(link), stat(link), stat(path)]);

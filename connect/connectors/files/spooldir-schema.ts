@@ -17,7 +17,7 @@ import {
   type SchemaType,
   timestampName,
 } from "../../data/schema.ts";
-import { ConfigError, DataError } from "../../errors.ts";
+import { ConfigError, DataError, orElse } from "../../errors.ts";
 
 const plainTypes = ["int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string"];
 
@@ -71,12 +71,7 @@ function fieldSchema(field: string, json: unknown): Schema {
 /** Parses the option. The empty string means no schema. Throws an error that says what it should be. */
 export function readSpooldirSchema(text: string): Schema | null {
   if (text.trim() === "") return null;
-  let json: unknown = null;
-  try {
-    json = parseJson(text);
-  } catch {
-    // Reported below.
-  }
+  const json = orElse(() => parseJson(text), null);
   if (!isObject(json) || json.type !== "STRUCT" || !isObject(json.fieldSchemas ?? {}))
     throw new Error('JSON such as {"type":"STRUCT","fieldSchemas":{"id":{"type":"INT64"}}}');
   const items = json.fieldSchemas as Record<string, unknown>;

@@ -1,7 +1,7 @@
 // adapter: access tokens from OAuth 2's client credentials grant (RFC 6749, section 4.4).
 
 import { basicAuthorization } from "../../../base/text.ts";
-import { ConfigError } from "../../errors.ts";
+import { ConfigError, orElse } from "../../errors.ts";
 import { failureText, type HttpRequest, parseUrl, send, shownUrl } from "./request.ts";
 import type { HttpSinkOptions } from "./sink-options.ts";
 
@@ -62,7 +62,8 @@ export class OauthTokens {
   async #fetch(): Promise<Token> {
     const response = await send(this.#request);
     if (!response.isOk) throw new Error(`could not get a token: ${failureText(response)}`);
-    const fields = fieldsOf(response.body);
+    // The parser's message would quote the body, which may hold a token.
+    const fields: Record<string, unknown> = orElse(() => JSON.parse(response.body.toString()), null) ?? {};
     const token = fields[this.#tokenField];
     if (typeof token !== "string" || !/^[\x20-\x7e]+$/.test(token)) {
       const url = shownUrl(this.#request.url);
@@ -70,14 +71,5 @@ export class OauthTokens {
     }
     const lifeMs = (Number(fields.expires_in) || 300) * 1_000;
     return { header: `Bearer ${token}`, renewAtMs: Date.now() + Math.max(lifeMs / 2, lifeMs - renewEarlyMs) };
-  }
-}
-
-/** Empty unless it is JSON. The parser's message would quote the body, which may hold a token. */
-function fieldsOf(body: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    return JSON.parse(body.toString("utf8")) ?? {};
-  } catch {
-    return {};
   }
 }

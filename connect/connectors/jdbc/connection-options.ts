@@ -1,4 +1,5 @@
 // core: the connection options that jdbc-source and jdbc-sink share.
+import { orElse } from "../../errors.ts";
 import { ignored, type Option, secret, text, unsupported } from "../../options.ts";
 import { filesOf, parseJdbcUrl } from "./jdbc-url.ts";
 
@@ -6,14 +7,8 @@ const high = { importance: "HIGH" } as const;
 
 const urlOption: Option<string> = {
   ...text("JDBC URL of the database, such as jdbc:postgresql://localhost:5432/shop."),
-  pathsOf(url: string) {
-    try {
-      return filesOf(parseJdbcUrl(url));
-    } catch {
-      // An invalid URL opens no file, and the connector's check reports it.
-      return [];
-    }
-  },
+  // An invalid URL opens no file, and the connector's check reports it.
+  pathsOf: (url: string) => orElse(() => filesOf(parseJdbcUrl(url)), []),
 };
 
 export const connectionOptions = {

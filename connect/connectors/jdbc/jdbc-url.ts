@@ -1,7 +1,7 @@
 // core: JDBC URLs. Every parameter is honoured, refused if it concerns security, or reported in a warning.
 // Messages never quote the URL or a parameter's value, because either may contain a password.
 import { hostText, percentDecoded } from "../../../base/text.ts";
-import { ConfigError } from "../../errors.ts";
+import { ConfigError, orElse } from "../../errors.ts";
 import {
   booleanOf,
   mysqlTls,
@@ -204,10 +204,7 @@ export function placeOf(address: DatabaseAddress): string {
 
 /** `host:port`, or the file of a SQLite database. Empty for an invalid URL. */
 export function serverText(url: string): string {
-  try {
-    const address = parseJdbcUrl(url);
-    return address.dialect === "sqlite" ? address.file : `${address.host}:${address.port}`;
-  } catch {
-    return "";
-  }
+  const address = orElse(() => parseJdbcUrl(url), null);
+  if (address === null) return "";
+  return address.dialect === "sqlite" ? address.file : `${address.host}:${address.port}`;
 }

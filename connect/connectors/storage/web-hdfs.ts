@@ -5,7 +5,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { unescape as unescaped } from "node:querystring";
 import { buffer } from "node:stream/consumers";
-import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
+import { ConfigError, fullMessage, isTransient, orElse, RetriableError } from "../../errors.ts";
 import type { OutputFile } from "./file-layout.ts";
 import type { FileStore, StoredFile } from "./storage-writer.ts";
 
@@ -92,11 +92,7 @@ const transientTexts = [
 ];
 
 function jsonOf<T>(body: Buffer): Partial<T> {
-  try {
-    return JSON.parse(body.toString()) ?? {};
-  } catch {
-    return {};
-  }
+  return orElse(() => JSON.parse(body.toString()), null) ?? {};
 }
 
 const idleTimeoutMs = 60_000;
