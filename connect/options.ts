@@ -198,6 +198,13 @@ export function oneOf<const T extends string>(
   return option({ type: "STRING", parse, choices }, help, fallback, details);
 }
 
+/** An option whose absence differs in meaning from all of its values. */
+export const unset = <T>(option: Option<T>): Option<T | null> => ({
+  ...option,
+  defaultText: null,
+  defaultValue: null,
+});
+
 /** The path of a file or folder on the worker. It must be inside `files.allowed`, if the worker sets that. */
 export function filePath(help: string): Option<string>;
 export function filePath<D extends string | null>(
@@ -307,24 +314,23 @@ export function declaredName(table: OptionTable, key: string): string | null {
  * start with it; findings then name the full key.
  */
 export function readOptions<T extends OptionTable>(table: T, config: Config, prefix = ""): ReadOptions<T> {
-  const problems = new Map<string, string>();
-  const warnings = new Map<string, string>();
+  const report = new Report();
+  const { problems, warnings } = report;
   const parse = (item: Option, key: string): unknown => {
     const given = config[key]!;
     if (item.unimplemented !== undefined) {
       const { reason, isRefused, harmless } = item.unimplemented;
       if (harmless.some((value) => value.toLowerCase() === given.trim().toLowerCase())) return given;
       // The value is left out, because it may be a key or a password.
-      if (isRefused) problems.set(key, `${key} cannot be honoured. ${reason}`);
-      else warnings.set(key, `${key} has no effect. ${reason}`);
+      if (isRefused) report.refuse(key, reason);
+      else report.ignore(key, reason);
       return given;
     }
     try {
       return item.parse(given);
     } catch (error) {
       const shown = item.type === "PASSWORD" ? "[hidden]" : given;
-      const expected = (error as Error).message;
-      problems.set(key, `Invalid value ${shown} for configuration ${key}: it should be ${expected}`);
+      report.invalid(key, shown, `it should be ${(error as Error).message}`);
       return undefined;
     }
   };

@@ -1,4 +1,4 @@
-// core: parsers for PostgreSQL's text output of arrays and bytea.
+// core: parsers for PostgreSQL's text output of arrays and bytea, and for its type modifiers.
 
 /** The elements as text. They are arrays themselves if there are several dimensions. */
 export type TextArray = readonly (string | null | TextArray)[];
@@ -33,4 +33,11 @@ export function parsePostgresArray(text: string, delimiter = ","): TextArray {
 /** Requires the session setting `bytea_output=hex`. */
 export function parseBytea(text: string): Uint8Array {
   return Buffer.from(text.slice(2), "hex");
+}
+
+/** The size of a numeric, from its `atttypmod`. A negative scale, which rounds to tens, adds digits. */
+export function numericSize(modifier: number): { precision: number; scale: number } {
+  // The scale is a signed number of 11 bits.
+  const scale = (((modifier - 4) & 0x7ff) ^ 0x400) - 0x400;
+  return { precision: ((modifier - 4) >> 16) - Math.min(0, scale), scale: Math.max(0, scale) };
 }

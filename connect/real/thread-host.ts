@@ -14,7 +14,7 @@ import type {
   TaskHost,
   TaskSpec,
 } from "../runtime/task-host.ts";
-import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
+import { TaskMetrics } from "../task/task-metrics.ts";
 
 /** The calls that a thread can make to its worker. */
 export interface WorkerCalls extends Pick<TaskEvents, "loadOffsets" | "loadFeeds"> {
@@ -68,7 +68,7 @@ export class ThreadHost implements TaskHost {
 
   start(spec: TaskSpec, isPaused: boolean, events: TaskEvents): HostedTask {
     const { env, worker, connection, stopMs } = this.#options;
-    const metrics = newMetrics();
+    const metrics = new TaskMetrics();
     const { sasl } = connection;
     const provide = sasl && "oauthBearerProvider" in sasl ? sasl.oauthBearerProvider : undefined;
     const usesTokenProvider = provide !== undefined;

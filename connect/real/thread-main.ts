@@ -6,7 +6,7 @@ import { logThrough } from "../runtime/log-lines.ts";
 import { failureOf, startTask } from "../runtime/start-task.ts";
 import type { ConnectorTaskFailure } from "../runtime/task-host.ts";
 import type { RunningTask } from "../task/task.ts";
-import { newMetrics } from "../task/task-metrics.ts";
+import { TaskMetrics } from "../task/task-metrics.ts";
 import type { FromThread, ThreadData, ToThread, WorkerCalls } from "./thread-host.ts";
 import { loadWorkerContext } from "./worker-context.ts";
 
@@ -17,7 +17,7 @@ const { spec, worker, connection, usesTokenProvider, isPaused: startsPaused } = 
 const send = (message: FromThread): void => port.postMessage(message);
 const calls = new Map<number, PromiseWithResolvers<unknown>>();
 let nextCall = 0;
-const metrics = newMetrics();
+const metrics = new TaskMetrics();
 let running: RunningTask | null = null;
 // Commands can arrive while the modules are still loading.
 let isStopped = false;

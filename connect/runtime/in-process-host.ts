@@ -3,7 +3,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { readTaskPolicy } from "../config/task-policy.ts";
 import type { RunningTask } from "../task/task.ts";
-import { newMetrics } from "../task/task-metrics.ts";
+import { TaskMetrics } from "../task/task-metrics.ts";
 import { failureOf, startTask, type WorkerContext } from "./start-task.ts";
 import type { HostedTask, TaskEvents, TaskHost, TaskSpec } from "./task-host.ts";
 
@@ -20,7 +20,7 @@ export class InProcessHost implements TaskHost {
   }
 
   start(spec: TaskSpec, isPaused: boolean, events: TaskEvents): HostedTask {
-    const metrics = newMetrics();
+    const metrics = new TaskMetrics();
     let running: RunningTask;
     try {
       running = startTask(this.#env, this.#context, spec, events, metrics);

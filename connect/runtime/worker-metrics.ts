@@ -1,6 +1,6 @@
 // shell: the metrics of a worker, with the names that exporters give to Kafka Connect's.
 import type { Metrics, Observation } from "../../base/ports/metrics.ts";
-import { newMetrics, type TaskMetrics } from "../task/task-metrics.ts";
+import { TaskMetrics } from "../task/task-metrics.ts";
 import type { Herder } from "./herder.ts";
 
 type Gauge = readonly [name: string, help: string, value: (metrics: TaskMetrics) => number | null];
@@ -56,7 +56,7 @@ export interface TaskReport extends TaskMetrics {
 
 export function describeTasks(herder: Herder): TaskReport[] {
   return [...herder.jobs.values()].map(({ spec: { connector, task }, metrics, nextAttemptMs }) => ({
-    ...(metrics ?? newMetrics()),
+    ...(metrics ?? new TaskMetrics()),
     connector,
     task,
     nextAttemptMs,

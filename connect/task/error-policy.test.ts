@@ -6,13 +6,13 @@ import { ErrorPolicy } from "./error-policy.ts";
 import { StageError } from "./stage-error.ts";
 import { Stalls } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
-import { newMetrics } from "./task-metrics.ts";
+import { TaskMetrics } from "./task-metrics.ts";
 
 /** Resolves with the number of retries after which the transform succeeded. */
 function retriesOf(retryTimeoutMs: number, cause: Error, failures: number): Promise<number> {
   const task = {
     env: realClientEnv({ logLevel: "error" }),
-    metrics: newMetrics(),
+    metrics: new TaskMetrics(),
     settings: { retryTimeoutMs, retryDelayMaxMs: 1 },
     redact: String,
   } as unknown as TaskDeps;

@@ -7,7 +7,7 @@ import { asOptional, getField, isObject, kindOf, type Schema } from "../data/sch
 import { adaptSchema } from "../data/schema-inference.ts";
 import { nanosPer, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
-import { flag, ignored, list, type Option, type OptionsOf, oneOf, text } from "../options.ts";
+import { flag, ignored, list, type OptionsOf, oneOf, text, unset } from "../options.ts";
 import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
 import {
   entriesOf,
@@ -46,13 +46,6 @@ function withHeaders<R extends ConnectRecord>(record: R, entries: readonly Field
   const added = entries.map(({ name, schema, value }) => ({ key: name, schema, value }));
   return { ...record, headers: [...record.headers, ...added] };
 }
-
-/** An option whose absence differs in meaning from all of its values. */
-const unset = <T>(option: Option<T>): Option<T | null> => ({
-  ...option,
-  defaultText: null,
-  defaultValue: null,
-});
 
 interface FieldReference {
   readonly struct: string | null;

@@ -5,11 +5,11 @@ import {
   flag,
   ignored,
   integer,
-  type Option,
   type OptionsOf,
   oneOf,
   secret,
   text,
+  unset,
   unsupported,
 } from "../../options.ts";
 import { proxyOption } from "./shared-options.ts";
@@ -17,11 +17,9 @@ import { proxyOption } from "./shared-options.ts";
 const castorm = "com.github.castorm.kafka.connect.";
 const noPlugins = "Java classes cannot be plugged in.";
 const units = [...unixUnits, "none"] as const;
-const timestampUnit: Option<(typeof units)[number] | null> = {
-  ...oneOf("The unit of a numeric timestamp. With none, timestamps only order the items.", units, "none"),
-  defaultText: null,
-  defaultValue: null,
-};
+const timestampUnit = unset(
+  oneOf("The unit of a numeric timestamp. With none, timestamps only order the items.", units, "none"),
+);
 
 export const httpSourceOptions = {
   "http.request.url": text("The URL. ${offset.NAME} is replaced by a field of the offset."),

@@ -21,7 +21,7 @@ import {
   timestampSchema,
 } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
-import { parseBytea, parsePostgresArray } from "../postgres-text.ts";
+import { numericSize, parseBytea, parsePostgresArray } from "../postgres-text.ts";
 import type { ChangeOptions } from "./change-options.ts";
 
 /** A row of pg_type. */
@@ -106,10 +106,7 @@ function numericType(options: ChangeOptions, modifier: number): ColumnType {
     };
     return { schema: debezium.variableScaleDecimal, parse };
   }
-  // The scale is a signed number of 11 bits. A negative one means that many zeros before the point.
-  const declared = (((modifier - 4) & 0x7ff) ^ 0x400) - 0x400;
-  const scale = Math.max(0, declared);
-  const precision = ((modifier - 4) >> 16) + scale - declared;
+  const { precision, scale } = numericSize(modifier);
   const parameters = { scale: String(scale), "connect.decimal.precision": String(precision) };
   return { schema: { ...decimalSchema(scale), parameters }, parse: (text) => decimal(text).withScale(scale) };
 }

@@ -2,6 +2,7 @@
 import type { SchemaText } from "../../../proto/schemas/types.ts";
 import { avroFormat } from "../../../registry/formats/avro/avro-format.ts";
 import { AvroInput, AvroOutput } from "../../../registry/formats/avro/binary.ts";
+import { withLength, withoutLength } from "../../../registry/formats/avro/encoder.ts";
 import { AvroValueError } from "../../../registry/formats/avro/messages.ts";
 import { parseAvro } from "../../../registry/formats/avro/parse.ts";
 import { type AvroType, isNamed } from "../../../registry/formats/avro/schema.ts";
@@ -50,17 +51,7 @@ function encoder(schema: Schema, root: AvroType, options: AvroOptions): Encode {
 /** In a topic, a schema that is only `bytes` has no length before them. */
 function recordEncoder(schema: Schema, root: AvroType, options: AvroOptions): Encode {
   const encode = encoder(schema, root, options);
-  if (root.kind !== "bytes") return encode;
-  return (value) => {
-    const sized = encode(value);
-    return sized.subarray(sized.findIndex((byte) => byte < 0x80) + 1);
-  };
-}
-
-function withLength(payload: Uint8Array): Uint8Array {
-  const sized = new AvroOutput();
-  sized.sized(payload);
-  return sized.result();
+  return root.kind === "bytes" ? (value) => withoutLength(encode(value)) : encode;
 }
 
 function checkEnd({ bytes, at }: AvroInput): void {

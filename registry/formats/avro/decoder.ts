@@ -4,8 +4,9 @@
 // mismatch fails only the values that reach it.
 import { countDecoded } from "../../../base/decoding-budget.ts";
 import { setField } from "../../../base/objects.ts";
-import { AvroInput, AvroOutput, checkDepth } from "./binary.ts";
+import { AvroInput, checkDepth } from "./binary.ts";
 import { ambiguityTest, type Fields, markItem, markObject, markOfBranch } from "./branches.ts";
+import { withLength } from "./encoder.ts";
 import { defaultBytes } from "./json-values.ts";
 import {
   binaryMeaning,
@@ -57,11 +58,7 @@ export function datumReader(
 export function payloadDecoder(writer: AvroType, reader: AvroType, form: ValueForm): AvroDecode {
   const read = new Compiler(form).reader(writer, reader);
   if (writer.kind !== "bytes") return (bytes, start = 0) => read(AvroInput.ofPayload(bytes, start), 0);
-  return (bytes, start = 0) => {
-    const output = new AvroOutput();
-    output.sized(bytes.subarray(start));
-    return read(new AvroInput(output.result()), 0);
-  };
+  return (bytes, start = 0) => read(new AvroInput(withLength(bytes.subarray(start))), 0);
 }
 
 /** A field's default as a value. Throws DataError if it does not fit the type. */

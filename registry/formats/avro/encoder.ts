@@ -61,6 +61,12 @@ export function payloadEncoder(type: AvroType, form: ValueForm): AvroEncode {
   return (value, headroom = 0) => Buffer.concat([new Uint8Array(headroom), withoutLength(encode(value))]);
 }
 
+export function withLength(payload: Uint8Array): Uint8Array {
+  const output = new AvroOutput();
+  output.sized(payload);
+  return output.result();
+}
+
 export function withoutLength(datum: Uint8Array): Uint8Array {
   return datum.subarray(datum.length - new AvroInput(datum).length());
 }

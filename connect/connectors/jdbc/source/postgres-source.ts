@@ -1,5 +1,6 @@
 // shell: PostgreSQL's catalog and locks. Everything here is visible to a user who has only SELECT.
 import { formatTimestamp } from "../../../data/calendar.ts";
+import { numericSize } from "../../postgres-text.ts";
 import type { DatabaseRow, TableName } from "../database.ts";
 import type { PostgresDatabase } from "../postgres-database.ts";
 import { quoteName, quoteTable } from "../sql.ts";
@@ -56,14 +57,7 @@ function typeOf(oid: number, modifier: number, derived: ReadonlyMap<unknown, Dat
   const kind = timeKinds[oid];
   if (kind !== undefined) return { kind, digits: modifier < 0 ? 6 : modifier };
   if (oid !== numericOid) return plainTypes[oid] ?? { kind: "string" };
-  if (modifier < 4) return { kind: "anyDecimal" };
-  // The scale is a signed number of 11 bits. A negative one rounds to tens, hundreds and so on.
-  const scale = (((modifier - 4) & 0x7ff) ^ 1024) - 1024;
-  return {
-    kind: "decimal",
-    precision: ((modifier - 4) >> 16) - Math.min(0, scale),
-    scale: Math.max(0, scale),
-  };
+  return modifier < 4 ? { kind: "anyDecimal" } : { kind: "decimal", ...numericSize(modifier) };
 }
 
 const derivedTypes = `WITH RECURSIVE used (oid) AS (
