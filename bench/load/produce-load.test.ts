@@ -200,7 +200,7 @@ describe("a producing load", () => {
     expect(result.partitionSilenceMs).toBeGreaterThanOrEqual(result.longestSilenceMs);
   });
 
-  it("with acks=0 ends with an acknowledged request on each connection, so its counts are exact", async () => {
+  it("with acks=0 ends each connection with an acknowledged request, for exact counts", async () => {
     const brokers = new FakeBrokers();
     const bootstrap = await brokers.start();
     const result = await runProduceLoad(specOf(bootstrap, { acks: 0, requestsPerSecond: 500 }), silent);
