@@ -39,7 +39,7 @@ export function AccessPage(): ReactNode {
       title="Access"
       actions={
         !(isOpen && tab === "acls") && (
-          <DialogButton key={tab} variant="primary" icon="plus" dialog={(close) => <Dialog close={close} />}>
+          <DialogButton key={tab} variant="primary" icon="plus" dialog={<Dialog />}>
             {label}
           </DialogButton>
         )

@@ -5,13 +5,13 @@ import type { AclRow } from "../../server/access/routes.ts";
 import type { Reading } from "../../server/source.ts";
 import { api, asProblem } from "../api/client.ts";
 import { type Polled, usePolled } from "../api/polling.ts";
+import { useDialog } from "../ui/action.tsx";
 import { counted } from "../ui/amounts.ts";
 import { Command } from "../ui/command.tsx";
 import { Button, Filter, Input } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Notice } from "../ui/layout.tsx";
 import { Loaded, ProblemNotice } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
-import { Text } from "../ui/text.tsx";
+import { type Column, Table, textColumn } from "../ui/table.tsx";
 import { useParameter } from "../ui/view.ts";
 import { ChangeDialog, Lines } from "./change-dialog.tsx";
 import { resourceHint } from "./grant-dialog.tsx";
@@ -27,14 +27,10 @@ export function useAuthorizer():
   return usePolled(["authorizer"], () => api.access.authorizer.$get(), { everyMs: 10_000 }).data?.data;
 }
 
-function textColumn(title: string, textOf: (row: AclRow) => string): Column<AclRow> {
-  return { title, cell: (row) => <Text>{textOf(row)}</Text>, sortBy: textOf };
-}
-
 export function Acls(): ReactNode {
   const acls = useAcls();
   const [filter, setFilter] = useParameter("filter");
-  const [chosen, setChosen] = useState<AclRow | null>(null);
+  const [dialog, open] = useDialog();
   const words = filter.toLowerCase().split(" ");
   const matches = ({ acl, operation, resource }: AclRow): boolean => {
     const line = `${acl.principal} ${acl.permission} ${operation} ${resource} ${acl.host}`.toLowerCase();
@@ -56,7 +52,7 @@ export function Acls(): ReactNode {
       isActions: true,
       width: 88,
       cell: (row) => (
-        <Button changes isSmall aria-haspopup="dialog" onClick={() => setChosen(row)}>
+        <Button changes isSmall aria-haspopup="dialog" onClick={() => open(<Revoke row={row} />)}>
           Delete
         </Button>
       ),
@@ -94,12 +90,12 @@ export function Acls(): ReactNode {
   return (
     <>
       <Loaded from={acls}>{(all) => (all === null ? none : list(all))}</Loaded>
-      {chosen && <Revoke row={chosen} close={() => setChosen(null)} />}
+      {dialog}
     </>
   );
 }
 
-function Revoke({ row: { acl, operation, resource }, close }: { row: AclRow; close: () => void }): ReactNode {
+function Revoke({ row: { acl, operation, resource } }: { row: AclRow }): ReactNode {
   const rule = { operations: operation, resource, isDeny: acl.permission === "DENY" };
   return (
     <ChangeDialog
@@ -108,7 +104,6 @@ function Revoke({ row: { acl, operation, resource }, close }: { row: AclRow; clo
       done={`Deleted an ACL of ${acl.principal}.`}
       change={{ revoke: acl }}
       command={(isForced) => changeAcl("remove", { ...acl, rule }, isForced)}
-      close={close}
     />
   );
 }

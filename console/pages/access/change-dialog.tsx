@@ -41,9 +41,7 @@ interface LockOutProps {
 export function LockOut({ children, ...check }: LockOutProps): ReactNode {
   return (
     <>
-      <Notice tone="bad">
-        <Text>{children}</Text>
-      </Notice>
+      <Notice tone="bad" text={children} />
       <Check {...check}>Do it anyway</Check>
     </>
   );
@@ -56,12 +54,11 @@ interface ChangeDialogProps {
   /** Null while fields are empty. */
   readonly change: AccessChange | null;
   readonly command: (isForced: boolean) => OttlaCommand;
-  readonly close: () => void;
   readonly children?: ReactNode;
 }
 
 export function ChangeDialog(props: ChangeDialogProps): ReactNode {
-  const { title, verb, done, change, command, close, children } = props;
+  const { title, verb, done, change, command, children } = props;
   const key = JSON.stringify(change);
   const isEnabled = useIsSettled(key) && change !== null;
   const fetchPreview = () => api.read.access.preview.$post({ json: { change: change! } });
@@ -83,7 +80,6 @@ export function ChangeDialog(props: ChangeDialogProps): ReactNode {
       title={title}
       verb={verb}
       run={run}
-      onClose={close}
       command={change && command(!!preview?.lockOut)}
       isDestructive={change !== null && change.grant === undefined}
       isReady={preview !== undefined && !isNothing && (preview.lockOut === null || acceptsLockOut)}
@@ -101,9 +97,7 @@ export function ChangeDialog(props: ChangeDialogProps): ReactNode {
           ),
       )}
       {[...new Set(preview?.warnings)].map((warning) => (
-        <Notice key={warning} tone="warning" title="Note:">
-          <Text>{warning}</Text>
-        </Notice>
+        <Notice key={warning} tone="warning" title="Note:" text={warning} />
       ))}
       {preview?.lockOut && (
         <LockOut value={acceptsLockOut} onChange={(isOn) => setAcceptedFor(isOn ? key : null)}>

@@ -14,7 +14,7 @@ const subjects = new Map([
   ["GROUP", "Workers' group"],
 ]);
 
-export function GrantDialog({ close, to = "" }: { close: () => void; to?: string }): ReactNode {
+export function GrantDialog({ to = "" }: { to?: string }): ReactNode {
   const roles = usePolled(["roles"], () => api.access.roles.$get(), { everyMs: false }).data ?? [];
   const [principal, setPrincipal] = useState(to);
   const [kind, setKind] = useState("producer");
@@ -46,7 +46,6 @@ export function GrantDialog({ close, to = "" }: { close: () => void; to?: string
       done={`Added ACLs for ${grant.principal}.`}
       change={isFilled ? { grant } : null}
       command={(isForced) => changeAcl("add", grant, isForced)}
-      close={close}
     >
       <div className="fields">
         <Field label="Principal">

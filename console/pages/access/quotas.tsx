@@ -3,7 +3,7 @@ import { type ReactNode, useState } from "react";
 import { changeQuotas, entityWords, type Quota, type QuotaKey } from "../../commands/access.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { ActionDialog } from "../ui/action.tsx";
+import { ActionDialog, useDialog } from "../ui/action.tsx";
 import { byteRate } from "../ui/amounts.ts";
 import { Button, Field, Input, Select } from "../ui/controls.tsx";
 import { Card, Empty, Facts } from "../ui/layout.tsx";
@@ -30,8 +30,7 @@ function limitsOf(quota: Quota): [string, string][] {
 
 export function Quotas(): ReactNode {
   const quotas = usePolled(["quotas"], () => api.access.quotas.$get(), { everyMs: 5_000 });
-  const [dialog, setDialog] = useState<ReactNode>(null);
-  const close = (): void => setDialog(null);
+  const [dialog, open] = useDialog();
   const columns: Column<Quota>[] = [
     { title: "For", cell: (quota) => <Text>{nameOf(quota)}</Text>, sortBy: nameOf },
     {
@@ -45,10 +44,10 @@ export function Quotas(): ReactNode {
       width: 150,
       cell: (quota) => (
         <>
-          <Button changes isSmall onClick={() => setDialog(<QuotaDialog quota={quota} close={close} />)}>
+          <Button changes isSmall onClick={() => open(<QuotaDialog quota={quota} />)}>
             Edit
           </Button>{" "}
-          <Button changes isSmall onClick={() => setDialog(<RemoveDialog quota={quota} close={close} />)}>
+          <Button changes isSmall onClick={() => open(<RemoveDialog quota={quota} />)}>
             Remove
           </Button>
         </>
@@ -79,7 +78,7 @@ export function Quotas(): ReactNode {
   );
 }
 
-function RemoveDialog({ quota, close }: { quota: Quota; close: () => void }): ReactNode {
+function RemoveDialog({ quota }: { quota: Quota }): ReactNode {
   const remove = Object.keys(quota.limits) as QuotaKey[];
   const run = async (): Promise<string> => {
     await api.access.quotas.$post({ json: { entity: quota.entity, set: [], remove } });
@@ -92,7 +91,6 @@ function RemoveDialog({ quota, close }: { quota: Quota; close: () => void }): Re
       isDestructive
       command={changeQuotas(quota.entity, {}, remove)}
       run={run}
-      onClose={close}
     >
       <p>These limits end. A more general quota applies instead, if there is one.</p>
       <Facts facts={Object.fromEntries(limitsOf(quota))} />
@@ -109,7 +107,7 @@ const kinds = {
 const parts = { user: "User", clientId: "Client id", ip: "IP address" };
 
 /** Without `quota`, it asks whom the limits are for, and leaves their other limits as they are. */
-export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void }): ReactNode {
+export function QuotaDialog({ quota }: { quota?: Quota }): ReactNode {
   const [kind, setKind] = useState<keyof typeof kinds>("user");
   const [names, setNames] = useState({ user: "", clientId: "", ip: "" });
   const [typed, setTyped] = useState<Partial<Record<QuotaKey, string>>>({});
@@ -136,7 +134,6 @@ export function QuotaDialog({ quota, close }: { quota?: Quota; close: () => void
       isReady={isReady}
       command={isReady ? command : null}
       run={run}
-      onClose={close}
     >
       {!quota && (
         <div className="fields">

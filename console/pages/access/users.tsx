@@ -3,7 +3,7 @@ import { type ReactNode, useState } from "react";
 import { deleteUser, setPassword } from "../../commands/access.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { ActionDialog } from "../ui/action.tsx";
+import { ActionDialog, useDialog } from "../ui/action.tsx";
 import { count, counted } from "../ui/amounts.ts";
 import { Button, Field, Filter, Input } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Notice } from "../ui/layout.tsx";
@@ -27,10 +27,9 @@ export function Users(): ReactNode {
   const superUsers = useAuthorizer()?.superUsers;
   const byPrincipal = Map.groupBy(acls ?? [], ({ acl }) => acl.principal);
   const [filter, setFilter] = useParameter("filter");
-  const [dialog, setDialog] = useState<ReactNode>(null);
-  const close = (): void => setDialog(null);
+  const [dialog, open] = useDialog();
   const button = (label: string, opens: ReactNode): ReactNode => (
-    <Button changes isSmall aria-haspopup="dialog" onClick={() => setDialog(opens)}>
+    <Button changes isSmall aria-haspopup="dialog" onClick={() => open(opens)}>
       {label}
     </Button>
   );
@@ -67,9 +66,9 @@ export function Users(): ReactNode {
       width: 240,
       cell: (user) => (
         <>
-          {acls && button("Grant", <GrantDialog to={`User:${user.name}`} close={close} />)}{" "}
-          {button("Password", <PasswordDialog user={user} close={close} />)}{" "}
-          {button("Delete", <DeleteDialog user={user} close={close} />)}
+          {acls && button("Grant", <GrantDialog to={`User:${user.name}`} />)}{" "}
+          {button("Password", <PasswordDialog user={user} />)}{" "}
+          {button("Delete", <DeleteDialog user={user} />)}
         </>
       ),
     },
@@ -102,7 +101,7 @@ export function Users(): ReactNode {
   );
 }
 
-function DeleteDialog({ user: { name, isOwn }, close }: { user: User; close: () => void }): ReactNode {
+function DeleteDialog({ user: { name, isOwn } }: { user: User }): ReactNode {
   return (
     <ChangeDialog
       title={`Delete the user ${name}`}
@@ -110,7 +109,6 @@ function DeleteDialog({ user: { name, isOwn }, close }: { user: User; close: () 
       done={`Deleted the user ${name}.`}
       change={{ deleteUser: name }}
       command={(isForced) => deleteUser(name, isForced, isOwn)}
-      close={close}
     >
       <p>Its clients can no longer log in. ACLs that deny it something stay.</p>
     </ChangeDialog>
@@ -118,7 +116,7 @@ function DeleteDialog({ user: { name, isOwn }, close }: { user: User; close: () 
 }
 
 /** Without `user`, it creates one. */
-export function PasswordDialog({ user, close }: { user?: User; close: () => void }): ReactNode {
+export function PasswordDialog({ user }: { user?: User }): ReactNode {
   const [typed, setTyped] = useState("");
   const [password, setFirst] = useState("");
   const [repeated, setRepeated] = useState("");
@@ -138,7 +136,6 @@ export function PasswordDialog({ user, close }: { user?: User; close: () => void
       isReady={name !== "" && password !== "" && password === repeated && (!user?.isOwn || acceptsLockOut)}
       command={name === "" ? null : setPassword(name, isNew)}
       run={run}
-      onClose={close}
     >
       {isNew ? (
         <Field label="Name" hint="ACLs that already name this user apply to it.">

@@ -46,8 +46,8 @@ export async function json<T>(call: Promise<{ json(): Promise<T> }>): Promise<T>
   return await (await call).json().catch(lost);
 }
 
-/** Reads a response of JSON lines. Yields the lines that have arrived together. */
-export async function* jsonLines<T>({ body }: Pick<Response, "body">): AsyncGenerator<T[]> {
+/** Reads a response of JSON lines. One that fails midway ends with a line that says why; then this throws. */
+export async function* jsonLines<T>({ body }: Pick<Response, "body">): AsyncGenerator<T> {
   const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     for (let rest = ""; ; ) {
@@ -55,7 +55,10 @@ export async function* jsonLines<T>({ body }: Pick<Response, "body">): AsyncGene
       if (done) return;
       const lines = (rest + value).split("\n");
       rest = lines.pop()!;
-      if (lines.length > 0) yield lines.map((line) => JSON.parse(line));
+      for (const line of lines.map((text) => JSON.parse(text))) {
+        if ("problem" in line) throw new ApiError(line.problem);
+        yield line;
+      }
     }
   } finally {
     reader.cancel().catch(() => {});

@@ -78,9 +78,7 @@ export function BenchmarkPage(): ReactNode {
           variant="primary"
           icon="play"
           disabled={isActive}
-          dialog={(close) => (
-            <PlanDialog last={run?.plan} onStarted={() => setOpened(null)} onClose={close} />
-          )}
+          dialog={<PlanDialog last={run?.plan} onStarted={() => setOpened(null)} />}
         >
           New benchmark
         </DialogButton>
@@ -155,7 +153,7 @@ function Run({ run }: { run: RunStatus }): ReactNode {
           }
         >
           <progress
-            className="benchmark-progress"
+            className="progress-bar benchmark-progress"
             aria-label="Progress"
             value={measured.length}
             max={plan.partitions.length}

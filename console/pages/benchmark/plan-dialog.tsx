@@ -26,10 +26,9 @@ const aroundSeconds = 3;
 interface PlanDialogProps {
   readonly last: BenchmarkPlan | undefined;
   readonly onStarted: () => void;
-  readonly onClose: () => void;
 }
 
-export function PlanDialog({ last = usual, onStarted, onClose }: PlanDialogProps): ReactNode {
+export function PlanDialog({ last = usual, onStarted }: PlanDialogProps): ReactNode {
   const [fields, setFields] = useState({
     partitions: last.partitions.join(", "),
     seconds: String(last.seconds),
@@ -64,7 +63,6 @@ export function PlanDialog({ last = usual, onStarted, onClose }: PlanDialogProps
       isReady={plan !== null}
       command={plan && benchmarkCommand(plan)}
       run={run}
-      onClose={onClose}
     >
       {field("partitions", "Partition counts", `Up to ${pointsMax} counts, each from `)}
       <div className="fields">
@@ -73,13 +71,8 @@ export function PlanDialog({ last = usual, onStarted, onClose }: PlanDialogProps
         {field("recordBytes", "Record bytes")}
       </div>
       <Field label="Acknowledged by">
-        <Select
-          options={
-            { all: "All in-sync replicas (acks=all)", 1: "The leader (acks=1)" } as Record<
-              "all" | "1",
-              string
-            >
-          }
+        <Select<BenchmarkPlan["acks"]>
+          options={{ all: "All in-sync replicas (acks=all)", 1: "The leader (acks=1)" }}
           value={fields.acks}
           onChange={(acks) => setFields({ ...fields, acks })}
         />

@@ -77,7 +77,6 @@ export function Results({ measured, planned = [], setup }: ResultsProps): ReactN
             columns={columns}
             rows={measured}
             keyOf={(row) => `${row.partitions} ${lineOf(row)}`}
-            empty={null}
           />
         </Card>
       )}

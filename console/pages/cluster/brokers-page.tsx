@@ -10,7 +10,7 @@ import { Button } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, Table, textColumn } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { navigate } from "../ui/view.ts";
 import { Moves } from "./moves.tsx";
@@ -57,12 +57,7 @@ function fullestDisk({ logDirs }: BrokerRow): ReactNode {
 }
 
 function columnsFor(brokers: readonly BrokerRow[]): Column<BrokerRow>[] {
-  const rack: Column<BrokerRow> = {
-    title: "Rack",
-    isMinor: true,
-    cell: (row) => <Text>{row.rack ?? "–"}</Text>,
-    sortBy: (row) => row.rack,
-  };
+  const rack: Column<BrokerRow> = { ...textColumn("Rack", (row) => row.rack), isMinor: true };
   const load = [
     measured("In", "inBytesPerSecond", byteRate, 92),
     measured("Out", "outBytesPerSecond", byteRate, 92),
@@ -97,15 +92,10 @@ const memberColumns: readonly Column<QuorumView["members"][number]>[] = [
 export function BrokersPage(): ReactNode {
   const polled = useOverview();
   const displaced = polled.data?.data.counts?.notPreferred;
-  const elect = (
-    <DialogButton dialog={(close) => <ElectDialog displaced={displaced} onClose={close} />}>
-      Elect preferred leaders
-    </DialogButton>
-  );
   const actions = (
     <>
       <Button onClick={() => navigate("rebalance")}>Rebalance or drain</Button>
-      {elect}
+      <DialogButton dialog={<ElectDialog displaced={displaced} />}>Elect preferred leaders</DialogButton>
     </>
   );
   return (
@@ -172,20 +162,13 @@ async function electLeaders(): Promise<string> {
   return `Moved the leadership of ${counted(elected, "partition")}.${rest}`;
 }
 
-function ElectDialog({
-  displaced,
-  onClose,
-}: {
-  displaced: number | undefined;
-  onClose: () => void;
-}): ReactNode {
+function ElectDialog({ displaced }: { displaced: number | undefined }): ReactNode {
   return (
     <ActionDialog
       title="Elect preferred leaders"
       verb="Elect"
       run={electLeaders}
       command={electLeadersCommand}
-      onClose={onClose}
     >
       <p>
         Leadership returns to the first replica of each partition, if that replica is in sync. No data is

@@ -110,9 +110,7 @@ function Progress({
     `${bytes(left)} left to copy`,
     ...(throttles.length > 0 ? [throttleText(throttles)] : []),
   ];
-  const cancel = (
-    <DialogButton dialog={(close) => <CancelDialog onClose={close} />}>Cancel moves</DialogButton>
-  );
+  const cancel = <DialogButton dialog={<CancelDialog />}>Cancel moves</DialogButton>;
   const shown = [...blocked, ...moving.filter(({ obstacle }) => obstacle === null)].slice(0, rowsMax);
   return (
     <>
@@ -126,11 +124,11 @@ function Progress({
       )}
       <Card title="Moving partitions" note={notes.join(", ")} actions={cancel} isFlush>
         <progress
-          className="moved"
+          className="progress-bar moved"
           aria-label="Bytes copied"
           {...(total > 0 && { value: total - left, max: total })}
         />
-        <Table label="Moving partitions" columns={columns} rows={shown} keyOf={moveName} empty={null} />
+        <Table label="Moving partitions" columns={columns} rows={shown} keyOf={moveName} />
         {active > shown.length && <p className="card-body muted">and {count(active - shown.length)} more</p>}
       </Card>
     </>
@@ -143,7 +141,7 @@ async function cancelMoves(): Promise<string> {
   return `Cancelled ${counted(cancelled, "move")}.${rest}`;
 }
 
-function CancelDialog({ onClose }: { onClose: () => void }): ReactNode {
+function CancelDialog(): ReactNode {
   return (
     <ActionDialog
       title="Cancel all moves"
@@ -151,7 +149,6 @@ function CancelDialog({ onClose }: { onClose: () => void }): ReactNode {
       isDestructive
       run={cancelMoves}
       command={cancelMovesCommand}
-      onClose={onClose}
     >
       <p>
         Partitions that are still moving stay on their old brokers, whoever started the move, and the

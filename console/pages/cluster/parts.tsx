@@ -98,11 +98,7 @@ export function Troubles({ troubles }: { troubles: readonly Trouble[] }): ReactN
 
 export function Missing({ what, problem }: { what: string; problem: Problem | null }): ReactNode {
   if (problem === null) return null;
-  return (
-    <Notice tone="info" title={`${what} not available.`}>
-      <Text>{problem.message}</Text>
-    </Notice>
-  );
+  return <Notice tone="info" title={`${what} not available.`} text={problem.message} />;
 }
 
 export function MissingMetrics({ problem }: { problem: Problem | null }): ReactNode {

@@ -55,11 +55,7 @@ export function PlanPage(): ReactNode {
     <>
       <Button onClick={() => setRound(round + 1)}>Plan again</Button>
       {plan && isUseful && (
-        <DialogButton
-          key={plan.id}
-          variant="primary"
-          dialog={(close) => <StartDialog plan={plan} onClose={close} />}
-        >
+        <DialogButton key={plan.id} variant="primary" dialog={<StartDialog plan={plan} />}>
           {plan.stuck.length > 0 ? "Move the others" : "Start moving"}
         </DialogButton>
       )}
@@ -148,9 +144,7 @@ function Plan({ plan, isUseful }: { plan: ShownPlan; isUseful: boolean }): React
         </Notice>
       ))}
       {warnings.map((warning) => (
-        <Notice key={warning} tone="warning">
-          <Text>{warning}</Text>
-        </Notice>
+        <Notice key={warning} tone="warning" text={warning} />
       ))}
       {isUseful ? (
         <Figures>
@@ -178,14 +172,14 @@ function Plan({ plan, isUseful }: { plan: ShownPlan; isUseful: boolean }): React
       </Card>
       {isUseful && (
         <Card title="Moves" note="The first broker is the preferred leader." isFlush>
-          <Table label="Moves" columns={columns} rows={moves} keyOf={moveName} empty={null} />
+          <Table label="Moves" columns={columns} rows={moves} keyOf={moveName} />
         </Card>
       )}
     </>
   );
 }
 
-function StartDialog({ plan, onClose }: { plan: ShownPlan; onClose: () => void }): ReactNode {
+function StartDialog({ plan }: { plan: ShownPlan }): ReactNode {
   const [rate, setRate] = useState("");
   const isValid = rate === "" || (/^\d{1,6}(\.\d{1,3})?$/.test(rate) && +rate > 0);
   const throttle = rate === "" || !isValid ? null : Math.round(+rate * 1_000_000);
@@ -210,7 +204,6 @@ function StartDialog({ plan, onClose }: { plan: ShownPlan; onClose: () => void }
       run={start}
       isReady={isValid}
       command={isValid ? moveCommand(plan.drain, throttle) : null}
-      onClose={onClose}
     >
       <p>
         The brokers copy {bytes(total)} while clients keep working. The moves continue if you close this page.

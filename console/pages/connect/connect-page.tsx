@@ -10,7 +10,7 @@ import { Filter } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { NamedLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, Table, textColumn } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { EditButton } from "./editor.tsx";
@@ -39,13 +39,7 @@ const columns: readonly Column<ConnectorRow>[] = [
     cell: (row) => <WorkBadge state={overallState(row)} />,
     sortBy: overallState,
   },
-  {
-    title: "Type",
-    width: 80,
-    isMinor: true,
-    cell: ({ type }) => <Text>{type ?? "–"}</Text>,
-    sortBy: (row) => row.type,
-  },
+  { ...textColumn("Type", ({ type }) => type), width: 80, isMinor: true },
   { title: "Plugin", isMinor: true, cell: ({ plugin }) => <Text>{shortClass(plugin)}</Text> },
   { title: "Tasks running", width: 120, cell: runningTasks },
   {

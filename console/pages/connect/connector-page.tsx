@@ -108,21 +108,15 @@ function Actions({ view }: { view: ConnectorView }): ReactNode {
       </ActionButton>
       <DialogButton
         icon="trash"
-        dialog={(close) => (
-          <ActionDialog
-            title={`Delete ${name}?`}
-            verb="Delete connector"
-            isDestructive
-            onClose={close}
-            {...action("delete")}
-          >
+        dialog={
+          <ActionDialog title={`Delete ${name}?`} verb="Delete connector" isDestructive {...action("delete")}>
             <p>
               This ends {counted(view.tasks.length, "task")} of <Text>{cluster}</Text> and deletes the
               settings, including their secrets. Topics and offsets stay, so a new connector of the same name
               continues where this one stopped.
             </p>
           </ActionDialog>
-        )}
+        }
       >
         Delete
       </DialogButton>
@@ -138,17 +132,11 @@ function Connector({ view }: { view: ConnectorView }): ReactNode {
   const traces = [view, ...tasks].filter(({ trace }) => trace !== null);
   return (
     <>
-      {error !== undefined && (
-        <Notice tone={hasFailed(view) ? "bad" : "warning"}>
-          <Text>{error}</Text>
-        </Notice>
-      )}
+      {error !== undefined && <Notice tone={hasFailed(view) ? "bad" : "warning"} text={error} />}
       {warningsOf(view)
         .slice(0, 20)
         .map((warning) => (
-          <Notice key={warning} tone="warning">
-            <Text>{warning}</Text>
-          </Notice>
+          <Notice key={warning} tone="warning" text={warning} />
         ))}
       <Card>
         <Facts

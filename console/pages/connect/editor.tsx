@@ -12,7 +12,7 @@ import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { ActionDialog, DialogButton } from "../ui/action.tsx";
 import { counted } from "../ui/amounts.ts";
-import { Button, Field, Input } from "../ui/controls.tsx";
+import { Button, Field, Input, RemoveButton } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
 import { Text, visible } from "../ui/text.tsx";
@@ -31,7 +31,7 @@ export function EditButton({ connector }: { connector?: ConnectorView }): ReactN
       variant="primary"
       icon={connector ? undefined : "plus"}
       {...(!useSession().connect?.mayEdit && locked)}
-      dialog={(close) => <Editor connector={connector} onClose={close} />}
+      dialog={<Editor connector={connector} />}
     >
       {connector ? "Edit" : "Create connector"}
     </DialogButton>
@@ -86,13 +86,7 @@ function useDraft(connector: ConnectorView | undefined) {
 
 type DraftState = ReturnType<typeof useDraft>;
 
-function Editor({
-  connector,
-  onClose,
-}: {
-  connector: ConnectorView | undefined;
-  onClose: () => void;
-}): ReactNode {
+function Editor({ connector }: { connector: ConnectorView | undefined }): ReactNode {
   const state = useDraft(connector);
   const { plugin, draft, submit, current } = state;
   const [check, setCheck] = useState<Problem | "busy" | null>(null);
@@ -127,7 +121,6 @@ function Editor({
       isReady={isComplete && draft.changes.length > 0}
       command={isComplete ? applyCommand(current?.open ?? null) : null}
       run={run}
-      onClose={onClose}
     >
       {!connector && (
         <div className="fields">
@@ -286,13 +279,7 @@ function SettingField({ name, option, stored, edited, findings, onChange }: Sett
           />
         )}
       </Field>
-      <Button
-        variant="quiet"
-        isSmall
-        icon="close"
-        aria-label={`Remove ${visible(name)}`}
-        onClick={() => onChange(null)}
-      />
+      <RemoveButton isSmall label={`Remove ${visible(name)}`} onClick={() => onChange(null)} />
       <Findings findings={findings} />
     </div>
   );

@@ -150,15 +150,11 @@ function Timeline({ data, focus }: { data: Lanes; focus: Incident | undefined })
   return (
     <Card title={focus ? titleOf(focus) : "Timeline"} note={focus && moment(focus.startMs)}>
       {canary.problem?.kind === "denied" && (
-        <Notice tone="warning" title="The canary is not allowed.">
-          <Text>{canary.problem.message}</Text>
-        </Notice>
+        <Notice tone="warning" title="The canary is not allowed." text={canary.problem.message} />
       )}
       <LaneChart data={data} focus={focus} />
       {canary.problem?.kind === "unavailable" && canary.isOn && isStuck && (
-        <Notice tone="warning" title="The canary cannot write:">
-          <Text>{canary.problem.message}</Text>
-        </Notice>
+        <Notice tone="warning" title="The canary cannot write:" text={canary.problem.message} />
       )}
       {missing.length > 0 && (
         <p className="muted">

@@ -2,14 +2,13 @@
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { Card, Empty } from "../ui/layout.tsx";
+import { Badge, Card, Empty } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { href } from "../ui/view.ts";
 import "./failover.css";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { Folded } from "../../server/failover/timelines.ts";
 import { clock, count, counted, duration, moment, zone } from "../ui/amounts.ts";
-import { Badge } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
 
 const causes = {

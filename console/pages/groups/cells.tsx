@@ -1,11 +1,10 @@
 // adapter: how the tables show a group's name, type, state and lag.
 import type { ReactNode } from "react";
-import type { GroupListing } from "../../server/topics/client-types.ts";
 import { useSession } from "../api/session.ts";
 import { href } from "../ui/view.ts";
 import "../topics/topics.css";
 import type { GroupSummary } from "../../server/groups/group-state.ts";
-import type { GroupState, TotalLag } from "../../server/topics/client-types.ts";
+import type { GroupListing, GroupState, TotalLag } from "../../server/topics/client-types.ts";
 import { count } from "../ui/amounts.ts";
 import { Sparkline } from "../ui/chart.tsx";
 import { Badge } from "../ui/layout.tsx";
@@ -45,19 +44,23 @@ export function Several({
   );
 }
 
+export const groupColumn: Column<Pick<GroupListing, "groupId">> = {
+  title: "Group",
+  cell: ({ groupId }) => <GroupLink name={groupId} />,
+  sortBy: ({ groupId }) => groupId,
+};
+
+export const stateColumn: Column<Pick<GroupListing, "state">> = {
+  title: "State",
+  width: 120,
+  isMinorOnPhones: true,
+  cell: ({ state }) => <State state={state} />,
+  sortBy: ({ state }) => state,
+};
+
 export const summaryColumns = {
-  group: {
-    title: "Group",
-    cell: ({ groupId }) => <GroupLink name={groupId} />,
-    sortBy: ({ groupId }) => groupId,
-  },
-  state: {
-    title: "State",
-    width: 120,
-    isMinorOnPhones: true,
-    cell: ({ state }) => <State state={state} />,
-    sortBy: ({ state }) => state,
-  },
+  group: groupColumn,
+  state: stateColumn,
   trend: { title: "Trend", width: 90, isMinor: true, cell: ({ trend }) => <Sparkline values={trend} /> },
   lag: {
     title: "Lag",

@@ -14,11 +14,6 @@ import { Facts, Notice } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
 import { TimeInput } from "../ui/time-input.tsx";
 
-interface GroupDialogProps {
-  readonly group: GroupDetail;
-  readonly onClose: () => void;
-}
-
 const targets: Readonly<Record<ResetChoice["to"], string>> = {
   earliest: "The oldest record",
   latest: "The end",
@@ -67,10 +62,8 @@ function usePreview(choice: ResetChoice | null, attempt: number): ResetPlan | Pr
   return response?.key === key ? response.outcome : null;
 }
 
-export function ResetOffsets({
-  group: { groupId: group, topics, members },
-  onClose,
-}: GroupDialogProps): ReactNode {
+export function ResetOffsets(props: { group: GroupDetail }): ReactNode {
+  const { groupId: group, topics, members } = props.group;
   const [choice, setChoice] = useState<ResetChoice>({
     group,
     topic: "",
@@ -101,7 +94,7 @@ export function ResetOffsets({
       isWide
       isReady={changes > 0}
       command={isComplete ? resetCommand(choice) : null}
-      {...{ run, onClose }}
+      run={run}
     >
       <ResetFields choice={choice} topics={topics} onChange={(some) => setChoice({ ...choice, ...some })} />
       {members ? <StopMembers members={members} /> : isComplete && preview === null && <Loading />}
@@ -198,7 +191,7 @@ function ResetFields({
   );
 }
 
-export function DeleteGroup({ group, onClose }: GroupDialogProps): ReactNode {
+export function DeleteGroup({ group }: { group: GroupDetail }): ReactNode {
   const { groupId, members, partitions, topics, problem } = group;
   const run = async (): Promise<string> => {
     await thenGo(api.groups.delete.$post({ json: { group: groupId } }), "groups");
@@ -212,7 +205,7 @@ export function DeleteGroup({ group, onClose }: GroupDialogProps): ReactNode {
       isDestructive
       isReady={!members}
       command={deleteGroupCommand(groupId)}
-      {...{ run, onClose }}
+      run={run}
     >
       <p>
         This permanently deletes the group and its committed offsets. Consumers that join it later start as a

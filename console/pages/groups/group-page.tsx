@@ -4,14 +4,13 @@ import type { GroupDetail } from "../../server/groups/group-state.ts";
 import type { GroupMember, LagRow } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { numberColumn } from "../topics/preview.tsx";
 import { DialogButton } from "../ui/action.tsx";
 import { about, count } from "../ui/amounts.ts";
 import { Chart } from "../ui/chart.tsx";
 import { Card, Empty, Facts, Figure, Figures, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { Kind, Lag, State } from "./cells.tsx";
@@ -26,10 +25,10 @@ export function GroupPage(): ReactNode {
   const current = polled.error === null ? polled.data?.data : undefined;
   const actions = current && (
     <>
-      <DialogButton icon="rewind" dialog={(close) => <ResetOffsets group={current} onClose={close} />}>
+      <DialogButton icon="rewind" dialog={<ResetOffsets group={current} />}>
         Reset offsets
       </DialogButton>
-      <DialogButton icon="trash" dialog={(close) => <DeleteGroup group={current} onClose={close} />}>
+      <DialogButton icon="trash" dialog={<DeleteGroup group={current} />}>
         Delete group
       </DialogButton>
     </>
@@ -45,9 +44,11 @@ export function GroupPage(): ReactNode {
         {(group) => (
           <>
             {(group.problem || group.isPartial) && (
-              <Notice tone="warning" title="Some figures are unknown.">
-                <Text>{group.problem?.message ?? "Some partitions have no leader that responds."}</Text>
-              </Notice>
+              <Notice
+                tone="warning"
+                title="Some figures are unknown."
+                text={group.problem?.message ?? "Some partitions have no leader that responds."}
+              />
             )}
             <Figures>
               <Figure label="Lag" note={uncommittedNote(group)}>

@@ -9,12 +9,11 @@ import { count } from "../ui/amounts.ts";
 import { Sparkline } from "../ui/chart.tsx";
 import { Filter } from "../ui/controls.tsx";
 import { Card, Empty, Figure, Figures, Notice, Page } from "../ui/layout.tsx";
-import { GroupLink, TopicLink } from "../ui/links.tsx";
+import { TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
-import { Text } from "../ui/text.tsx";
+import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { href, useParameter } from "../ui/view.ts";
-import { Kind, Lag, Several, State } from "./cells.tsx";
+import { groupColumn, Kind, Lag, Several, stateColumn } from "./cells.tsx";
 
 export function GroupsPage(): ReactNode {
   const list = usePolled(["groups"], () => api.groups.list.$get());
@@ -38,11 +37,7 @@ function Groups({ groups, problem }: GroupList): ReactNode {
     count(groups.filter(({ state }) => pattern.test(state)).length);
   return (
     <>
-      {problem && (
-        <Notice tone="warning" title="Some groups may be missing.">
-          <Text>{problem.message}</Text>
-        </Notice>
-      )}
+      {problem && <Notice tone="warning" title="Some groups may be missing." text={problem.message} />}
       {groups.length > 0 ? (
         <>
           <Figures>
@@ -95,14 +90,8 @@ function useColumns(shown: string[] | undefined): Column<GroupListing>[] {
     );
   };
   return [
-    { title: "Group", cell: ({ groupId }) => <GroupLink name={groupId} />, sortBy: ({ groupId }) => groupId },
-    {
-      title: "State",
-      width: 120,
-      isMinorOnPhones: true,
-      cell: ({ state }) => <State state={state} />,
-      sortBy: ({ state }) => state,
-    },
+    groupColumn,
+    stateColumn,
     {
       title: "Type",
       width: 110,
@@ -110,14 +99,7 @@ function useColumns(shown: string[] | undefined): Column<GroupListing>[] {
       cell: (group) => <Kind {...group} isStreams={of(group)?.isStreams ?? false} />,
     },
     { title: "Topics", isMinor: true, cell: topics },
-    {
-      title: "Members",
-      width: 90,
-      isMinorOnPhones: true,
-      isNumber: true,
-      cell: (group) => count(of(group)?.members),
-      sortBy: (group) => of(group)?.members ?? null,
-    },
+    { ...numberColumn("Members", (group) => of(group)?.members), width: 90, isMinorOnPhones: true },
     {
       title: "Lag",
       width: 124,

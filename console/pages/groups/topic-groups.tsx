@@ -3,10 +3,9 @@ import type { ReactNode } from "react";
 import type { GroupSummary } from "../../server/groups/group-state.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { numberColumn } from "../topics/preview.tsx";
 import { Card, Empty, Notice } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { Table } from "../ui/table.tsx";
+import { numberColumn, Table } from "../ui/table.tsx";
 import { href } from "../ui/view.ts";
 import { summaryColumns } from "./cells.tsx";
 

@@ -3,7 +3,6 @@
 import { type ReactNode, useEffect, useRef, useState, useSyncExternalStore } from "react";
 import type { Problem } from "../../server/problem.ts";
 import type { FollowLine, Positions } from "../../server/records/follow.ts";
-import type { ProblemLine } from "../../server/records/reading.ts";
 import type { Selection } from "../../server/records/routes.ts";
 import { ApiError, api, asProblem, jsonLines } from "../api/client.ts";
 import { count, counted } from "../ui/amounts.ts";
@@ -40,23 +39,21 @@ export function LiveResults({
     const follow = async (): Promise<void> => {
       const json = { ...selection, positions: positions.current };
       const response = await api.read.records.follow.$post({ json }, { init: { signal } });
-      for await (const lines of jsonLines<FollowLine | ProblemLine>(response))
-        for (const line of lines) {
-          signal.throwIfAborted();
-          if ("problem" in line) throw new ApiError(line.problem);
-          positions.current = line.positions;
-          setSeen((before) => ({
-            ...line,
-            rows: withOutcomes(
-              [...line.rows.toReversed(), ...(before?.rows ?? [])].slice(0, rowsMax),
-              line.ended,
-            ),
-            received: (before?.received ?? 0) + line.rows.length,
-            skipped: (before?.skipped ?? 0) + line.skipped,
-            deleted: (before?.deleted ?? 0) + line.deleted,
-            undecoded: (before?.undecoded ?? 0) + line.undecoded,
-          }));
-        }
+      for await (const line of jsonLines<FollowLine>(response)) {
+        signal.throwIfAborted();
+        positions.current = line.positions;
+        setSeen((before) => ({
+          ...line,
+          rows: withOutcomes(
+            [...line.rows.toReversed(), ...(before?.rows ?? [])].slice(0, rowsMax),
+            line.ended,
+          ),
+          received: (before?.received ?? 0) + line.rows.length,
+          skipped: (before?.skipped ?? 0) + line.skipped,
+          deleted: (before?.deleted ?? 0) + line.deleted,
+          undecoded: (before?.undecoded ?? 0) + line.undecoded,
+        }));
+      }
       throw new ApiError({ kind: "unavailable", message: "The stream was cut off." });
     };
     follow().catch((error) => signal.aborted || setPause(asProblem(error)));

@@ -4,7 +4,7 @@ import { JsonText } from "../../../base/json-text.ts";
 import type { Condition } from "../../server/records/filter.ts";
 import type { Part } from "../../server/records/rows.ts";
 import { counted } from "../ui/amounts.ts";
-import { Button, CopyButton } from "../ui/controls.tsx";
+import { Button, CopyButton, ToolButton } from "../ui/controls.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { Badge } from "../ui/layout.tsx";
 import { Text, visible } from "../ui/text.tsx";
@@ -163,20 +163,10 @@ function PartViews({ title, part, file, sought, note, action }: PartProps & { pa
 }
 
 function FoldButtons({ onAll }: { onAll: (areOpen: boolean) => void }): ReactNode {
-  const button = (label: string, icon: "unfold" | "fold"): ReactNode => (
-    <Button
-      isSmall
-      variant="quiet"
-      icon={icon}
-      aria-label={label}
-      title={label}
-      onClick={() => onAll(icon === "unfold")}
-    />
-  );
   return (
     <span className="json-tools">
-      {button("Expand all", "unfold")}
-      {button("Collapse all", "fold")}
+      <ToolButton icon="unfold" label="Expand all" onClick={() => onAll(true)} />
+      <ToolButton icon="fold" label="Collapse all" onClick={() => onAll(false)} />
     </span>
   );
 }

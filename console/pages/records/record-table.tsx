@@ -1,15 +1,14 @@
 // adapter: the list of records that a search and the live view share, and its download.
 import { type ReactNode, useState } from "react";
-import type { Offline, ProblemLine } from "../../server/records/reading.ts";
+import type { Offline } from "../../server/records/reading.ts";
 import type { Selection } from "../../server/records/routes.ts";
 import type { Row } from "../../server/records/rows.ts";
-import { ApiError, api, asProblem, jsonLines } from "../api/client.ts";
+import { api, asProblem, jsonLines } from "../api/client.ts";
 import { bytes, counted, moment, momentWidth } from "../ui/amounts.ts";
 import { Button } from "../ui/controls.tsx";
 import { Badge, Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
-import { Text } from "../ui/text.tsx";
 import { toast } from "../ui/toasts.tsx";
 import { ColumnsMenu, keyOf, useFieldColumns } from "./field-columns.tsx";
 import { soughtIn } from "./marks.ts";
@@ -91,16 +90,14 @@ export function ListActions(listed: Listed): ReactNode {
   );
 }
 
-/** A download that fails midway ends with a line that says why. Then this rejects. */
+/** Rejects if the download has failed midway. */
 async function remarksOn(file: Blob): Promise<string> {
   let uncommitted = 0;
   let undecoded = 0;
-  for await (const lines of jsonLines<ProblemLine | object>({ body: file.stream() }))
-    for (const line of lines) {
-      if ("problem" in line) throw new ApiError(line.problem);
-      if ("transaction" in line) uncommitted++;
-      if ("keyProblem" in line || "valueProblem" in line) undecoded++;
-    }
+  for await (const line of jsonLines<object>({ body: file.stream() })) {
+    if ("transaction" in line) uncommitted++;
+    if ("keyProblem" in line || "valueProblem" in line) undecoded++;
+  }
   const remarks = [
     uncommitted > 0 && `Marked as aborted or open: ${counted(uncommitted, "record")}.`,
     undecoded > 0 && `Not decoded, with the reason in the file: ${counted(undecoded, "record")}.`,
@@ -148,8 +145,7 @@ export function OfflineNotice({ offline, title }: { offline: readonly Offline[];
     <Notice
       tone="warning"
       title={`${title} partition${numbers.length > 1 ? "s" : ""} ${numbers.slice(0, 20).join(", ")}${more}.`}
-    >
-      <Text>{offline[0]!.reason}</Text>
-    </Notice>
+      text={offline[0]!.reason}
+    />
   );
 }

@@ -32,10 +32,7 @@ export function RecordsTab({ topic, partitions }: { topic: string; partitions: n
   return (
     <Card isFlush>
       <SearchForm key={`${topic} ${form.version}`} initial={draft} onSubmit={submit}>
-        <DialogButton
-          icon="plus"
-          dialog={(close) => <WriteDialog topic={topic} onWritten={onWritten} onClose={close} />}
-        >
+        <DialogButton icon="plus" dialog={<WriteDialog topic={topic} onWritten={onWritten} />}>
           Write a record
         </DialogButton>
       </SearchForm>

@@ -4,7 +4,7 @@ import { type ReactNode, useState } from "react";
 import { parseDecimal } from "../../../base/compare-decimal.ts";
 import { nanosecondsOf } from "../../../base/times.ts";
 import { moment } from "../ui/amounts.ts";
-import { Button, Check, Input, Select } from "../ui/controls.tsx";
+import { Button, Check, Input, RemoveButton, Select } from "../ui/controls.tsx";
 import { instantOf, TimeInput } from "../ui/time-input.tsx";
 import {
   blank,
@@ -78,10 +78,8 @@ export function SearchForm({ initial, onSubmit, children }: FormProps): ReactNod
               onChange={(next) => change({ conditions: conditions.with(index, next) })}
             />
             {conditions.length > 1 && (
-              <Button
-                variant="quiet"
-                icon="close"
-                aria-label="Remove the condition"
+              <RemoveButton
+                label="Remove the condition"
                 onClick={() => change({ conditions: without(conditions, index) })}
               />
             )}

@@ -1,7 +1,6 @@
 // adapter: runs a search request by request, and says how much of the range it has read.
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import type { Problem } from "../../server/problem.ts";
-import type { ProblemLine } from "../../server/records/reading.ts";
 import type { SearchQuery } from "../../server/records/routes.ts";
 import type { SearchLine } from "../../server/records/search.ts";
 import { ApiError, api, asProblem, jsonLines } from "../api/client.ts";
@@ -69,13 +68,11 @@ function useSearch(query: SearchQuery) {
         const before = (latest = { ...latest, reason: null });
         const json = { ...query, cursor: before.cursor, matchesMax: isToEnd ? 500 : 100 };
         const response = await api.read.records.search.$post({ json }, { init: { signal } });
-        for await (const lines of jsonLines<SearchLine | ProblemLine>(response))
-          for (const line of lines) {
-            signal.throwIfAborted();
-            if ("problem" in line) throw new ApiError(line.problem);
-            latest = added(before, latest, line);
-            setFound(latest);
-          }
+        for await (const line of jsonLines<SearchLine>(response)) {
+          signal.throwIfAborted();
+          latest = added(before, latest, line);
+          setFound(latest);
+        }
         if (latest.reason === null)
           throw new ApiError({ kind: "unavailable", message: "The search was cut off." });
       } while (isToEnd && latest.left > 0 && latest.reason !== "offline" && latest.rows.length < rowsMax);

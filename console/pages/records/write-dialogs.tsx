@@ -56,15 +56,7 @@ function commandOf(to: Target, { key, value, headers }: TypedRecord, preview: Pr
   return record && writeCommand(to, record);
 }
 
-export function WriteDialog({
-  topic,
-  onWritten,
-  onClose,
-}: {
-  topic: string;
-  onWritten: () => void;
-  onClose: () => void;
-}): ReactNode {
+export function WriteDialog({ topic, onWritten }: { topic: string; onWritten: () => void }): ReactNode {
   const { data: known, isFetchedAfterMount: isKnown } = useSchemas(topic);
   const [typed, setTyped] = useState<Partial<TypedRecord>>({});
   const [partition, setPartition] = useState("");
@@ -89,7 +81,7 @@ export function WriteDialog({
       title={`Write a record to ${topic}`}
       verb="Write"
       isWide
-      {...{ run, onClose }}
+      run={run}
       isReady={preview.isReady}
       command={to && commandOf(to, record, preview)}
     >
@@ -111,7 +103,6 @@ export function WriteDialog({
 interface ResendProps {
   readonly place: Place;
   readonly record: WholeRecord;
-  readonly onClose: () => void;
 }
 
 function sourceOf({ topic, topicId, partition, offset }: Place, { leaderEpoch }: WholeRecord): Place {
@@ -132,7 +123,7 @@ function TransactionNotice({ record: { transaction } }: { record: WholeRecord })
   );
 }
 
-function EditDialog({ place, record: original, onClose }: ResendProps): ReactNode {
+function EditDialog({ place, record: original }: ResendProps): ReactNode {
   const { data: known } = useSchemas(place.topic);
   const [record, setRecord] = useState(() => openRecord(original));
   const [topic, setTopic] = useState(place.topic);
@@ -155,7 +146,6 @@ function EditDialog({ place, record: original, onClose }: ResendProps): ReactNod
       run={preview.write}
       isReady={preview.isReady}
       command={to && preview.record && writeCommand(to, preview.record)}
-      onClose={onClose}
     >
       <p>Writes a new record with the current time. What you leave as it is keeps its bytes.</p>
       <TransactionNotice record={original} />
@@ -183,7 +173,7 @@ function EditDialog({ place, record: original, onClose }: ResendProps): ReactNod
 }
 
 /** An `origin` of null proposes the record's own topic and partition. */
-function CopyDialog({ place, record, origin, onClose }: ResendProps & { origin: Origin | null }): ReactNode {
+function CopyDialog({ place, record, origin }: ResendProps & { origin: Origin | null }): ReactNode {
   const { commandLine } = useSession();
   const [topic, setTopic] = useState((origin ?? place).topic);
   const [partition, setPartition] = useState(`${(origin ?? place).partition ?? ""}`);
@@ -205,7 +195,6 @@ function CopyDialog({ place, record, origin, onClose }: ResendProps & { origin: 
       run={preview.write}
       command={null}
       isReady={preview.isReady}
-      onClose={onClose}
     >
       <p>
         Copies the key, value and headers at offset {place.offset} of partition {place.partition} byte for
@@ -230,28 +219,19 @@ function CopyDialog({ place, record, origin, onClose }: ResendProps & { origin: 
   );
 }
 
-export function ResendButtons({ place, record }: Omit<ResendProps, "onClose">): ReactNode {
+export function ResendButtons({ place, record }: ResendProps): ReactNode {
   const { origin } = record;
   return (
     <>
       {origin && (
-        <DialogButton
-          icon="rewind"
-          dialog={(close) => <CopyDialog place={place} record={record} origin={origin} onClose={close} />}
-        >
+        <DialogButton icon="rewind" dialog={<CopyDialog place={place} record={record} origin={origin} />}>
           Write to its origin
         </DialogButton>
       )}
-      <DialogButton
-        icon="copy"
-        dialog={(close) => <CopyDialog place={place} record={record} origin={null} onClose={close} />}
-      >
+      <DialogButton icon="copy" dialog={<CopyDialog place={place} record={record} origin={null} />}>
         Write again
       </DialogButton>
-      <DialogButton
-        icon="edit"
-        dialog={(close) => <EditDialog place={place} record={record} onClose={close} />}
-      >
+      <DialogButton icon="edit" dialog={<EditDialog place={place} record={record} />}>
         Edit and resend
       </DialogButton>
     </>

@@ -5,7 +5,7 @@ import type { Expectation, SchemaChoice } from "../../server/records/topic-schem
 import { api, asProblem } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { typeNames } from "../schemas/schema-text.tsx";
-import { Button, Field, Input, Select } from "../ui/controls.tsx";
+import { Button, Field, Input, RemoveButton, Select } from "../ui/controls.tsx";
 import { Notice } from "../ui/layout.tsx";
 import { ProblemNotice } from "../ui/loaded.tsx";
 import {
@@ -193,10 +193,8 @@ export function RecordFields({ topic, known, record, onChange, children }: Recor
               />
             </Field>
             <TypedField label={`Header ${at + 1} value`} value={header} onChange={change} />
-            <Button
-              variant="quiet"
-              icon="close"
-              aria-label={`Remove header ${at + 1}`}
+            <RemoveButton
+              label={`Remove header ${at + 1}`}
               onClick={() => onChange({ headers: headers.toSpliced(at, 1) })}
             />
           </div>

@@ -65,7 +65,7 @@ export function SampleTraffic(): ReactNode {
         {isOffer ? "Start sample traffic" : "Start again"}
       </ActionButton>
       {topics?.hasSamples && (
-        <DialogButton isSmall icon="trash" dialog={(close) => <RemoveDialog onClose={close} />}>
+        <DialogButton isSmall icon="trash" dialog={<RemoveDialog />}>
           Remove sample data
         </DialogButton>
       )}
@@ -87,7 +87,7 @@ export function SampleTraffic(): ReactNode {
   );
 }
 
-function RemoveDialog({ onClose }: { onClose: () => void }): ReactNode {
+function RemoveDialog(): ReactNode {
   const { data, error } = usePolled(["samples", "data"], () => api.samples.data.$get());
   const remove = async (): Promise<string> => {
     await api.samples.remove.$post({ json: { topics: [...data!.topics], groups: [...data!.groups] } });
@@ -101,7 +101,6 @@ function RemoveDialog({ onClose }: { onClose: () => void }): ReactNode {
       isReady={data !== undefined}
       command={removeTrafficCommand}
       run={remove}
-      onClose={onClose}
     >
       <p>These topics are deleted with all their records, and these groups with their offsets.</p>
       {data && (

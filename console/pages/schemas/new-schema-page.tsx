@@ -5,7 +5,7 @@ import type { Problem } from "../../server/problem.ts";
 import type { SchemaVersion } from "../../server/schemas/registering.ts";
 import { api, asProblem, json } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { Button, Field, Input, Select } from "../ui/controls.tsx";
+import { Button, Field, Input, RemoveButton, Select } from "../ui/controls.tsx";
 import { Card, Empty, Page } from "../ui/layout.tsx";
 import { Loaded, ProblemNotice } from "../ui/loaded.tsx";
 import { useParameter } from "../ui/view.ts";
@@ -186,12 +186,7 @@ function References({
             onChange={(version) => set({ version })}
           />
         </Field>
-        <Button
-          variant="quiet"
-          icon="close"
-          aria-label="Remove the reference"
-          onClick={() => onChange(references.toSpliced(at, 1))}
-        />
+        <RemoveButton label="Remove the reference" onClick={() => onChange(references.toSpliced(at, 1))} />
       </fieldset>
     );
   });

@@ -1,7 +1,6 @@
 // adapter: what the Schemas pages share: a schema's text with its differences, and links to schemas.
 import "./schemas.css";
-import type { ReactNode } from "react";
-import { useMemo } from "react";
+import { type ReactNode, useMemo } from "react";
 import { indentJson } from "../../../base/indent-json.ts";
 import type { SchemaContent } from "../../server/schemas/registering.ts";
 import type { Place } from "../../server/schemas/routes.ts";

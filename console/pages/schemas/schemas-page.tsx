@@ -12,8 +12,6 @@ import { navigate, useParameter } from "../ui/view.ts";
 import { SchemaByIdPage } from "./schema-by-id.tsx";
 import { typeNames } from "./schema-text.tsx";
 
-export { typeNames };
-
 const columns: readonly Column<SubjectRow>[] = [
   {
     title: "Subject",

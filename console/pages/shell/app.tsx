@@ -1,17 +1,14 @@
 // adapter: the frame around every page: the token prompt, the menu, and a message if a page crashes.
-import type { ReactNode } from "react";
-import { useHealth } from "../api/polling.ts";
 import { BrokerButtons } from "../failover/broker-buttons.tsx";
-import { Notice } from "../ui/layout.tsx";
 import "./shell.css";
-import { Component, Fragment, useCallback, useEffect, useRef, useState } from "react";
+import { Component, Fragment, type ReactNode, useCallback, useEffect, useRef, useState } from "react";
 import { api, asProblem } from "../api/client.ts";
-import { usePolled } from "../api/polling.ts";
+import { useHealth, usePolled } from "../api/polling.ts";
 import { SessionContext, useSession } from "../api/session.ts";
 import { currentToken, saveToken } from "../api/token.ts";
-import { Button, Field, Input } from "../ui/controls.tsx";
+import { Button, Field, Input, ToolButton } from "../ui/controls.tsx";
 import { Icon } from "../ui/icon.tsx";
-import { Badge, Empty, Page } from "../ui/layout.tsx";
+import { Badge, Empty, Notice, Page } from "../ui/layout.tsx";
 import { Loading, ProblemNotice } from "../ui/loaded.tsx";
 import { toggleTheme, useIsDark } from "../ui/theme.ts";
 import { Toasts } from "../ui/toasts.tsx";
@@ -144,14 +141,7 @@ function SideFoot(): ReactNode {
         {isReadOnly && <Badge tone="info">Read-only</Badge>}
         <code title={bootstrap}>{bootstrap.split(",", 1)[0]}</code>
       </div>
-      <Button
-        variant="quiet"
-        isSmall
-        icon={isDark ? "sun" : "moon"}
-        aria-label={label}
-        title={label}
-        onClick={toggleTheme}
-      />
+      <ToolButton icon={isDark ? "sun" : "moon"} label={label} onClick={toggleTheme} />
     </div>
   );
 }

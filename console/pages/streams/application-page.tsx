@@ -12,7 +12,7 @@ import { count, counted, moment, momentWidth, rate } from "../ui/amounts.ts";
 import { Badge, Card, Empty, Figure, Figures, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { GroupLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
 import { flowColumns, StateBadge, TopicLinks } from "./cells.tsx";
@@ -35,13 +35,7 @@ const taskColumns: readonly Column<TaskView>[] = [
   { title: "Reads", cell: ({ topics }) => <TopicLinks names={topics} /> },
   { title: "Instance", isMinor: true, cell: ({ instance }) => <Text>{instance ?? "–"}</Text> },
   ...flowColumns,
-  {
-    title: "Dropped",
-    width: 90,
-    isNumber: true,
-    cell: (row) => count(row.dropped),
-    sortBy: (row) => row.dropped,
-  },
+  { ...numberColumn("Dropped", (row) => row.dropped), width: 90 },
   { title: "Started", width: momentWidth, isMinor: true, cell: ({ sinceMs }) => moment(sinceMs) },
 ];
 

@@ -9,7 +9,6 @@ import { Badge, Card, Empty, Notice, Page } from "../ui/layout.tsx";
 import { NamedLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
-import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { flowColumns, StateBadge, TopicLinks } from "./cells.tsx";
 
@@ -55,11 +54,7 @@ function Applications({ applications, unchecked, problem }: ApplicationList): Re
   );
   return (
     <>
-      {problem && (
-        <Notice tone="warning" title="This list may be incomplete.">
-          <Text>{problem.message}</Text>
-        </Notice>
-      )}
+      {problem && <Notice tone="warning" title="This list may be incomplete." text={problem.message} />}
       {!problem && unchecked > 0 && (
         <Notice tone="info">Looking for stopped applications in {counted(unchecked, "more group")}…</Notice>
       )}

@@ -10,10 +10,10 @@ import { bytes, count, counted } from "../ui/amounts.ts";
 import { Field, Input } from "../ui/controls.tsx";
 import { Badge, Card, Notice } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { OwnerWarning } from "./cells.tsx";
-import { numberColumn, Preview } from "./preview.tsx";
-import { AddPartitions, type TopicDialogProps } from "./topic-dialogs.tsx";
+import { Preview } from "./preview.tsx";
+import { AddPartitions } from "./topic-dialogs.tsx";
 
 interface PartitionsProps {
   readonly topic: TopicRow;
@@ -65,13 +65,13 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
   ];
   const actions = (!topic.isInternal || topic.owner !== null) && (
     <>
-      <DialogButton icon="plus" dialog={(close) => <AddPartitions topic={topic} onClose={close} />}>
+      <DialogButton icon="plus" dialog={<AddPartitions topic={topic} />}>
         Add partitions
       </DialogButton>
       <DialogButton
         icon="trash"
         disabled={logs === undefined}
-        dialog={(close) => <DeleteRecords topic={topic} logs={logs ?? []} onClose={close} />}
+        dialog={<DeleteRecords topic={topic} logs={logs ?? []} />}
       >
         Delete records
       </DialogButton>
@@ -79,20 +79,14 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
   );
   return (
     <Card isFlush title={counted(layout.length, "partition")} actions={actions}>
-      <Table
-        label="Partitions"
-        columns={columns}
-        rows={layout}
-        keyOf={({ partition }) => partition}
-        empty={null}
-      />
+      <Table label="Partitions" columns={columns} rows={layout} keyOf={({ partition }) => partition} />
     </Card>
   );
 }
 
-function DeleteRecords(props: TopicDialogProps & { logs: readonly PartitionLog[] }): ReactNode {
+function DeleteRecords(props: { topic: TopicRow; logs: readonly PartitionLog[] }): ReactNode {
   // The offsets are fixed when the dialog opens, so records that arrive later stay.
-  const [{ topic, logs, onClose }] = useState(props);
+  const [{ topic, logs }] = useState(props);
   const { name, topicId } = topic;
   const [only, setOnly] = useState("");
   const [offset, setOffset] = useState("");
@@ -120,7 +114,7 @@ function DeleteRecords(props: TopicDialogProps & { logs: readonly PartitionLog[]
       isWide
       isReady={total > 0}
       command={total > 0 ? commands : null}
-      {...{ run, onClose }}
+      run={run}
     >
       {topic.owner && <OwnerWarning owner={topic.owner} />}
       <div className="fields">

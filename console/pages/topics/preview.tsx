@@ -1,23 +1,7 @@
-// adapter: tables of numbers: a column for a page, and the preview in a dialog.
+// adapter: the table of numbers with which a dialog previews its change.
 import "./topics.css";
 import type { ReactNode } from "react";
-import { count } from "../ui/amounts.ts";
-import type { Column } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
-
-export function numberColumn<Row>(
-  title: string,
-  of: (row: Row) => number | null | undefined,
-  format = count,
-): Column<Row> {
-  return {
-    title,
-    width: 124,
-    isNumber: true,
-    cell: (row) => format(of(row)),
-    sortBy: (row) => of(row) ?? null,
-  };
-}
 
 interface PreviewProps {
   readonly titles: readonly string[];

@@ -4,12 +4,12 @@ import { lossOf, settingCommand } from "../../commands/topics.ts";
 import type { ConfigEntry, ConfigSource } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { ActionDialog } from "../ui/action.tsx";
+import { ActionDialog, useDialog } from "../ui/action.tsx";
 import { bytes, duration } from "../ui/amounts.ts";
 import { Button, Field, Filter, Input } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Facts, Notice } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, Table, textColumn } from "../ui/table.tsx";
 import { Text, visible } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 
@@ -57,27 +57,20 @@ export function Settings(owner: Owner): ReactNode {
   const [filter, setFilter] = useParameter("setting");
   const isOwn = ({ source }: ConfigEntry): boolean =>
     source === (type === "topic" ? "topic" : "dynamicBroker");
-  // Not in the row, which moves when its setting changes and can then leave the document.
-  const [edit, setEdit] = useState<Edit | null>(null);
+  const [dialog, open] = useDialog();
   const button = (entry: ConfigEntry, verb: Edit["verb"]): ReactNode => (
     <Button
       changes
       isSmall
       variant="quiet"
       aria-label={`${verb} ${visible(entry.name)}`}
-      onClick={() => setEdit({ owner, entry, verb })}
+      onClick={() => open(<ChangeSetting {...{ owner, entry, verb }} />)}
     >
       {verb}
     </Button>
   );
   const columns: Column<ConfigEntry>[] = [
-    {
-      title: "Setting",
-      minWidth: 200,
-      wraps: true,
-      cell: (entry) => <Text>{entry.name}</Text>,
-      sortBy: (entry) => entry.name,
-    },
+    { ...textColumn("Setting", (entry) => entry.name), minWidth: 200, wraps: true },
     { title: "Value", wraps: true, cell: valueCell },
     {
       title: "Source",
@@ -122,7 +115,7 @@ export function Settings(owner: Owner): ReactNode {
           </Card>
         )}
       </Loaded>
-      {edit && <ChangeSetting {...edit} onClose={() => setEdit(null)} />}
+      {dialog}
     </>
   );
 }
@@ -133,7 +126,7 @@ interface Edit {
   readonly verb: "Change" | "Revert";
 }
 
-function ChangeSetting({ owner, entry, verb, onClose }: Edit & { onClose: () => void }): ReactNode {
+function ChangeSetting({ owner, entry, verb }: Edit): ReactNode {
   const { name: setting, isSensitive, documentation } = entry;
   const [typed, setTyped] = useState(entry.value ?? "");
   const value = verb === "Revert" ? null : typed;
@@ -148,7 +141,7 @@ function ChangeSetting({ owner, entry, verb, onClose }: Edit & { onClose: () => 
       isDestructive={loss !== null}
       isReady={!isSensitive || value !== ""}
       command={settingCommand(owner, entry, value)}
-      {...{ verb, run, onClose }}
+      {...{ verb, run }}
     >
       {documentation && (
         <p className="muted">

@@ -20,7 +20,7 @@ export async function thenGo(action: Promise<unknown>, ...view: Parameters<typeo
   if (location.hash === hash) navigate(...view);
 }
 
-export function CreateTopic({ onClose }: { onClose: () => void }): ReactNode {
+export function CreateTopic(): ReactNode {
   const [name, setName] = useState("");
   const [partitions, setPartitions] = useState("");
   const [replicas, setReplicas] = useState("");
@@ -42,7 +42,7 @@ export function CreateTopic({ onClose }: { onClose: () => void }): ReactNode {
   const command = isReady ? createTopicCommand(json) : null;
   const number = { type: "number", min: 1, placeholder: "Cluster default" };
   return (
-    <ActionDialog title="Create a topic" verb="Create" {...{ run, command, isReady, onClose }}>
+    <ActionDialog title="Create a topic" verb="Create" {...{ run, command, isReady }}>
       <Field label="Name" hint="Letters, digits, dots, underscores and hyphens.">
         <Input value={name} onChange={setName} />
       </Field>
@@ -67,16 +67,7 @@ export function CreateTopic({ onClose }: { onClose: () => void }): ReactNode {
   );
 }
 
-export interface TopicDialogProps {
-  readonly topic: TopicRow;
-  readonly onClose: () => void;
-}
-
-export function DeleteTopic({
-  topic,
-  logs,
-  onClose,
-}: TopicDialogProps & { logs: TopicFigures | undefined }): ReactNode {
+export function DeleteTopic({ topic, logs }: { topic: TopicRow; logs: TopicFigures | undefined }): ReactNode {
   const [{ name, topicId, partitions }] = useState(topic);
   const [typed, setTyped] = useState("");
   const readers = usePolled(["topic groups", name], () => api.groups["of-topic"].$get({ query: { name } }))
@@ -105,7 +96,7 @@ export function DeleteTopic({
       isDestructive
       isReady={typed === name}
       command={deleteTopicCommand(name, topicId)}
-      {...{ run, onClose }}
+      run={run}
     >
       <p>This permanently deletes the topic, its records and the offsets that groups have committed in it.</p>
       {topic.owner && <OwnerWarning owner={topic.owner} />}
@@ -117,7 +108,7 @@ export function DeleteTopic({
   );
 }
 
-export function AddPartitions({ topic, onClose }: TopicDialogProps): ReactNode {
+export function AddPartitions({ topic }: { topic: TopicRow }): ReactNode {
   const [{ name, topicId, partitions: now }] = useState(topic);
   const [total, setTotal] = useState(`${now + 1}`);
   const isReady = +total > now;
@@ -127,7 +118,7 @@ export function AddPartitions({ topic, onClose }: TopicDialogProps): ReactNode {
   };
   const command = isReady ? addPartitionsCommand(name, +total) : null;
   return (
-    <ActionDialog title={`Add partitions to ${name}`} verb="Add" {...{ run, command, isReady, onClose }}>
+    <ActionDialog title={`Add partitions to ${name}`} verb="Add" {...{ run, command, isReady }}>
       {topic.owner && <OwnerWarning owner={topic.owner} />}
       <Field label="New total" hint={`It has ${counted(now, "partition")} now.`}>
         <Input type="number" min={now + 1} value={total} onChange={setTotal} />

@@ -29,10 +29,7 @@ export function TopicPage(): ReactNode {
     polledLogs.error === null && polledLogs.data?.problem === null ? polledLogs.data.data : undefined;
   const logs = fresh?.topicId === current?.topicId ? fresh : undefined;
   const remove = current && (!current.isInternal || current.owner !== null) && (
-    <DialogButton
-      icon="trash"
-      dialog={(close) => <DeleteTopic topic={current} logs={logs} onClose={close} />}
-    >
+    <DialogButton icon="trash" dialog={<DeleteTopic topic={current} logs={logs} />}>
       Delete topic
     </DialogButton>
   );

@@ -12,7 +12,7 @@ import { Check, Filter } from "../ui/controls.tsx";
 import { Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
 import { GroupLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
 import { Health, Owner } from "./cells.tsx";
@@ -23,7 +23,7 @@ export function TopicsPage(): ReactNode {
   const topics = usePolled(["topics"], () => api.topics.list.$get());
   const isCurrent = !useHealth()?.isStalled && topics.error === null && topics.data?.problem === null;
   const create = (
-    <DialogButton variant="primary" icon="plus" dialog={(close) => <CreateTopic onClose={close} />}>
+    <DialogButton variant="primary" icon="plus" dialog={<CreateTopic />}>
       Create topic
     </DialogButton>
   );
@@ -126,21 +126,15 @@ function useColumns(shown: string[], sortedBy: string, isCurrent: boolean): Colu
     ({ topic }) => topic,
   );
   const figure = (field: keyof typeof figureTitles, format: typeof count): Column<TopicRow> => ({
-    title: figureTitles[field],
+    ...numberColumn(figureTitles[field], ({ name }) => figures.get(name)?.[field], format),
     width: field === "offsets" ? 132 : 94,
-    isNumber: true,
     isMinor: field !== "sizeBytes",
-    cell: ({ name }) => format(figures.get(name)?.[field]),
-    sortBy: ({ name }) => figures.get(name)?.[field] ?? null,
   });
   const layout = (title: string, field: "partitions" | "replicas"): Column<TopicRow> => ({
-    title,
+    ...numberColumn(title, (topic) => topic[field]),
     width: 90,
-    isNumber: true,
     isMinor: field === "replicas",
     isMinorOnPhones: true,
-    cell: (topic) => count(topic[field]),
-    sortBy: (topic) => topic[field],
   });
   const readBy = ({ name }: TopicRow): ReactNode => {
     const found = readers.get(name);

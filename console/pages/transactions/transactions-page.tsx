@@ -1,17 +1,17 @@
 // adapter: the Transactions page: what is open, what hangs, and where consumers wait for it.
-import { type ReactNode, useState } from "react";
+import type { ReactNode } from "react";
 import { abortById, abortHanging } from "../../commands/cluster.ts";
 import type { Blocker, Blockers } from "../../server/transactions/blockers.ts";
 import type { OpenRow } from "../../server/transactions/routes.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { ActionDialog } from "../ui/action.tsx";
+import { ActionDialog, useDialog } from "../ui/action.tsx";
 import { count, counted, duration, moment } from "../ui/amounts.ts";
 import { Button, Filter } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Facts, Figure, Figures, Notice, Page } from "../ui/layout.tsx";
 import { BrokerChip, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
-import { type Column, Table } from "../ui/table.tsx";
+import { type Column, numberColumn, Table, textColumn } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 
@@ -29,14 +29,16 @@ export function TransactionsPage(): ReactNode {
   const blockers = usePolled(["blockers"], () => api.transactions.blockers.$get(), { everyMs: 5_000 });
   const [filter, setFilter] = useParameter("filter");
   // The dialog keeps the transaction that was chosen, although the row may show a later one by then.
-  const [chosen, setChosen] = useState<OpenRow | Blocker | null>(null);
+  const [dialog, openDialog] = useDialog();
   const all = open.data?.data;
   const found = blockers.data?.data;
   const matches = (one: OpenRow): boolean =>
     one.transactionalId.includes(filter) || one.partitions.some(({ topic }) => topic.includes(filter));
   // If the cluster is down, one notice is enough.
   const waiting = (all !== undefined || found !== undefined) && (
-    <Loaded from={blockers}>{(data) => <Waiting data={data} open={all} choose={setChosen} />}</Loaded>
+    <Loaded from={blockers}>
+      {(data) => <Waiting data={data} open={all} choose={(row) => openDialog(<AbortHanging row={row} />)} />}
+    </Loaded>
   );
   return (
     <Page title="Transactions">
@@ -65,7 +67,7 @@ export function TransactionsPage(): ReactNode {
           >
             <Table
               label="Open transactions"
-              columns={openColumns(setChosen)}
+              columns={openColumns((row) => openDialog(<Abort row={row} />))}
               rows={rows.filter(matches)}
               keyOf={(row) => row.transactionalId}
               details={(row) => <OpenFacts row={row} />}
@@ -79,8 +81,7 @@ export function TransactionsPage(): ReactNode {
         )}
       </Loaded>
       {!found?.hanging && waiting}
-      {chosen !== null && "transactionalId" in chosen && <Abort row={chosen} close={() => setChosen(null)} />}
-      {chosen !== null && "topic" in chosen && <AbortHanging row={chosen} close={() => setChosen(null)} />}
+      {dialog}
     </Page>
   );
 }
@@ -97,24 +98,14 @@ function abortColumn<Row>(isOffered: (row: Row) => boolean, choose: (row: Row) =
 
 function openColumns(choose: (row: OpenRow) => void): Column<OpenRow>[] {
   return [
-    {
-      title: "Transactional id",
-      cell: (row) => <Text>{row.transactionalId}</Text>,
-      sortBy: (row) => row.transactionalId,
-    },
+    textColumn("Transactional id", (row) => row.transactionalId),
     {
       title: "State",
       width: 120,
       cell: (row) =>
         isOverdue(row) ? <Badge tone="warning">Overdue</Badge> : <Badge>{states.get(row.state)}</Badge>,
     },
-    {
-      title: "Open for",
-      width: 96,
-      isNumber: true,
-      cell: (row) => duration(row.openMs),
-      sortBy: (row) => row.openMs,
-    },
+    { ...numberColumn("Open for", (row) => row.openMs, duration), width: 96 },
     { title: "Timeout", width: 96, isNumber: true, isMinor: true, cell: (row) => duration(row.timeoutMs) },
     { title: "Partitions", width: 96, isNumber: true, isMinor: true, cell: (row) => row.partitions.length },
     abortColumn((row) => row.isAbortable, choose),
@@ -166,9 +157,7 @@ function Waiting({ data, open, choose }: WaitingProps): ReactNode {
   return (
     <>
       {data.problem && (
-        <Notice tone="warning" title="It is not known which transactions hang.">
-          <Text>{data.problem.message}</Text>
-        </Notice>
+        <Notice tone="warning" title="It is not known which transactions hang." text={data.problem.message} />
       )}
       {data.leaderless > 0 && (
         <Notice tone="warning">{counted(data.leaderless, "partition")} without a leader not searched.</Notice>
@@ -186,7 +175,7 @@ function Waiting({ data, open, choose }: WaitingProps): ReactNode {
   );
 }
 
-function Abort({ row, close }: { row: OpenRow; close: () => void }): ReactNode {
+function Abort({ row }: { row: OpenRow }): ReactNode {
   const { transactionalId, producerId, producerEpoch, startedAtMs } = row;
   const run = async (): Promise<string> => {
     await api.transactions.abort.$post({ json: { transactionalId, producerId, producerEpoch, startedAtMs } });
@@ -199,7 +188,6 @@ function Abort({ row, close }: { row: OpenRow; close: () => void }): ReactNode {
       isDestructive
       command={abortById(transactionalId)}
       run={run}
-      onClose={close}
     >
       <p>Its records are discarded. Its producer is fenced, and cannot write until it is restarted.</p>
       <OpenFacts row={row} />
@@ -207,7 +195,7 @@ function Abort({ row, close }: { row: OpenRow; close: () => void }): ReactNode {
   );
 }
 
-function AbortHanging({ row, close }: { row: Blocker; close: () => void }): ReactNode {
+function AbortHanging({ row }: { row: Blocker }): ReactNode {
   const { topic, partition, startOffset, producerId, producerEpoch } = row;
   const run = async (): Promise<string> => {
     const json = { topic, partition, startOffset, producerId, producerEpoch };
@@ -221,7 +209,6 @@ function AbortHanging({ row, close }: { row: Blocker; close: () => void }): Reac
       isDestructive
       command={abortHanging(row)}
       run={run}
-      onClose={close}
     >
       <p>
         Its records in this partition are discarded, and consumers continue with those of other producers.

@@ -1,6 +1,15 @@
 // adapter: the two ways to change something: a button that acts at once, and a dialog that first shows what
 // will happen. Both show the equivalent command, run one request at a time, and never repeat it.
-import { type ReactNode, type SubmitEvent, useEffect, useId, useRef, useState } from "react";
+import {
+  createContext,
+  type ReactNode,
+  type SubmitEvent,
+  use,
+  useEffect,
+  useId,
+  useRef,
+  useState,
+} from "react";
 import { commandText, type OttlaCommand } from "../../commands/ottla-command.ts";
 import type { Problem } from "../../server/problem.ts";
 import { asProblem } from "../api/client.ts";
@@ -47,16 +56,26 @@ export function ActionButton({
   return <Button changes title={title} aria-busy={isRunning} {...button} onClick={onClick} />;
 }
 
+/** Unmounts the ActionDialog inside it, once that has closed. */
+const CloseContext = createContext((): void => {});
+
+/**
+ * For the buttons of a table's rows, which can leave the document while their dialog is open. Returns the
+ * dialog to render outside the table, and the function that opens one. It keeps the props it was opened with.
+ */
+export function useDialog(): [ReactNode, (dialog: ReactNode) => void] {
+  const [dialog, setDialog] = useState<ReactNode>(null);
+  const shown = <CloseContext value={() => setDialog(null)}>{dialog}</CloseContext>;
+  return [shown, setDialog];
+}
+
 /** `dialog` is mounted only while it is open, so its fields start afresh each time. */
-export function DialogButton({
-  dialog,
-  ...button
-}: Trigger & { dialog: (close: () => void) => ReactNode }): ReactNode {
+export function DialogButton({ dialog, ...button }: Trigger & { dialog: ReactNode }): ReactNode {
   const [isOpen, setIsOpen] = useState(false);
   return (
     <>
       <Button changes aria-haspopup="dialog" {...button} onClick={() => setIsOpen(true)} />
-      {isOpen && dialog(() => setIsOpen(false))}
+      {isOpen && <CloseContext value={() => setIsOpen(false)}>{dialog}</CloseContext>}
     </>
   );
 }
@@ -68,7 +87,6 @@ interface ActionDialogProps {
   readonly run: Run;
   /** Null while the fields do not make a command yet. */
   readonly command: Commands | null;
-  readonly onClose: () => void;
   /** False disables the button. */
   readonly isReady?: boolean;
   readonly isDestructive?: boolean;
@@ -78,7 +96,8 @@ interface ActionDialogProps {
 }
 
 export function ActionDialog(props: ActionDialogProps): ReactNode {
-  const { title, verb, command, onClose, isReady = true, isDestructive, isWide, children } = props;
+  const { title, verb, command, isReady = true, isDestructive, isWide, children } = props;
+  const onClose = use(CloseContext);
   const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const [isRunning, start] = useRun(props.run);

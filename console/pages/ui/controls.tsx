@@ -34,6 +34,18 @@ export function Button({
   );
 }
 
+type LabelledButtonProps = ButtonProps & { readonly label: string };
+
+/** A small icon, with its label as a tooltip. */
+export function ToolButton({ label, ...rest }: LabelledButtonProps): ReactNode {
+  return <Button variant="quiet" isSmall aria-label={label} title={label} {...rest} />;
+}
+
+/** A cross that removes what it stands beside. */
+export function RemoveButton({ label, ...rest }: LabelledButtonProps): ReactNode {
+  return <Button variant="quiet" icon="close" aria-label={label} {...rest} />;
+}
+
 /** Labels the one input, select or textarea inside it. */
 export function Field({
   label,
@@ -124,14 +136,5 @@ export function CopyButton({ text, label }: { text: string; label: string }): Re
       () => setIsCopied(true),
       () => {},
     );
-  return (
-    <Button
-      variant="quiet"
-      isSmall
-      icon={isCopied ? "good" : "copy"}
-      aria-label={label}
-      title={label}
-      onClick={copy}
-    />
-  );
+  return <ToolButton icon={isCopied ? "good" : "copy"} label={label} onClick={copy} />;
 }

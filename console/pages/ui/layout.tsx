@@ -128,17 +128,19 @@ export function Badge({ tone = "plain", children }: { tone?: Tone; children: Rea
 interface NoticeProps {
   readonly tone: Exclude<Tone, "plain">;
   readonly title?: ReactNode;
+  /** A message from the cluster, in place of children. */
+  readonly text?: string;
   readonly actions?: ReactNode;
   readonly children?: ReactNode;
 }
 
-export function Notice({ tone, title, actions, children }: NoticeProps): ReactNode {
+export function Notice({ tone, title, text, actions, children }: NoticeProps): ReactNode {
   return (
     <div className={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
       <Icon name={tone} />
       <div className="notice-text">
         {title && <strong>{title} </strong>}
-        {children}
+        {text === undefined ? children : <Text>{text}</Text>}
       </div>
       {actions && <div className="actions">{actions}</div>}
     </div>

@@ -60,9 +60,11 @@ export function Loaded<T>({ from, children }: LoadedProps<T>): ReactNode {
   return (
     <>
       {problem !== null && (
-        <Notice tone="warning" title={`This data is ${duration(Math.ceil(ageMs / 1_000) * 1_000)} old.`}>
-          <Text>{problem.message}</Text>
-        </Notice>
+        <Notice
+          tone="warning"
+          title={`This data is ${duration(Math.ceil(ageMs / 1_000) * 1_000)} old.`}
+          text={problem.message}
+        />
       )}
       {children(from.data.data)}
     </>

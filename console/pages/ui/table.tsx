@@ -13,8 +13,10 @@ import {
   useRef,
   useState,
 } from "react";
+import { count } from "./amounts.ts";
 import { Icon } from "./icon.tsx";
 import { type ColumnSize, fitColumns } from "./table-fit.ts";
+import { Text } from "./text.tsx";
 
 export interface Column<Row> extends ColumnSize {
   readonly title: string;
@@ -28,13 +30,33 @@ export interface Column<Row> extends ColumnSize {
   readonly sortBy?: (row: Row) => string | number | null;
 }
 
+/** A sortable column of numbers. */
+export function numberColumn<Row>(
+  title: string,
+  of: (row: Row) => number | null | undefined,
+  format = count,
+): Column<Row> {
+  return {
+    title,
+    width: 124,
+    isNumber: true,
+    cell: (row) => format(of(row)),
+    sortBy: (row) => of(row) ?? null,
+  };
+}
+
+/** A sortable column of text from the cluster. */
+export function textColumn<Row>(title: string, of: (row: Row) => string | null): Column<Row> {
+  return { title, cell: (row) => <Text>{of(row) ?? "–"}</Text>, sortBy: of };
+}
+
 interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
   readonly keyOf: (row: Row) => string | number;
   /** Shown instead of the table if there are no rows. */
-  readonly empty: ReactNode;
+  readonly empty?: ReactNode;
   /** What an opened row shows below itself. */
   readonly details?: (row: Row) => ReactNode;
   /** Reports the rows in the document, so that costly figures are loaded only for those. */

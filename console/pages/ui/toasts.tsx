@@ -2,10 +2,9 @@
 import { type ReactNode, useSyncExternalStore } from "react";
 import type { Problem } from "../../server/problem.ts";
 import { Command, type Commands } from "./command.tsx";
-import { Button } from "./controls.tsx";
+import { RemoveButton } from "./controls.tsx";
 import { Notice } from "./layout.tsx";
 import { ProblemNotice } from "./loaded.tsx";
-import { Text } from "./text.tsx";
 
 interface Toast {
   readonly outcome: string | Problem;
@@ -37,16 +36,10 @@ function subscribe(listener: () => void): () => void {
 export function Toasts(): ReactNode {
   const shown = useSyncExternalStore(subscribe, () => current);
   const keep = (): void => clearTimeout(timer);
-  const close = (
-    <Button variant="quiet" isSmall icon="close" aria-label="Dismiss" onClick={() => show(null)} />
-  );
+  const close = <RemoveButton isSmall label="Dismiss" onClick={() => show(null)} />;
   return (
     <aside className="toast" aria-label="Outcome" aria-live="polite" onPointerEnter={keep} onFocus={keep}>
-      {typeof shown?.outcome === "string" && (
-        <Notice tone="good" actions={close}>
-          <Text>{shown.outcome}</Text>
-        </Notice>
-      )}
+      {typeof shown?.outcome === "string" && <Notice tone="good" actions={close} text={shown.outcome} />}
       {typeof shown?.outcome === "object" && <ProblemNotice problem={shown.outcome} actions={close} />}
       {shown?.command && <Command command={shown.command} />}
     </aside>
