@@ -14,6 +14,7 @@ import {
 import { portsOf } from "../launch/ports.ts";
 import { connectionOf } from "../options/connection.ts";
 import {
+  adminAction,
   type ConnectionFlags,
   configSetting,
   wholeNumber,
@@ -41,34 +42,31 @@ export function addBrokerCommands(program: Command): void {
     .description("move all replicas off a broker, even if it is down")
     .argument("<id...>", "node id of the broker; several brokers are drained together", moreIds)
     .option("--dry-run", "show the plan without moving anything")
-    .action(drain);
+    .action(adminAction(drain));
   withCluster(broker.command("remove"))
     .description("unregister a drained, stopped broker and remove it from the voters")
     .argument("<id>", "node id of the broker", wholeNumber(0))
-    .action(remove);
+    .action(adminAction(remove));
 }
 
 function moreIds(text: string, before: readonly number[] = []): number[] {
   return [...new Set([...before, wholeNumber(0)(text)])];
 }
 
-async function drain(ids: readonly number[], options: DrainOptions): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const picture = await clusterSnapshot(admin);
-    const refusal = drainRefusal(picture, ids);
-    if (refusal !== null) throw new ClusterFailure(refusal);
-    const plan = planDrain(picture, ids);
-    for (const warning of [await registryWarning(admin, picture, ids), rackWarning(picture, plan)])
-      if (warning !== null) warn(warning);
-    if (options.dryRun && options.json) return printJson(plan);
-    if (!options.json) showPlan(plan);
-    if (options.dryRun) return;
-    const { atOnce, json = false } = options;
-    await runPlan(admin, plan, picture, { atOnce, throttle: options.throttle ?? null, json });
-    await drained(admin, ids, plan);
-    if (!json)
-      for (const id of ids) print(`broker ${id} has no replicas left; ${nextStep(picture, ids, id)}`);
-  });
+async function drain(admin: Admin, ids: readonly number[], options: DrainOptions): Promise<void> {
+  const picture = await clusterSnapshot(admin);
+  const refusal = drainRefusal(picture, ids);
+  if (refusal !== null) throw new ClusterFailure(refusal);
+  const plan = planDrain(picture, ids);
+  for (const warning of [await registryWarning(admin, picture, ids), rackWarning(picture, plan)])
+    if (warning !== null) warn(warning);
+  if (options.dryRun && options.json) return printJson(plan);
+  if (!options.json) showPlan(plan);
+  if (options.dryRun) return;
+  await runPlan(admin, plan, picture, options);
+  await drained(admin, ids, plan);
+  if (!options.json)
+    for (const id of ids) print(`broker ${id} has no replicas left; ${nextStep(picture, ids, id)}`);
 }
 
 /** A node stops as a whole, so it must not be stopped for good while another of its brokers has replicas. */
@@ -109,14 +107,12 @@ async function drained(admin: Admin, ids: readonly number[], { stuck }: BalanceP
   );
 }
 
-async function remove(id: number, options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const voters = await admin.describeQuorum().then(({ voters }) => voters.filter((one) => one.id === id));
-    await admin.unregisterBroker(id);
-    for (const voter of voters) await admin.removeVoter(voter);
-    if (options.json) return printJson({ removed: id, wasVoter: voters.length > 0 });
-    print(`broker ${id} was removed from the cluster${voters.length > 0 ? " and from the voters" : ""}`);
-  });
+async function remove(admin: Admin, id: number, options: ConnectionFlags): Promise<void> {
+  const voters = await admin.describeQuorum().then(({ voters }) => voters.filter((one) => one.id === id));
+  await admin.unregisterBroker(id);
+  for (const voter of voters) await admin.removeVoter(voter);
+  if (options.json) return printJson({ removed: id, wasVoter: voters.length > 0 });
+  print(`broker ${id} was removed from the cluster${voters.length > 0 ? " and from the voters" : ""}`);
 }
 
 interface JoinOptions extends ConnectionFlags {

@@ -4,7 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import type { Admin, FeatureDescription } from "../../client/index.ts";
 import { parseBootstrap } from "../../client/options/connection-options.ts";
-import { type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "../options/options.ts";
+import {
+  adminAction,
+  type ConnectionFlags,
+  wholeNumber,
+  withAdmin,
+  withCluster,
+} from "../options/options.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { addRebalanceCommand } from "./rebalance.ts";
@@ -17,7 +23,7 @@ export function addClusterCommands(program: Command): void {
   addStatusCommand(cluster);
   withCluster(cluster.command("quorum"))
     .description("show the metadata quorum's leader and term, and each member's lag")
-    .action(quorum);
+    .action(adminAction(quorum));
   withCluster(cluster.command("elect-leaders"))
     .description("move leadership back to the preferred replicas")
     .option("--topic <name>", "only partitions of this topic")
@@ -34,10 +40,12 @@ export function addClusterCommands(program: Command): void {
   withCluster(cluster.command("remove-voter"))
     .description("remove a controller from the voters, even if it is the leader")
     .argument("<id>", "node id of the controller", wholeNumber(0))
-    .action(removeVoter);
+    .action(adminAction(removeVoter));
   addRebalanceCommand(cluster);
   addFeatureCommands(cluster);
-  withCluster(cluster.command("log-dirs")).description("show the brokers' log directories").action(logDirs);
+  withCluster(cluster.command("log-dirs"))
+    .description("show the brokers' log directories")
+    .action(adminAction(logDirs));
 }
 
 interface ElectOptions extends ConnectionFlags {
@@ -112,56 +120,50 @@ async function addVoter(id: number, options: AddVoterOptions): Promise<void> {
   });
 }
 
-async function removeVoter(id: number, options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const { voters } = await admin.describeQuorum();
-    const found = voters.find((one) => one.id === id);
-    if (found === undefined) {
-      const ids = voters.map((one) => one.id).join(", ");
-      throw new Error(`node ${id} is not a voter; the voters are ${ids}`);
-    }
-    await admin.removeVoter(found);
-    if (options.json) return printJson({ removed: id, directoryId: found.directoryId });
-    print(`node ${id} is no longer a voter`);
-  });
+async function removeVoter(admin: Admin, id: number, options: ConnectionFlags): Promise<void> {
+  const { voters } = await admin.describeQuorum();
+  const found = voters.find((one) => one.id === id);
+  if (found === undefined) {
+    const ids = voters.map((one) => one.id).join(", ");
+    throw new Error(`node ${id} is not a voter; the voters are ${ids}`);
+  }
+  await admin.removeVoter(found);
+  if (options.json) return printJson({ removed: id, directoryId: found.directoryId });
+  print(`node ${id} is no longer a voter`);
 }
 
-async function logDirs(options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const found = await admin.describeLogDirs();
-    if (options.json) return printJson(found.map((one) => ({ ...one, error: one.error?.errorName ?? null })));
-    const rows = found.map((one) => [
-      one.brokerId,
-      one.path,
-      one.error?.errorName ?? "works",
-      one.replicas.length,
-      one.replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-      one.usableBytes,
-    ]);
-    print(table(["broker", "directory", "state", "replicas", "bytes", "free"], rows));
-  });
+async function logDirs(admin: Admin, options: ConnectionFlags): Promise<void> {
+  const found = await admin.describeLogDirs();
+  if (options.json) return printJson(found.map((one) => ({ ...one, error: one.error?.errorName ?? null })));
+  const rows = found.map((one) => [
+    one.brokerId,
+    one.path,
+    one.error?.errorName ?? "works",
+    one.replicas.length,
+    one.replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+    one.usableBytes,
+  ]);
+  print(table(["broker", "directory", "state", "replicas", "bytes", "free"], rows));
 }
 
-async function quorum(options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const state = await admin.describeQuorum();
-    if (options.json) return printJson(state);
-    print(`leader ${state.leaderId}, term ${state.leaderEpoch}, committed up to ${state.highWatermark}`);
-    const members = [
-      ...state.voters.map((member) => ({
-        ...member,
-        role: member.id === state.leaderId ? "leader" : "voter",
-      })),
-      ...state.observers.map((member) => ({ ...member, role: "observer" })),
-    ];
-    const rows = members.map((m) => [
-      m.id,
-      m.role,
-      m.logEndOffset,
-      Math.max(0, state.highWatermark - m.logEndOffset),
-    ]);
-    print(table(["node", "role", "log end", "behind"], rows));
-  });
+async function quorum(admin: Admin, options: ConnectionFlags): Promise<void> {
+  const state = await admin.describeQuorum();
+  if (options.json) return printJson(state);
+  print(`leader ${state.leaderId}, term ${state.leaderEpoch}, committed up to ${state.highWatermark}`);
+  const members = [
+    ...state.voters.map((member) => ({
+      ...member,
+      role: member.id === state.leaderId ? "leader" : "voter",
+    })),
+    ...state.observers.map((member) => ({ ...member, role: "observer" })),
+  ];
+  const rows = members.map((m) => [
+    m.id,
+    m.role,
+    m.logEndOffset,
+    Math.max(0, state.highWatermark - m.logEndOffset),
+  ]);
+  print(table(["node", "role", "log end", "behind"], rows));
 }
 
 interface LevelOptions extends ConnectionFlags {
@@ -176,7 +178,7 @@ const transactionFeature = "transaction.version";
 function addFeatureCommands(cluster: Command): void {
   withCluster(cluster.command("features"))
     .description("show the cluster's metadata.version and the levels that each broker supports")
-    .action(features);
+    .action(adminAction(features));
   withLevel(cluster.command("upgrade"), "the highest that every broker supports")
     .description("raise metadata.version once every node is upgraded; older releases can then no longer join")
     .action((options: LevelOptions) => change("upgrade", options));
@@ -210,16 +212,14 @@ async function levelsOf(admin: Admin): Promise<BrokerLevels[]> {
   );
 }
 
-async function features(options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const levels = await levelsOf(admin);
-    if (options.json) return printJson(levels);
-    const rows = levels.map((one) => {
-      const protocol = one.features.find(({ name }) => name === transactionFeature)?.finalized ?? null;
-      return [one.broker, one.finalized, one.supportedMin, one.supportedMax, protocol];
-    });
-    print(table(["broker", feature, "knows from", "to", transactionFeature], rows));
+async function features(admin: Admin, options: ConnectionFlags): Promise<void> {
+  const levels = await levelsOf(admin);
+  if (options.json) return printJson(levels);
+  const rows = levels.map((one) => {
+    const protocol = one.features.find(({ name }) => name === transactionFeature)?.finalized ?? null;
+    return [one.broker, one.finalized, one.supportedMin, one.supportedMax, protocol];
   });
+  print(table(["broker", feature, "knows from", "to", transactionFeature], rows));
 }
 
 async function change(kind: "upgrade" | "downgrade", options: LevelOptions): Promise<void> {

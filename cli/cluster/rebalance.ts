@@ -24,6 +24,7 @@ import { ClusterFailure } from "../usage-error.ts";
 import { parsePlanFile, planFileText } from "./plan-file.ts";
 
 export interface MoveOptions extends ConnectionFlags {
+  /** Bytes per second from each broker; by default the fastest rate that does not slow down producers. */
   throttle?: number;
   atOnce: number;
 }
@@ -62,18 +63,10 @@ async function rebalance(options: RebalanceOptions): Promise<void> {
     const picture = await clusterSnapshot(admin);
     const plan = options.plan === undefined ? evened(picture) : await planFrom(options.plan, picture);
     if (options.save !== undefined) writeFileSync(options.save, planFileText(plan.moves));
-    if (!options.execute) {
-      if (options.json) return printJson(plan);
-      showPlan(plan);
-      if (plan.moves.length > 0) print("nothing was moved; add --execute to apply the plan");
-      return;
-    }
     if (!options.json) showPlan(plan);
-    await runPlan(admin, plan, picture, {
-      atOnce: options.atOnce,
-      throttle: options.throttle ?? null,
-      json: options.json ?? false,
-    });
+    if (options.execute) await runPlan(admin, plan, picture, options);
+    else if (options.json) printJson(plan);
+    else if (plan.moves.length > 0) print("nothing was moved; add --execute to apply the plan");
   });
 }
 
@@ -100,21 +93,18 @@ async function planFrom(file: string, { brokers, partitions }: ClusterSnapshot):
     throw new ClusterFailure(
       `${unknown}, which ${file} names, is not in the cluster; remove it from the plan`,
     );
-  const none = planBalance({ brokers: brokers.map((one) => ({ ...one, standing: "keeps" })), partitions });
   const moves = partitions.flatMap(({ topic, partition, replicas: from, bytes }) => {
     const to = wanted.get(`${topic}-${partition}`);
     if (to === undefined || to.join() === from.join()) return [];
     return [{ topic, partition, from, to, bytes: bytes * to.filter((id) => !from.includes(id)).length }];
   });
-  const moved = new Map(moves.map(({ topic, partition, to }) => [`${topic}-${partition}`, to]));
-  const after = planBalance({
-    brokers: brokers.map((one) => ({ ...one, standing: "keeps" })),
-    partitions: partitions.map((one) => ({
-      ...one,
-      replicas: moved.get(`${one.topic}-${one.partition}`) ?? one.replicas,
-    })),
-  });
-  return { moves, before: none.before, after: after.before, stuck: [] };
+  const keeping = brokers.map((one) => ({ ...one, standing: "keeps" as const }));
+  const sharesOf = (all: typeof partitions) => planBalance({ brokers: keeping, partitions: all }).before;
+  const moved = partitions.map((one) => ({
+    ...one,
+    replicas: wanted.get(`${one.topic}-${one.partition}`) ?? one.replicas,
+  }));
+  return { moves, before: sharesOf(partitions), after: sharesOf(moved), stuck: [] };
 }
 
 async function cancel(admin: Admin, { json }: ConnectionFlags): Promise<void> {
@@ -126,13 +116,6 @@ async function cancel(admin: Admin, { json }: ConnectionFlags): Promise<void> {
     throw new ClusterFailure(
       `${refused.length} reassignments could not be cancelled: ${refused[0]!.error!.message}`,
     );
-}
-
-interface RunPlanOptions {
-  readonly atOnce: number;
-  /** Bytes per second from each broker; null for the fastest rate that does not slow down producers. */
-  readonly throttle: number | null;
-  readonly json: boolean;
 }
 
 /** Number of stuck partitions that are listed by name. */
@@ -171,19 +154,19 @@ export async function runPlan(
   admin: Admin,
   plan: BalancePlan,
   picture: ClusterSnapshot,
-  options: RunPlanOptions,
+  options: MoveOptions,
 ): Promise<void> {
   const { moves } = plan;
   const held = {
     brokers: picture.brokers.map(({ id }) => id),
     topics: [...new Set(moves.map(({ topic }) => topic))],
   };
-  const report = reporter(options.json);
+  const report = reporter(options.json ?? false);
   const beganMs = performance.now();
-  if (options.throttle !== null) await throttle(admin, held, options.throttle);
+  if (options.throttle !== undefined) await throttle(admin, held, options.throttle);
   // The moves continue without this process, at the same rate.
   const interrupted = (): void => {
-    const rate = options.throttle === null ? "" : " and removes the throttle, which stays until then";
+    const rate = options.throttle === undefined ? "" : " and removes the throttle, which stays until then";
     progress(`\nreassignments in progress continue; \`ottla cluster rebalance --cancel\` stops them${rate}`);
     process.exit(1);
   };
@@ -200,7 +183,7 @@ export async function runPlan(
     throw new ClusterFailure(`${refused.length} moves were refused: ${first!.reason}`);
   } finally {
     process.off("SIGINT", interrupted);
-    if (options.throttle !== null) await unthrottleOnceThere(admin, held);
+    if (options.throttle !== undefined) await unthrottleOnceThere(admin, held);
   }
 }
 

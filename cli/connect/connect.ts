@@ -4,7 +4,12 @@ import { type Command, Option } from "commander";
 import type { Config } from "../../connect/options.ts";
 import type { WorkerConnectionOptions } from "../../connect/worker.ts";
 import { EndSignals } from "../launch/end-signals.ts";
-import { type ConnectionFlags, connectionOf, withConnection } from "../options/connection.ts";
+import {
+  bootstrapOption,
+  type ConnectionFlags,
+  connectionOf,
+  withConnection,
+} from "../options/connection.ts";
 import { withHttpAccess } from "../options/http-access.ts";
 import { configSetting, defaultBootstrap, repeated, wholeNumber } from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
@@ -114,8 +119,7 @@ interface WorkerOptions extends Partial<ConnectionFlags> {
 }
 
 function withWorker(command: Command): Command {
-  const bootstrap = new Option("--bootstrap <host:port,...>", "brokers to connect to first");
-  return withConnection(command, bootstrap.env("KAFKA_BOOTSTRAP"))
+  return withConnection(command, bootstrapOption())
     .option("--worker <file>", "a worker.properties file in Kafka Connect's format")
     .option("--set <name=value>", "a worker setting; may be repeated", configSetting)
     .option("--connectors <module>", "a module with your own connectors; may be repeated", repeated);

@@ -6,17 +6,13 @@ import { EndSignals } from "../launch/end-signals.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
+import type { ConnectorStatus } from "./status.ts";
 import { connectorPath, requestWorker, type UrlOptions, workerOf } from "./worker-client.ts";
 
 const pollMs = 500;
 
 interface Offsets {
   readonly offsets: readonly { readonly offset: Readonly<Record<string, unknown>> }[];
-}
-
-interface Status {
-  readonly connector: { readonly state: string };
-  readonly tasks: readonly { readonly state: string; readonly trace?: string }[];
 }
 
 export async function snapshot(
@@ -26,7 +22,7 @@ export async function snapshot(
 ): Promise<void> {
   const worker = await workerOf(options);
   const path = connectorPath(name);
-  const status = () => requestWorker<Status>(worker, "GET", `${path}/status`);
+  const status = () => requestWorker<ConnectorStatus>(worker, "GET", `${path}/status`);
   const { state } = (await status()).connector;
   await requestWorker(worker, "POST", `/ottla${path}/snapshot`, { table });
   const report = (isFinished: boolean, text: string): void =>

@@ -2,6 +2,8 @@
 
 import { pause } from "../../base/real/pause.ts";
 import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
+import type { WorkerLogLine } from "../../connect/runtime/log-lines.ts";
+import type { TaskReport } from "../../connect/runtime/worker-metrics.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type Cell, print, printJson, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
@@ -17,7 +19,7 @@ interface WorkStatus {
   readonly last_progress?: string;
 }
 
-interface ConnectorStatus {
+export interface ConnectorStatus {
   readonly name: string;
   readonly type: string;
   readonly connector: WorkStatus;
@@ -36,17 +38,6 @@ export async function list(options: UrlOptions): Promise<void> {
     found?.tasks.length ?? 0,
   ]);
   print(rows.length === 0 ? "there are no connectors" : table(["connector", "", "state", "tasks"], rows));
-}
-
-interface TaskReport {
-  readonly connector: string;
-  readonly task: number;
-  readonly recordsWritten: number;
-  readonly lag: number | null;
-  readonly trouble: string | null;
-  readonly nextAttemptMs: number | null;
-  readonly skipped: number;
-  readonly lastProgressMs?: number | null;
 }
 
 function lastProgress(task: WorkStatus, report: TaskReport | undefined): string | null {
@@ -126,15 +117,6 @@ export async function status(name: string | undefined, options: UrlOptions): Pro
   print([table(head, rows), ...notes].join("\n\n"));
 }
 
-interface LogLine {
-  readonly id: number;
-  readonly time: string;
-  readonly level: string;
-  readonly connector: string | null;
-  readonly task: number | null;
-  readonly message: string;
-}
-
 export async function logs(
   name: string | undefined,
   options: UrlOptions & { follow?: boolean },
@@ -155,9 +137,9 @@ export async function logs(
     const found = await Promise.all(
       targets.map(async (one) => {
         const path = `/ottla/logs?after=${after.get(one) ?? 0}${query}`;
-        const request = requestWorker<LogLine[]>(one, "GET", path);
+        const request = requestWorker<WorkerLogLine[]>(one, "GET", path);
         // Other workers may have died, but the one at --url must respond.
-        const lines = await (one.url === worker.url ? request : request.catch((): LogLine[] => []));
+        const lines = await (one.url === worker.url ? request : request.catch((): WorkerLogLine[] => []));
         after.set(one, lines.at(-1)?.id ?? after.get(one) ?? 0);
         return lines;
       }),

@@ -1,16 +1,13 @@
 // adapter: `ottla console`: serves the web console until SIGINT, SIGTERM or SIGHUP.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { withConnection } from "../options/connection.ts";
-import { httpAddresses, withHttpAccess } from "../options/http-access.ts";
+import { bootstrapOption, withConnection } from "../options/connection.ts";
+import { httpListenersOption, withHttpAccess } from "../options/http-access.ts";
 import { withRegistry } from "../options/registry-flags.ts";
 import { UsageError } from "../usage-error.ts";
 import type { ConsoleFlags } from "./run.ts";
 
 export function addConsoleCommand(program: Command): void {
-  const bootstrap = new Option(
-    "--bootstrap <host:port,...>",
-    "brokers to connect to first (default: 127.0.0.1:9092)",
-  ).env("KAFKA_BOOTSTRAP");
+  const bootstrap = bootstrapOption("brokers to connect to first (default: 127.0.0.1:9092)");
   withWorkerLogin(withHttpAccess(withRegistry(withConnection(program.command("console"), bootstrap))))
     .description("serve the web console for an Ottla or Apache Kafka cluster")
     .addOption(
@@ -21,11 +18,7 @@ export function addConsoleCommand(program: Command): void {
     .option("--listen-cert <file>", "serve the console over HTTPS, with this PEM certificate")
     .option("--listen-key <file>", "that certificate's PEM key")
     .option("--data <dir>", "watch the `ottla dev` cluster in this folder, with buttons to fail its brokers")
-    .option(
-      "--http <host:port,...>",
-      "the brokers' HTTP listeners (ottla.http.listener; default: each client port + 2)",
-      httpAddresses,
-    )
+    .addOption(httpListenersOption())
     .option("--connect <url>", "URL of an Ottla or Kafka Connect worker")
     .option("--edit-connectors", "allow creating connectors and changing their settings (on with --data)")
     .option("--read-only", "refuse every change")

@@ -1,13 +1,15 @@
 // adapter: `ottla demo` shows a failover in a minute. `ottla demo traffic` gives a running cluster some work.
-import { Argument, type Command, Option } from "commander";
-import { type ConnectionFlags, connectionOf, withConnection } from "../options/connection.ts";
+import { Argument, type Command } from "commander";
+import {
+  bootstrapOption,
+  type ConnectionFlags,
+  connectionOf,
+  withConnection,
+} from "../options/connection.ts";
 import { UsageError } from "../usage-error.ts";
+import type { DemoOptions } from "./run-demo.ts";
 
-interface DemoOptions extends ConnectionFlags {
-  input?: string;
-  data?: string;
-  json?: boolean;
-  throughput: boolean;
+interface DemoFlags extends ConnectionFlags, DemoOptions {
   remove?: boolean;
 }
 
@@ -23,12 +25,10 @@ export function addDemoCommand(program: Command): void {
     .option("--no-throughput", "skip measuring throughput by partition count")
     .option("--json", "print the result as JSON at the end");
   const ofOwnCluster = new Set(demo.options);
-  const bootstrap = new Option("--bootstrap <host:port,...>", "with `traffic`: brokers to connect to first")
-    .env("KAFKA_BOOTSTRAP")
-    .default("127.0.0.1:9092");
+  const bootstrap = bootstrapOption("with `traffic`: brokers to connect to first").default("127.0.0.1:9092");
   withConnection(demo, bootstrap)
     .option("--remove", "with `traffic`: delete the sample's topics and groups instead")
-    .action(async (what: "failover" | "streams" | "traffic", options: DemoOptions) => {
+    .action(async (what: "failover" | "streams" | "traffic", options: DemoFlags) => {
       const unused = demo.options
         .filter((one) => ofOwnCluster.has(one) === (what === "traffic"))
         .find((one) => demo.getOptionValueSource(one.attributeName()) === "cli");

@@ -8,11 +8,12 @@ import { pause } from "../../base/real/pause.ts";
 import { type Admin, Consumer, Producer } from "../../client/index.ts";
 import { eventText } from "../../operations/timeline/events.ts";
 import { TimelineWatch } from "../../operations/timeline/timeline-watch.ts";
-import { isCorrect, type Seen, type Verification, verify } from "../failover/verify-records.ts";
+import { readBack } from "../failover/steady-load.ts";
+import { isCorrect, type Verification, verify } from "../failover/verify-records.ts";
 import type { DevCluster } from "../launch/dev-cluster.ts";
 import { visibleText } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { compareLogs } from "./compare-logs.ts";
+import { compareLogs, type LogComparison } from "./compare-logs.ts";
 import { Deliveries, type Feed, startFeed } from "./feed.ts";
 import type { DemoRecord } from "./source.ts";
 
@@ -46,11 +47,11 @@ export interface FailoverResult {
   longestGapMs: number;
   caughtUpMs: number;
   consumedLive: number;
-  logs: { partition: number; bytes: number; batches: number; difference: string }[];
+  logs: LogComparison[];
   verdict: Verification;
 }
 
-interface Stage {
+export interface Stage {
   cluster: DevCluster;
   admin: Admin;
   source: readonly DemoRecord[];
@@ -104,7 +105,7 @@ async function judge(
   const caughtUpMs = await reviveBroker(stage, kill.broker);
   screen.title("Verified");
   const logs = await compareAll(stage);
-  const seen = await readBack(cluster);
+  const seen = await readBack(cluster.connection, demoTopic);
   const sent = new Map(
     source.slice(0, deliveries.sent).map(({ number, key, value }) => [number, { key, value }]),
   );
@@ -227,18 +228,6 @@ function partitionFolder(cluster: DevCluster, broker: number, partition: number)
   return join(data, name);
 }
 
-async function readBack(cluster: DevCluster): Promise<Seen[]> {
-  const consumer = new Consumer(cluster.connection);
-  const seen: Seen[] = [];
-  try {
-    await consumer.assign([{ topic: demoTopic, from: "earliest" }]);
-    for await (const record of consumer.readToEnd()) seen.push(toSeen(record));
-  } finally {
-    await consumer.close();
-  }
-  return seen;
-}
-
 interface LiveConsumer {
   /**
    * Resolves with the number of records when `expected` have arrived, or after ten seconds without a new
@@ -283,28 +272,7 @@ function paceOf(source: readonly DemoRecord[]): number {
   return Math.min(recordsPerSecond, (bytesPerSecond * source.length) / bytes);
 }
 
-interface ReadRecord {
-  partition: number;
-  offset: number;
-  key: Uint8Array | null;
-  value: Uint8Array | null;
-  headers: readonly { key: string; value: Uint8Array | null }[];
-}
-
-function toSeen(record: ReadRecord): Seen {
-  const number = record.headers.find((header) => header.key === "number")?.value;
-  const text = (bytes: Uint8Array | null | undefined): string =>
-    bytes ? Buffer.from(bytes).toString("utf8") : "";
-  return {
-    number: number ? Number(text(number)) : -1,
-    key: text(record.key),
-    value: text(record.value),
-    partition: record.partition,
-    offset: record.offset,
-  };
-}
-
-function report(screen: Screen, verdict: Verification, logs: FailoverResult["logs"]): void {
+function report(screen: Screen, verdict: Verification, logs: LogComparison[]): void {
   const bytes = logs.reduce((sum, log) => sum + log.bytes, 0);
   const different = logs.filter((log) => log.difference !== "");
   screen.line(

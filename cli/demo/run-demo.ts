@@ -8,8 +8,8 @@ import { freeFirstPort } from "../launch/ports.ts";
 import type { CommandConnection } from "../options/connection.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
-import { runFailover, Screen } from "./failover.ts";
-import { type DemoRecord, dataFile, readSource } from "./source.ts";
+import { runFailover, Screen, type Stage } from "./failover.ts";
+import { dataFile, readSource } from "./source.ts";
 import { runStreamsDemo } from "./streams-demo.ts";
 
 export interface DemoOptions {
@@ -46,13 +46,9 @@ export async function runDemo(what: "failover" | "streams", options: DemoOptions
   try {
     await cluster.ready({ timeoutMs: 60_000 });
     screen.line(`ready in ${Math.round(performance.now() - began)} ms, data in ${cluster.folder.path}`);
-    const admin = new Admin(cluster.connection);
-    try {
-      const stage = { cluster, admin, source, screen };
-      held = what === "streams" ? await showStreams(stage, options) : await showFailover(stage, options);
-    } finally {
-      await admin.close();
-    }
+    await using admin = new Admin(cluster.connection);
+    const stage = { cluster, admin, source, screen };
+    held = what === "streams" ? await showStreams(stage, options) : await showFailover(stage, options);
   } finally {
     await cluster.stop();
   }
@@ -60,15 +56,8 @@ export async function runDemo(what: "failover" | "streams", options: DemoOptions
   return held;
 }
 
-interface Stage {
-  readonly cluster: DevCluster;
-  readonly admin: Admin;
-  readonly source: readonly DemoRecord[];
-  readonly screen: Screen;
-}
-
 async function showStreams(stage: Stage, options: DemoOptions): Promise<boolean> {
-  const result = await runStreamsDemo({ ...stage, airportsFile: dataFile("airports.csv") });
+  const result = await runStreamsDemo(stage);
   if (options.json) printJson(result);
   return result.held;
 }
@@ -96,12 +85,7 @@ interface ThroughputRow {
 const valueBytes = 1_024;
 const runMs = 3_000;
 
-export async function measureRate(stage: {
-  cluster: DevCluster;
-  admin: Admin;
-  screen: Screen;
-}): Promise<ThroughputRow[]> {
-  const { cluster, admin, screen } = stage;
+async function measureRate({ cluster, admin, screen }: Stage): Promise<ThroughputRow[]> {
   screen.title("Throughput against the number of partitions (1 KiB records, 3 replicas, acks=all, durable)");
   const rows: ThroughputRow[] = [];
   for (const partitions of [1, 6, 24, 96]) {

@@ -107,3 +107,13 @@ const dataFolder = import.meta.url.endsWith(".ts") ? "../../data/" : "../../../d
 export function dataFile(name: string): string {
   return fileURLToPath(new URL(`${dataFolder}${name}`, import.meta.url));
 }
+
+export type Row = Readonly<Record<string, string>>;
+
+export async function readRows(file: string): Promise<Row[]> {
+  const rows: Row[] = [];
+  for await (const records of (await openInput({ ...defaultInput, path: dataFile(file) })).records)
+    for (const record of records)
+      rows.push(Object.fromEntries(record.names().map((name) => [name, String(record.field(name))])));
+  return rows;
+}

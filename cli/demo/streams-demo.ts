@@ -20,23 +20,14 @@ import {
   type Flight,
   flights,
 } from "./delays-application.ts";
-import { anyEventTime, type Screen } from "./failover.ts";
-import type { DemoRecord } from "./source.ts";
+import { anyEventTime, type Screen, type Stage } from "./failover.ts";
+import { readRows } from "./source.ts";
 
 const partitions = 4;
 const recordsPerSecond = 2_500;
 const doneWithinMs = 60_000;
 const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
 const instanceProgram = fileURLToPath(new URL(`streams-instance.${extension}`, import.meta.url));
-
-interface Stage {
-  readonly cluster: DevCluster;
-  readonly admin: Admin;
-  readonly source: readonly DemoRecord[];
-  /** A CSV file with the columns iata and city. */
-  readonly airportsFile: string;
-  readonly screen: Screen;
-}
 
 export interface StreamsResult {
   readonly held: boolean;
@@ -58,7 +49,7 @@ export async function runStreamsDemo(stage: Stage): Promise<StreamsResult> {
     value: JSON.parse(value) as Flight,
     timestamp,
   }));
-  const cities = await writeAirports(producer, stage.airportsFile);
+  const cities = await writeAirports(producer);
   screen.title("Two instances count the delays by airport and hour, exactly once");
   const instances = [0, 1].map((number) => startInstance(cluster, number));
   try {
@@ -106,16 +97,8 @@ async function end(child: ChildProcess): Promise<void> {
   await exited;
 }
 
-async function writeAirports(producer: Producer, file: string): Promise<Map<string, string>> {
-  const { openInput, defaultInput } = await import("../../base/formats/read-input.ts");
-  const cities = new Map<string, string>();
-  const input = await openInput({ ...defaultInput, path: file });
-  for await (const found of input.records) {
-    for (const { value } of found) {
-      const { iata, city } = JSON.parse(String(value)) as { iata: string; city: string };
-      cities.set(iata, city);
-    }
-  }
+async function writeAirports(producer: Producer): Promise<Map<string, string>> {
+  const cities = new Map((await readRows("airports.csv")).map(({ iata, city }) => [iata!, city!]));
   await producer.enqueueAll(
     airports,
     [...cities].map(([key, city]) => ({ key, value: { city } })),

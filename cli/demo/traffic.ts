@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defaultInput, openInput } from "../../base/formats/read-input.ts";
+import { pause } from "../../base/real/pause.ts";
 import { nodeCount } from "../../client/core.ts";
 import { Admin, Consumer, Producer, skip } from "../../client/index.ts";
 import { createTopicIfMissing } from "../../client/shells.ts";
@@ -16,10 +16,8 @@ import type { CommandConnection } from "../options/connection.ts";
 import { print, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { dataFile } from "./source.ts";
+import { type Row, readRows } from "./source.ts";
 import { defineSampleDelays } from "./traffic-application.ts";
-
-type Row = Readonly<Record<string, string>>;
 
 const tickMs = 100;
 /** The lagging group reads nothing during the first half of each period. */
@@ -95,7 +93,7 @@ async function createTopics(admin: Admin): Promise<string[]> {
 /** Rejects when a topic has been deleted, so that nothing is written to a new one of the same name. */
 async function watchTopics(admin: Admin, ids: readonly string[], signal: AbortSignal): Promise<void> {
   // A single response could come from a broker with stale metadata.
-  for (let misses = 0; !signal.aborted; await rest(1_000, signal)) {
+  for (let misses = 0; !signal.aborted; await pause(1_000, signal)) {
     const listed = await admin.listTopics().catch(() => null);
     const gone = ids.findIndex((id) => listed?.every(({ topicId }) => topicId !== id));
     misses = gone < 0 ? 0 : misses + 1;
@@ -109,20 +107,8 @@ async function keepRunning(name: string, signal: AbortSignal, work: () => Promis
     await work().catch((error: Error) => {
       if (!signal.aborted) progress(`${name} failed and starts again: ${visible(error.message)}`);
     });
-    await rest(2_000, signal);
+    await pause(2_000, signal);
   }
-}
-
-async function rest(ms: number, signal: AbortSignal): Promise<void> {
-  await sleep(ms, undefined, { signal }).catch(() => {});
-}
-
-async function readRows(file: string): Promise<Row[]> {
-  const rows: Row[] = [];
-  for await (const records of (await openInput({ ...defaultInput, path: dataFile(file) })).records)
-    for (const record of records)
-      rows.push(Object.fromEntries(record.names().map((name) => [name, String(record.field(name))])));
-  return rows;
 }
 
 async function write(
@@ -160,7 +146,7 @@ async function write(
   for (let next = 0; !signal.aborted; ) {
     // A slow wave, so that the charts have a shape.
     const length = Math.round(5 + 2 * Math.sin(Date.now() / 15_000) + Math.random() - 0.5);
-    await Promise.all([rest(tickMs, signal), ...Array.from({ length }, () => send(next++))]);
+    await Promise.all([pause(tickMs, signal), ...Array.from({ length }, () => send(next++))]);
   }
 }
 
@@ -172,6 +158,6 @@ async function read(connection: CommandConnection, groupId: string, signal: Abor
   for await (const _ of consumer) {
     if (groupId !== sampleGroups.lagging) continue;
     // Outside its break it reads about three times as fast as the producer writes.
-    await rest(Math.max(5, lagPeriodMs / 2 - ((performance.now() - beganMs) % lagPeriodMs)), signal);
+    await pause(Math.max(5, lagPeriodMs / 2 - ((performance.now() - beganMs) % lagPeriodMs)), signal);
   }
 }

@@ -14,7 +14,7 @@ import {
 } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { freeFirstPort } from "../launch/ports.ts";
-import { startProxiedCluster } from "../launch/proxied-cluster.ts";
+import { type ProxiedCluster, startProxiedCluster } from "../launch/proxied-cluster.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import type { FailureKind } from "./report.ts";
@@ -99,71 +99,47 @@ const readyMs = 60_000;
 /** The id that the proxies use for clients. */
 const clients = 0;
 
-interface Running {
-  readonly cluster: DevCluster;
-  readonly bootstrap: string;
-  /** Cuts the connections between a broker and all others, clients included, in both directions. */
-  isolate(id: number): void;
-  rejoin(): void;
-  close(): Promise<void>;
-}
-
 /** Rejects with the reason of `signal` if it is aborted before all brokers are ready. */
 export async function ownTarget(kind: FailureKind, signal: AbortSignal): Promise<FailoverTarget> {
-  const running = await start(kind);
+  const firstPort = await freeFirstPort("127.0.0.1", brokers);
+  // Ctrl-C must not reach the brokers: the command still needs them to finish cleanly.
+  const path = { temporary: "ottla-failover-" };
+  const options = { path, brokers, firstPort, settings: {}, isApart: true };
+  const proxied = kind === "isolate" ? await startProxiedCluster(options) : null;
+  const cluster = proxied?.cluster ?? (await DevCluster.start(options));
+  const close = (): Promise<void> => proxied?.close() ?? cluster.stop();
   try {
-    await untilAborted(signal, running.cluster.ready({ timeoutMs: readyMs }), () => signal.throwIfAborted());
+    await untilAborted(signal, cluster.ready({ timeoutMs: readyMs }), () => signal.throwIfAborted());
   } catch (error) {
-    await running.close();
+    await close();
     throw error;
   }
-  return targetOf(running);
-}
-
-function targetOf(running: Running): FailoverTarget {
-  const { cluster, bootstrap } = running;
   return {
     name: `${brokers} brokers of its own`,
-    bootstrap,
+    bootstrap: (proxied ?? cluster).bootstrap,
     nodes: cluster.brokers.map(({ id, http }) => ({ id, http })),
-    fail: (id, how) => failBroker(running, id, how),
-    repair: (id, how) => repairBroker(running, id, how),
-    close: () => running.close(),
+    async fail(id, how) {
+      if (how === "kill") await cluster.kill(id);
+      else if (how === "stop") await cluster.stopBroker(id);
+      else if (how === "pause") cluster.pause(id);
+      else if (proxied !== null) isolate(proxied, id);
+    },
+    async repair(id, how) {
+      if (how === "isolate") proxied?.proxy.restoreAll();
+      else if (how === "pause") cluster.resume(id);
+      else if (!cluster.running.has(id)) cluster.startBroker(id);
+      await cluster.ready({ timeoutMs: readyMs, only: id });
+    },
+    close,
     // The brokers end with this process.
     abandon: () => [],
   };
 }
 
-async function start(kind: FailureKind): Promise<Running> {
-  const firstPort = await freeFirstPort("127.0.0.1", brokers);
-  // Ctrl-C must not reach the brokers: the command still needs them to finish cleanly.
-  const path = { temporary: "ottla-failover-" };
-  const options = { path, brokers, firstPort, settings: {}, isApart: true };
-  if (kind !== "isolate") {
-    const cluster = await DevCluster.start(options);
-    const { bootstrap } = cluster;
-    return { cluster, bootstrap, isolate: () => {}, rejoin: () => {}, close: () => cluster.stop() };
+/** Cuts the connections between a broker and all others, clients included, in both directions. */
+function isolate({ cluster, proxy }: ProxiedCluster, id: number): void {
+  for (const other of [clients, ...cluster.brokers.map((broker) => broker.id)]) {
+    proxy.cut(id, other);
+    proxy.cut(other, id);
   }
-  const { cluster, proxy, bootstrap, close } = await startProxiedCluster(options);
-  const isolate = (id: number): void => {
-    for (const other of [clients, ...cluster.brokers.map((broker) => broker.id)]) {
-      proxy.cut(id, other);
-      proxy.cut(other, id);
-    }
-  };
-  return { cluster, bootstrap, isolate, rejoin: () => proxy.restoreAll(), close };
-}
-
-async function failBroker({ cluster, isolate }: Running, id: number, kind: FailureKind): Promise<void> {
-  if (kind === "kill") await cluster.kill(id);
-  else if (kind === "stop") await cluster.stopBroker(id);
-  else if (kind === "pause") cluster.pause(id);
-  else isolate(id);
-}
-
-async function repairBroker({ cluster, rejoin }: Running, id: number, kind: FailureKind): Promise<void> {
-  if (kind === "isolate") rejoin();
-  else if (kind === "pause") cluster.resume(id);
-  else if (!cluster.running.has(id)) cluster.startBroker(id);
-  await cluster.ready({ timeoutMs: readyMs, only: id });
 }

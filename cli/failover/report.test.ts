@@ -5,12 +5,12 @@ import {
   distributionsOf,
   type FailoverReport,
   type FailoverRound,
-  isTopicCorrect,
   roundLine,
   type TopicVerdict,
   tableRows,
   verdictLine,
 } from "./report.ts";
+import { isCorrect } from "./verify-records.ts";
 
 const round = (number: number, notice: number | null): FailoverRound => ({
   number,
@@ -40,7 +40,7 @@ const report = (rounds: FailoverRound[], verdicts: TopicVerdict[]): FailoverRepo
   rounds,
   verdicts,
   distributions: distributionsOf(rounds),
-  held: verdicts.every(isTopicCorrect),
+  held: verdicts.every(isCorrect),
 });
 
 describe("a distribution", () => {

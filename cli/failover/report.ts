@@ -1,6 +1,7 @@
 // core: the report of a run of failovers: its types, which are also the JSON of --json, distributions, and
 // lines for the terminal.
 import { failoverPhases, type Marks, type PhaseName, type Phases } from "../../operations/timeline/phases.ts";
+import type { Verification } from "./verify-records.ts";
 
 export const phaseTitles: Readonly<Record<PhaseName | "gap", string>> = {
   notice: "notice",
@@ -23,10 +24,6 @@ export function distributionsOf(
   };
 }
 
-export function isTopicCorrect({ missing, duplicated, outOfOrder, foreign }: TopicVerdict): boolean {
-  return [missing, duplicated, outOfOrder, foreign].every((list) => list.length === 0);
-}
-
 export const tableHead = ["ms", "rounds", "min", "median", "p90", "worst"];
 
 export function tableRows({ distributions }: FailoverReport): (string | number | null)[][] {
@@ -38,15 +35,8 @@ export function tableRows({ distributions }: FailoverReport): (string | number |
   });
 }
 
-export function roundLine({
-  number,
-  victim,
-  wasController,
-  wasLeader,
-  gapMs,
-  phases,
-  healedMs,
-}: FailoverRound): string {
+export function roundLine(round: FailoverRound): string {
+  const { number, victim, wasController, wasLeader, gapMs, phases, healedMs } = round;
   const roles = [wasLeader ? "leader" : "follower", ...(wasController ? ["controller"] : [])].join(" and ");
   const parts = failoverPhases.map((name) => {
     const ms = phases[name];
@@ -105,15 +95,9 @@ export interface FailoverRound {
   readonly healedMs: number;
 }
 
-export interface TopicVerdict {
+export interface TopicVerdict extends Omit<Verification, "unacknowledgedPresent"> {
   readonly topic: string;
   readonly acknowledged: number;
-  readonly read: number;
-  /** Numbers of acknowledged records that are not in the topic. */
-  readonly missing: readonly number[];
-  readonly duplicated: readonly number[];
-  readonly outOfOrder: readonly string[];
-  readonly foreign: readonly string[];
 }
 
 export interface FailoverReport {

@@ -27,13 +27,13 @@ import {
   type FailoverReport,
   type FailoverRound,
   type FailureKind,
-  isTopicCorrect,
   roundLine,
   type TopicVerdict,
 } from "./report.ts";
 import { type KillChoice, planFailover } from "./round.ts";
 import { SteadyLoad, verifyTopic } from "./steady-load.ts";
 import type { FailoverTarget } from "./target.ts";
+import { isCorrect, type Verification } from "./verify-records.ts";
 
 export interface FailoverOptions {
   readonly connection: CommandConnection;
@@ -54,15 +54,10 @@ export interface FailoverOptions {
 /** Time limit for reading the timelines of a round. Phases that are missing then are unknown. */
 const marksMs = 3_000;
 const readyMs = 10_000;
-const loadPartitions = 6;
+const loadShape = { partitions: 6, replicas: 3 };
 const loadKeys = 100;
 /** Records of the background load that are acknowledged before the first failure. */
 const loadBefore = 100;
-
-interface Written {
-  readonly topic: string;
-  readonly writes: NumberedWrites;
-}
 
 interface Run {
   readonly target: FailoverTarget;
@@ -70,8 +65,9 @@ interface Run {
   readonly admin: Admin;
   /** Topics to delete at the end, including one whose creation may have failed. */
   readonly topics: string[];
-  readonly written: Written[];
-  load: Load | null;
+  /** By topic. */
+  readonly written: Map<string, NumberedWrites>;
+  load: SteadyLoad | null;
 }
 
 /** If the run is interrupted, reports the finished rounds. */
@@ -81,7 +77,7 @@ export async function runFailovers(
 ): Promise<FailoverReport> {
   const { signal } = options;
   await using admin = new Admin(options.connection);
-  const run: Run = { target, options, admin, topics: [], written: [], load: null };
+  const run: Run = { target, options, admin, topics: [], written: new Map(), load: null };
   const rounds: FailoverRound[] = [];
   try {
     try {
@@ -99,7 +95,7 @@ export async function runFailovers(
       rounds,
       verdicts,
       distributions: distributionsOf(rounds),
-      held: verdicts.every(isTopicCorrect),
+      held: verdicts.every(isCorrect),
     };
   } finally {
     run.load?.abandon();
@@ -113,23 +109,32 @@ async function runRounds(run: Run, rounds: FailoverRound[]): Promise<void> {
   const { signal, rate } = options;
   const prefix = `ottla-failover-${randomBytes(3).toString("hex")}`;
   if (rate > 0) {
-    topics.push(`${prefix}-load`);
-    run.load = await startLoad(admin, options.connection, `${prefix}-load`, rate);
+    const topic = `${prefix}-load`;
+    topics.push(topic);
+    await createTopic(admin, topic, loadShape);
+    run.load = new SteadyLoad({ ...options.connection, topic, perSecond: rate, keys: loadKeys });
+    await run.load.progress(Math.min(loadBefore, rate));
   }
   for (let number = 1; number <= options.rounds; number++) {
     const round = await oneRound(run, number, `${prefix}-${number}`);
     rounds.push(round);
     options.progress(roundLine(round));
-    if (run.load !== null)
-      await inSync(admin, run.load.topic, { partitions: loadPartitions, replicas: 3 }, signal);
+    if (run.load !== null) await inSync(admin, run.load.topic, loadShape, signal);
   }
 }
 
 async function verifyAll({ options, written, load }: Run): Promise<TopicVerdict[]> {
   const verdicts: TopicVerdict[] = [];
-  for (const { topic, writes: numbered } of written)
-    verdicts.push(await verifyTopic(options.connection, topic, numbered.acknowledgedCount));
-  if (load !== null) verdicts.push(await load.judge());
+  const add = (topic: string, acknowledged: number, found: Verification): void => {
+    const { read, missing, duplicated, outOfOrder, foreign } = found;
+    verdicts.push({ topic, acknowledged, read, missing, duplicated, outOfOrder, foreign });
+  };
+  for (const [topic, { acknowledgedCount: count }] of written)
+    add(topic, count, await verifyTopic(options.connection, topic, count));
+  if (load !== null) {
+    await load.stop();
+    add(load.topic, load.acknowledged.size, await load.verdict());
+  }
   return verdicts;
 }
 
@@ -162,7 +167,7 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
   run.topics.push(topic);
   await placeTopic(admin, topic, replicas);
   const numbered = await NumberedWrites.begin(connection, topic);
-  run.written.push({ topic, writes: numbered });
+  run.written.set(topic, numbered);
   const writer = new OneWriter(connection, topic, numbered);
   const watch = new PartitionWatch(connection, topic);
   const failure = new BrokerFailure(target, victim, options);
@@ -218,59 +223,25 @@ async function waitForMarks(downBroker: FailedBroker, readers: readonly Timeline
   }
 }
 
-interface Load {
-  readonly topic: string;
-  judge(): Promise<TopicVerdict>;
-  abandon(): void;
-}
-
-async function startLoad(
-  admin: Admin,
-  connection: CommandConnection,
-  topic: string,
-  perSecond: number,
-): Promise<Load> {
-  await createTopic(admin, topic, { partitions: loadPartitions, replicas: 3 });
-  const load = new SteadyLoad({ ...connection, topic, perSecond, keys: loadKeys });
-  try {
-    await load.progress(Math.min(loadBefore, perSecond));
-  } catch (error) {
-    load.abandon();
-    throw error;
-  }
-  const judge = async (): Promise<TopicVerdict> => {
-    await load.stop();
-    const { read, missing, duplicated, outOfOrder, foreign } = await load.verdict();
-    return { topic, acknowledged: load.acknowledged.size, read, missing, duplicated, outOfOrder, foreign };
-  };
-  return { topic, judge, abandon: () => load.abandon() };
-}
-
 class BrokerFailure {
   /** Unix ms of the failure. */
   wallMs = 0;
   readonly #target: FailoverTarget;
   readonly #victim: number;
-  readonly #kind: FailureKind;
-  readonly #onBrokerDown: (id: number | null) => void;
+  readonly #options: FailoverOptions;
   #downBroker: Promise<void> | null = null;
   #repaired: Promise<void> | null = null;
 
-  constructor(
-    target: FailoverTarget,
-    victim: number,
-    { strike, onBrokerDown }: { strike: FailureKind; onBrokerDown: (id: number | null) => void },
-  ) {
+  constructor(target: FailoverTarget, victim: number, options: FailoverOptions) {
     this.#target = target;
     this.#victim = victim;
-    this.#kind = strike;
-    this.#onBrokerDown = onBrokerDown;
+    this.#options = options;
   }
 
   begin(): Promise<void> {
-    this.#onBrokerDown(this.#victim);
+    this.#options.onBrokerDown(this.#victim);
     this.wallMs = Date.now();
-    this.#downBroker = this.#target.fail(this.#victim, this.#kind);
+    this.#downBroker = this.#target.fail(this.#victim, this.#options.strike);
     return this.#downBroker;
   }
 
@@ -279,8 +250,8 @@ class BrokerFailure {
     if (this.#downBroker === null) return;
     // A broker that is still shutting down could be mistaken for a running one.
     await this.#downBroker.catch(() => undefined);
-    this.#repaired ??= this.#target.repair(this.#victim, this.#kind);
+    this.#repaired ??= this.#target.repair(this.#victim, this.#options.strike);
     await this.#repaired;
-    this.#onBrokerDown(null);
+    this.#options.onBrokerDown(null);
   }
 }

@@ -4,17 +4,16 @@ import { pause } from "../../base/real/pause.ts";
 import { Consumer, Producer } from "../../client/index.ts";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
 import { numberedValue } from "../../operations/canary/one-writer.ts";
-import type { TopicVerdict } from "./report.ts";
 import { isCorrect, type Seen, type Verification, verify } from "./verify-records.ts";
 
 export class SteadyLoad {
+  readonly topic: string;
   readonly acknowledged = new Set<number>();
   readonly sent = new Map<number, { key: string; value: string }>();
   readonly failures: string[] = [];
   /** Longest time between two acknowledgements in ms. */
   longestGapMs = 0;
   #producer: Producer;
-  #topic: string;
   #connection: ConnectionConfig;
   #stopped = false;
   #running: Promise<void>;
@@ -22,7 +21,7 @@ export class SteadyLoad {
 
   constructor(options: ConnectionConfig & { topic: string; perSecond: number; keys: number }) {
     this.#connection = pickConnection(options);
-    this.#topic = options.topic;
+    this.topic = options.topic;
     this.#producer = new Producer({ ...this.#connection, acks: "all", lingerMs: 2 });
     this.#running = this.#run(options.perSecond, options.keys);
   }
@@ -35,7 +34,7 @@ export class SteadyLoad {
       const item = { key: `key-${number % keys}`, value: `value-${number}` };
       this.sent.set(number, item);
       const headers = [{ key: "number", value: Buffer.from(String(number)) }];
-      await this.#producer.enqueue({ topic: this.#topic, ...item, headers }, (error) => {
+      await this.#producer.enqueue({ topic: this.topic, ...item, headers }, (error) => {
         const now = performance.now();
         this.longestGapMs = Math.max(this.longestGapMs, now - this.#lastMs);
         this.#lastMs = now;
@@ -76,23 +75,24 @@ export class SteadyLoad {
 
   /** Reads everything back with a fresh consumer. */
   async verdict(): Promise<Verification & { holds: boolean }> {
-    const consumer = new Consumer(this.#connection);
-    const seen: Seen[] = [];
-    await consumer.assign([{ topic: this.#topic, from: "earliest" }]);
-    for await (const record of consumer.readToEnd()) {
-      const number = record.headers.find((header) => header.key === "number")?.value;
-      seen.push({
-        number: number ? Number(Buffer.from(number).toString()) : -1,
-        key: Buffer.from(record.key ?? []).toString(),
-        value: Buffer.from(record.value ?? []).toString(),
-        partition: record.partition,
-        offset: record.offset,
-      });
-    }
-    await consumer.close();
+    const seen = await readBack(this.#connection, this.topic);
     const verdict = verify({ sent: this.sent, acknowledged: this.acknowledged, seen });
     return { ...verdict, holds: isCorrect(verdict) };
   }
+}
+
+/** All records of a topic. The number is that in the header "number", or -1. */
+export async function readBack(connection: ConnectionConfig, topic: string): Promise<Seen[]> {
+  await using consumer = new Consumer(connection);
+  await consumer.assign([{ topic, from: "earliest" }]);
+  const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString();
+  const seen: Seen[] = [];
+  for await (const { key, value, headers, partition, offset } of consumer.readToEnd()) {
+    const header = headers.find((one) => one.key === "number")?.value;
+    const number = header ? Number(text(header)) : -1;
+    seen.push({ number, key: text(key), value: text(value), partition, offset });
+  }
+  return seen;
 }
 
 /** Numbers 0 to `acknowledged`, exclusive, were acknowledged; the next one may have been written too. */
@@ -100,23 +100,13 @@ export async function verifyTopic(
   connection: ConnectionConfig,
   topic: string,
   acknowledged: number,
-): Promise<TopicVerdict> {
-  const consumer = new Consumer(connection);
-  const seen: { number: number; key: string; value: string; partition: number; offset: number }[] = [];
-  try {
-    await consumer.assign([{ topic, from: "earliest" }]);
-    for await (const { value, partition, offset } of consumer.readToEnd()) {
-      const text = Buffer.from(value ?? []).toString();
-      seen.push({ number: Number.parseInt(text, 10), key: "", value: text, partition, offset });
-    }
-  } finally {
-    await consumer.close();
-  }
+): Promise<Verification> {
+  const found = await readBack(connection, topic);
+  const seen = found.map((one) => ({ ...one, number: Number.parseInt(one.value, 10), key: "" }));
   const numbers = Array.from({ length: acknowledged + 1 }, (_, number) => number);
-  const { read, missing, duplicated, outOfOrder, foreign } = verify({
+  return verify({
     sent: new Map(numbers.map((number) => [number, { key: "", value: numberedValue(number) }])),
     acknowledged: new Set(numbers.slice(0, acknowledged)),
     seen,
   });
-  return { topic, acknowledged, read, missing, duplicated, outOfOrder, foreign };
 }

@@ -67,8 +67,7 @@ function inLogOrder(seen: Iterable<Seen>): Seen[] {
   return [...seen].sort((a, b) => a.partition - b.partition || a.offset - b.offset);
 }
 
-export function isCorrect(verdict: Verification): boolean {
-  return [verdict.missing, verdict.duplicated, verdict.outOfOrder, verdict.foreign].every(
-    (list) => list.length === 0,
-  );
+export function isCorrect(verdict: Omit<Verification, "unacknowledgedPresent">): boolean {
+  const { missing, duplicated, outOfOrder, foreign } = verdict;
+  return [missing, duplicated, outOfOrder, foreign].every((list) => list.length === 0);
 }

@@ -4,7 +4,13 @@ import type { Command } from "commander";
 import { pause } from "../../base/real/pause.ts";
 import { untilAborted } from "../../base/with-timeout.ts";
 import type { Admin, GroupDescription, GroupLag, PartitionLag } from "../../client/index.ts";
-import { type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "../options/options.ts";
+import {
+  adminAction,
+  type ConnectionFlags,
+  wholeNumber,
+  withAdmin,
+  withCluster,
+} from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
 import { groupNames, partitionNames } from "./group-arguments.ts";
@@ -18,28 +24,26 @@ export function addGroupLagCommand(group: Command): void {
     .argument("[group...]", "groups to show by partition (default: one line for each group)", groupNames)
     .description("show consumer lag")
     .option("--watch <seconds>", "repeat at this interval until Ctrl-C", wholeNumber(1, 86_400))
-    .action(lag);
+    .action(adminAction(lag));
 }
 
-async function lag(groups: string[], options: LagOptions): Promise<void> {
+async function lag(admin: Admin, groups: string[], options: LagOptions): Promise<void> {
   const { watch } = options;
-  await withAdmin(options, async (admin) => {
-    if (watch === undefined) return show(await lookUpLags(admin, groups), groups.length > 0, options);
-    const stop = new AbortController();
-    process.once("SIGINT", () => stop.abort());
-    process.once("SIGTERM", () => stop.abort());
-    while (!stop.signal.aborted) {
-      try {
-        const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
-        if (found !== null) show(found, groups.length > 0, options);
-      } catch (error) {
-        // The command continues after a transient error.
-        if (!isTransient(error)) throw error;
-        progress(`ottla: ${error.message}`);
-      }
-      await pause(watch * 1_000, stop.signal);
+  if (watch === undefined) return show(await lookUpLags(admin, groups), groups.length > 0, options);
+  const stop = new AbortController();
+  process.once("SIGINT", () => stop.abort());
+  process.once("SIGTERM", () => stop.abort());
+  while (!stop.signal.aborted) {
+    try {
+      const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
+      if (found !== null) show(found, groups.length > 0, options);
+    } catch (error) {
+      // The command continues after a transient error.
+      if (!isTransient(error)) throw error;
+      progress(`ottla: ${error.message}`);
     }
-  });
+    await pause(watch * 1_000, stop.signal);
+  }
 }
 
 async function lookUpLags(admin: Admin, groups: readonly string[]): Promise<GroupLag[]> {

@@ -121,12 +121,10 @@ async function change(group: string, request: ResetRequest, options: DoneOptions
     const warning = await offsetResetWarning(admin, group);
     if (warning !== null) progress(warning);
     const rows = await lookUpReset(admin, group, request);
-    const changes = rows.filter((row) => row.new !== null).map((row) => ({ ...row, offset: row.new! }));
-    if (execute)
-      await admin.alterGroupOffsets(
-        group,
-        changes.map(({ topic, partition, offset }) => ({ topic, partition, offset })),
-      );
+    const changes = rows.flatMap(({ topic, partition, new: offset }) =>
+      offset === null ? [] : [{ topic, partition, offset }],
+    );
+    if (execute) await admin.alterGroupOffsets(group, changes);
     if (options.export) return print(toOffsetsFile(changes));
     if (options.json) return printJson({ group, executed: execute, partitions: rows });
     const cells = rows.map((row) => [row.topic, row.partition, row.now, row.new, row.difference, row.note]);

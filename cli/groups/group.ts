@@ -1,10 +1,17 @@
 // adapter: `ottla group list | delete | delete-offsets | remove-members`. The other subcommands are in
 // group-lag.ts and group-reset.ts.
 import type { Command } from "commander";
-import type { GroupState, GroupType, MemberName } from "../../client/index.ts";
+import type { Admin, GroupState, GroupType, MemberName } from "../../client/index.ts";
 import { listPartitions } from "../../operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
-import { type ConnectionFlags, oneOf, repeated, withAdmin, withCluster } from "../options/options.ts";
+import {
+  adminAction,
+  type ConnectionFlags,
+  oneOf,
+  repeated,
+  withAdmin,
+  withCluster,
+} from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { groupName, groupNames, parseTopicPartitions } from "./group-arguments.ts";
@@ -38,7 +45,7 @@ export function addGroupCommands(program: Command): void {
     .description("list all groups")
     .option("--state <state>", "only groups in this state; may be repeated", oneOf(states))
     .option("--type <type>", "only groups of this type: classic, consumer, share or streams", oneOf(types))
-    .action(list);
+    .action(adminAction(list));
   addGroupDescribeCommand(group);
   addGroupLagCommand(group);
   addGroupResetCommands(group);
@@ -46,7 +53,7 @@ export function addGroupCommands(program: Command): void {
   withCluster(group.command("delete"))
     .argument("<group...>", "groups without members", groupNames)
     .description("delete groups and their committed offsets")
-    .action(deleteGroups);
+    .action(adminAction(deleteGroups));
   withCluster(group.command("delete-offsets"))
     .argument("<group>", "group id", groupName)
     .description("delete a group's offsets for topics that it no longer subscribes to")
@@ -54,26 +61,22 @@ export function addGroupCommands(program: Command): void {
     .action(deleteOffsets);
 }
 
-async function list(options: ListOptions): Promise<void> {
+async function list(admin: Admin, options: ListOptions): Promise<void> {
   const { state, type } = options;
-  await withAdmin(options, async (admin) => {
-    const groups = await admin.listGroups({
-      ...(state === undefined ? {} : { states: state }),
-      ...(type === undefined ? {} : { types: type }),
-    });
-    if (options.json) return printJson(groups);
-    if (groups.length === 0) progress("no groups found");
-    const rows = groups.map((one) => [one.groupId, one.type, one.state, one.protocolType, one.coordinatorId]);
-    print(table(["group", "type", "state", "protocol", "coordinator"], rows));
+  const groups = await admin.listGroups({
+    ...(state === undefined ? {} : { states: state }),
+    ...(type === undefined ? {} : { types: type }),
   });
+  if (options.json) return printJson(groups);
+  if (groups.length === 0) progress("no groups found");
+  const rows = groups.map((one) => [one.groupId, one.type, one.state, one.protocolType, one.coordinatorId]);
+  print(table(["group", "type", "state", "protocol", "coordinator"], rows));
 }
 
-async function deleteGroups(groups: string[], options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    await admin.deleteGroups(groups);
-    if (options.json) printJson(groups);
-    else print(`deleted ${groups.join(", ")}`);
-  });
+async function deleteGroups(admin: Admin, groups: string[], options: ConnectionFlags): Promise<void> {
+  await admin.deleteGroups(groups);
+  if (options.json) printJson(groups);
+  else print(`deleted ${groups.join(", ")}`);
 }
 
 async function deleteOffsets(group: string, options: DeleteOffsetsOptions): Promise<void> {

@@ -2,12 +2,12 @@
 // broker, waits until they are ready, and stops them. `ottla dev`, the demo, benchmarks and process tests use
 // it.
 
-import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { portsInUse } from "../../base/real/free-ports.ts";
 import { pause } from "../../base/real/pause.ts";
+import { realRandom } from "../../base/real/random.ts";
 import { randomUuid, type Uuid } from "../../base/uuid.ts";
 import { formatLogDirectory } from "../../services/format.ts";
 import { type CommandConnection, connectionOf } from "../options/connection.ts";
@@ -365,17 +365,11 @@ function describe(file: ClusterFile, options: DevClusterOptions): ClusterFile {
   return { ...file, launcherPid: process.pid, bootstrap, brokers };
 }
 
-interface ClusterIds {
+export function newClusterIds(nodeIds: readonly number[]): {
   clusterId: Uuid;
   directories: Map<number, Uuid>;
-}
-
-export function newClusterIds(nodeIds: readonly number[]): ClusterIds {
-  const random = {
-    uint32: () => randomBytes(4).readUInt32BE(),
-    float: () => randomBytes(4).readUInt32BE() / 2 ** 32,
-    bytes: (length: number) => new Uint8Array(randomBytes(length)),
-  };
+} {
+  const random = realRandom();
   return {
     clusterId: randomUuid(random),
     directories: new Map(nodeIds.map((id) => [id, randomUuid(random)])),

@@ -4,6 +4,7 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { recordLine } from "../../base/formats/record-line.ts";
 import type { DirectoryReport, LogSelection } from "../../services/log-tools/check-directory.ts";
+import { repeated } from "../options/options.ts";
 import { bytesText } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, printNext, progress } from "../output/print.ts";
@@ -21,7 +22,6 @@ const progressEveryMs = 2_000;
 
 export function addLogCommands(program: Command): void {
   const log = program.command("log").description("check, salvage and print the files of a stopped node");
-  const repeated = (value: string, before: string[] = []): string[] => [...before, value];
   const onDirectories = (name: string): Command =>
     log
       .command(name)

@@ -1,6 +1,6 @@
 // adapter: turns the command line into the connection value. Every command calls `connectionOf` and passes
 // the whole result to its clients and raw connections, so a new connection flag is added only in this file.
-import type { Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";
 import { type RegistryFlags, registryOf } from "./registry-flags.ts";
 import {
@@ -16,6 +16,10 @@ export interface ConnectionFlags extends SecurityFlags, RegistryFlags {
 }
 
 export type CommandConnection = ConnectionConfig & { readonly bootstrap: string };
+
+export function bootstrapOption(description = "brokers to connect to first"): Option {
+  return new Option("--bootstrap <host:port,...>", description).env("KAFKA_BOOTSTRAP");
+}
 
 /** Adds the connection flags. Commands differ in the description and default of --bootstrap. */
 export function withConnection(command: Command, bootstrap: Option): Command {

@@ -29,8 +29,12 @@ export function withHttpAccess(command: Command): Command {
   return command;
 }
 
-/** Parses the list of `--http`. */
-export function httpAddresses(text: string): string[] {
+export function httpListenersOption(): Option {
+  const about = "the brokers' HTTP listeners (ottla.http.listener; default: each client port + 2)";
+  return new Option("--http <host:port,...>", about).argParser(httpAddresses);
+}
+
+function httpAddresses(text: string): string[] {
   const all = text.split(",").map((address) => address.trim().replace(/^http:\/\//, ""));
   for (const address of all)
     if (!/^\S+:\d{1,5}$/.test(address))

@@ -1,13 +1,18 @@
 // adapter: options that many commands share, and connections to the cluster with Ottla's own client.
 
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { editDistance } from "../../base/nearest-name.ts";
 import type { Admin, AdminOptions, ClientEvent } from "../../client/index.ts";
 import { parseDuration } from "../../operations/reset/duration.ts";
 import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { connectionOf, type ConnectionFlags as ServerFlags, withConnection } from "./connection.ts";
+import {
+  bootstrapOption,
+  connectionOf,
+  type ConnectionFlags as ServerFlags,
+  withConnection,
+} from "./connection.ts";
 import { securityOf } from "./security-flags.ts";
 
 export interface ConnectionFlags extends ServerFlags {
@@ -20,9 +25,10 @@ const defaultServer = "127.0.0.1:9092";
 
 /** Adds the connection flags, --wait and --json to a command that talks to a cluster. */
 export function withCluster(command: Command): Command {
-  const bootstrap = new Option("--bootstrap <host:port,...>", "brokers to connect to first")
-    .env("KAFKA_BOOTSTRAP")
-    .default(defaultServer, `"${defaultServer}"; if it is down, the other ottla dev brokers are tried`);
+  const bootstrap = bootstrapOption().default(
+    defaultServer,
+    `"${defaultServer}"; if it is down, the other ottla dev brokers are tried`,
+  );
   return withConnection(command, bootstrap)
     .hook("preAction", (_, action) => fillBootstrap(action))
     .option("--wait <seconds>", "how long to wait for a cluster that is still starting", wholeNumber(1))
@@ -61,9 +67,8 @@ async function fillBootstrap(command: Command): Promise<void> {
 export async function defaultBootstrap(flags: Partial<ServerFlags> = {}): Promise<string> {
   const { bootstrap } = securityOf(flags);
   if (bootstrap !== undefined) return String(bootstrap);
-  const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { findBootstrap } = await import("./wait-for-cluster.ts");
-  return await findBootstrap(realClientEnv(), connectionOf({ ...flags, bootstrap: defaultServer }));
+  const { findBootstrap, env } = await loadWaits();
+  return await findBootstrap(env, connectionOf({ ...flags, bootstrap: defaultServer }));
 }
 
 /** Parses a whole number between `least` and `most`. */
@@ -128,36 +133,33 @@ export function configSetting(
  * Waits until a bootstrap server responds. Rejects after a few seconds with an error that says what to do.
  */
 export async function reachCluster(options: ConnectionFlags): Promise<void> {
+  const { waitForBootstrap, env } = await loadWaits();
   const { wait } = options;
-  const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { waitForBootstrap } = await import("./wait-for-cluster.ts");
-  await waitForBootstrap(
-    realClientEnv(),
-    connectionOf(options),
-    wait === undefined ? undefined : wait * 1_000,
-  );
+  await waitForBootstrap(env, connectionOf(options), wait === undefined ? undefined : wait * 1_000);
 }
 
 /** Rejects if the login or TLS is refused, but not if the cluster is down. */
 export async function checkLogin(options: ConnectionFlags): Promise<void> {
-  const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const contact = await import("./wait-for-cluster.ts");
-  await contact.checkLogin(realClientEnv(), connectionOf(options));
+  const waits = await loadWaits();
+  await waits.checkLogin(waits.env, connectionOf(options));
 }
 
 /** Also waits for an active controller. */
 export async function reachController(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);
-  const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { waitForController } = await import("./wait-for-cluster.ts");
-  await waitForController(realClientEnv(), connectionOf(options), (options.wait ?? 0) * 1_000);
+  const { waitForController, env } = await loadWaits();
+  await waitForController(env, connectionOf(options), (options.wait ?? 0) * 1_000);
 }
 
 /** For producers and consumers. Rejects within seconds if every broker advertises a wrong address. */
 export async function reachAdvertised(options: ConnectionFlags): Promise<void> {
+  const { waitForAdvertised, env } = await loadWaits();
+  await waitForAdvertised(env, connectionOf(options), (options.wait ?? 0) * 1_000);
+}
+
+async function loadWaits() {
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { waitForAdvertised } = await import("./wait-for-cluster.ts");
-  await waitForAdvertised(realClientEnv(), connectionOf(options), (options.wait ?? 0) * 1_000);
+  return { ...(await import("./wait-for-cluster.ts")), env: realClientEnv() };
 }
 
 /**
@@ -167,6 +169,15 @@ export async function reachAdvertised(options: ConnectionFlags): Promise<void> {
 export async function withAdmin<T>(options: ConnectionFlags, work: (admin: Admin) => Promise<T>): Promise<T> {
   await reachController(options);
   return await connected(options, work);
+}
+
+/** The action of a command that runs entirely in `withAdmin`. `work` also gets its arguments and options. */
+export function adminAction<Args extends unknown[]>(
+  work: (admin: Admin, ...args: Args) => Promise<void>,
+): (this: Command, ...args: Args) => Promise<void> {
+  return function (...args) {
+    return withAdmin(this.opts<ConnectionFlags>(), (admin) => work(admin, ...args));
+  };
 }
 
 /** A running broker responds within this time. */

@@ -1,14 +1,12 @@
 // adapter: `ottla schemas serve`: the flags of a schema registry that runs outside the brokers.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { collect, listenAddress } from "../console/command.ts";
-import { withConnection } from "../options/connection.ts";
+import { bootstrapOption, withConnection } from "../options/connection.ts";
 import { wholeNumber } from "../options/options.ts";
 import type { ServeFlags } from "./serve.ts";
 
 export function addSchemasServeCommand(schemas: Command): void {
-  const bootstrap = new Option("--bootstrap <host:port,...>", "brokers to connect to first")
-    .env("KAFKA_BOOTSTRAP")
-    .makeOptionMandatory();
+  const bootstrap = bootstrapOption().makeOptionMandatory();
   const command = withConnection(schemas.command("serve"), bootstrap)
     .description("run a schema registry for an Apache Kafka or Ottla cluster")
     .addOption(

@@ -10,6 +10,7 @@ import type { KeptTopic } from "../../streams/inspect/reset.ts";
 import { timeIn } from "../groups/reset-target.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
 import {
+  adminAction,
   type ConnectionFlags,
   type ExecuteOptions,
   isExecuted,
@@ -28,7 +29,7 @@ export function addStreamsCommands(program: Command): void {
   withCluster(streams.command("describe"))
     .argument("<application>", "the id that the program passes to `new Streams(...)`")
     .description("show the sub-topologies, operators, instances and tasks, with their lag")
-    .action(describe);
+    .action(adminAction(describe));
   withCluster(streams.command("top"))
     .argument("<application>", "the application id")
     .description("show the rate and lag of each task until Ctrl-C")
@@ -79,25 +80,23 @@ function instanceTable({ instances }: ApplicationSummary): string {
   return table(["instance", "host", "tasks", "on disk", "query address"], rows);
 }
 
-async function describe(application: string, options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const found = await describeApplication(admin, application);
-    if (options.json) return printJson(found);
-    const rows = found.tasks.map(({ task, topics, instance, committed, lag }) => [
-      task,
-      topics.join(", "),
-      instance,
-      committed,
-      lag,
-    ]);
-    const sections = [
-      `application ${visible(application)}  ${found.state}`,
-      ...(found.picture === null ? [] : [visibleText(found.picture.trimEnd())]),
-      found.instances.length === 0 ? withoutInstances(found) : instanceTable(found),
-      table(["task", "topics", "instance", "processed", "lag"], rows),
-    ];
-    print(sections.join("\n\n"));
-  });
+async function describe(admin: Admin, application: string, options: ConnectionFlags): Promise<void> {
+  const found = await describeApplication(admin, application);
+  if (options.json) return printJson(found);
+  const rows = found.tasks.map(({ task, topics, instance, committed, lag }) => [
+    task,
+    topics.join(", "),
+    instance,
+    committed,
+    lag,
+  ]);
+  const sections = [
+    `application ${visible(application)}  ${found.state}`,
+    ...(found.picture === null ? [] : [visibleText(found.picture.trimEnd())]),
+    found.instances.length === 0 ? withoutInstances(found) : instanceTable(found),
+    table(["task", "topics", "instance", "processed", "lag"], rows),
+  ];
+  print(sections.join("\n\n"));
 }
 
 interface TopOptions extends ConnectionFlags {
@@ -130,13 +129,7 @@ async function top(application: string, options: TopOptions): Promise<void> {
   });
 }
 
-interface ShownTask {
-  readonly task: string;
-  readonly topics: readonly string[];
-  readonly instance: string | null;
-  readonly perSecond: number | null;
-  readonly lag: number;
-}
+type ShownTask = ApplicationSummary["tasks"][number] & { readonly perSecond: number | null };
 
 function show(
   { application, state, instances }: ApplicationSummary,

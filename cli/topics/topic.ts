@@ -2,8 +2,10 @@
 
 import { type Command, InvalidArgumentError } from "commander";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
+import type { Admin } from "../../client/index.ts";
 import { listPartitions } from "../../operations/reset/look-up.ts";
 import {
+  adminAction,
   type ConnectionFlags,
   configSetting,
   wholeNumber,
@@ -41,7 +43,7 @@ export function addTopicCommands(program: Command): void {
     )
     .option("--config <name=value>", "a topic setting; may be repeated", configSetting)
     .option("--if-not-exists", "do nothing if the topic already exists")
-    .action(create);
+    .action(adminAction(create));
   withCluster(topic.command("list"))
     .description("list all topics")
     .option("--names", "print only the names, one per line")
@@ -56,26 +58,24 @@ export function addTopicCommands(program: Command): void {
   addTopicChangeCommands(topic);
 }
 
-async function create(name: string, options: CreateOptions): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const wanted = {
-      name,
-      ...(options.partitions === undefined ? {} : { partitions: options.partitions }),
-      ...(options.replication === undefined ? {} : { replicationFactor: options.replication }),
-      ...(options.config === undefined ? {} : { configs: options.config }),
-    };
-    const made = options.ifNotExists
-      ? await createTopicIfMissing(admin, wanted)
-      : (await admin.createTopics([wanted]))[0];
-    await admin.waitForTopic(name);
-    if (made === null) return options.json ? printJson({ name }) : print(`${name} already exists`);
-    if (options.json) printJson(made);
-    else {
-      const { partitions: count, replicationFactor: factor } = made!;
-      const replicas = `${factor} ${factor === 1 ? "replica" : "replicas"}`;
-      print(`created ${name} with ${count} ${count === 1 ? "partition" : "partitions"} and ${replicas}`);
-    }
-  });
+async function create(admin: Admin, name: string, options: CreateOptions): Promise<void> {
+  const wanted = {
+    name,
+    ...(options.partitions === undefined ? {} : { partitions: options.partitions }),
+    ...(options.replication === undefined ? {} : { replicationFactor: options.replication }),
+    ...(options.config === undefined ? {} : { configs: options.config }),
+  };
+  const made = options.ifNotExists
+    ? await createTopicIfMissing(admin, wanted)
+    : (await admin.createTopics([wanted]))[0];
+  await admin.waitForTopic(name);
+  if (made === null) return options.json ? printJson({ name }) : print(`${name} already exists`);
+  if (options.json) printJson(made);
+  else {
+    const { partitions: count, replicationFactor: factor } = made!;
+    const replicas = `${factor} ${factor === 1 ? "replica" : "replicas"}`;
+    print(`created ${name} with ${count} ${count === 1 ? "partition" : "partitions"} and ${replicas}`);
+  }
 }
 
 async function list(options: ListOptions): Promise<void> {

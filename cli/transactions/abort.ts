@@ -7,6 +7,7 @@ import type { TopicPartitions } from "../../operations/reset/plan.ts";
 import { isAbortable } from "../../operations/transactions/open.ts";
 import { parseTopicPartitions } from "../groups/group-arguments.ts";
 import {
+  adminAction,
   type ConnectionFlags,
   duration,
   type ExecuteOptions,
@@ -27,8 +28,6 @@ interface Search {
   idleFor?: number;
 }
 
-interface HangingOptions extends ConnectionFlags, Search {}
-
 interface AbortOptions extends ExecuteOptions, Search {
   hanging?: boolean;
   startOffset?: number;
@@ -37,7 +36,7 @@ interface AbortOptions extends ExecuteOptions, Search {
 export function addAbortCommands(transactions: Command): void {
   withSearch(withCluster(transactions.command("hanging")))
     .description("find open transactions that no coordinator will end, which block read_committed consumers")
-    .action(hanging);
+    .action(adminAction(hanging));
   withSearch(withExecute(transactions.command("abort")))
     .argument("[id...]", "transactional ids; their current producers are fenced")
     .description("abort open or hanging transactions to unblock consumers")
@@ -56,14 +55,12 @@ function withSearch(command: Command): Command {
     );
 }
 
-async function hanging(options: HangingOptions): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const found = await search(admin, options);
-    if (options.json) return printJson(found);
-    if (found.length === 0) return progress("no hanging transactions");
-    print(hangingTable(found, Date.now()));
-    progress(`to abort them: ${ottlaCommand("transactions abort --hanging --execute")}`);
-  });
+async function hanging(admin: Admin, options: ConnectionFlags & Search): Promise<void> {
+  const found = await search(admin, options);
+  if (options.json) return printJson(found);
+  if (found.length === 0) return progress("no hanging transactions");
+  print(hangingTable(found, Date.now()));
+  progress(`to abort them: ${ottlaCommand("transactions abort --hanging --execute")}`);
 }
 
 async function search(admin: Admin, { topic, idleFor }: Search): Promise<HangingTransaction[]> {

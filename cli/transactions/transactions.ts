@@ -1,12 +1,12 @@
 // adapter: `ottla transactions list | describe | producers`: transactional producers and their open
 // transactions. The other subcommands are in abort.ts.
 import type { Command } from "commander";
-import type { TransactionDescription, TransactionState } from "../../client/index.ts";
+import type { Admin, TransactionDescription, TransactionState } from "../../client/index.ts";
 import { listPartitions } from "../../operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
 import { openMsOf, openStates } from "../../operations/transactions/open.ts";
 import { parseTopicPartitions } from "../groups/group-arguments.ts";
-import { type ConnectionFlags, duration, oneOf, withAdmin, withCluster } from "../options/options.ts";
+import { adminAction, type ConnectionFlags, duration, oneOf, withCluster } from "../options/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { addAbortCommands, describeAll } from "./abort.ts";
 import { producerTable, transactionTable, transactionText } from "./tables.ts";
@@ -30,15 +30,15 @@ export function addTransactionCommands(program: Command): void {
       "only transactions that have been open for longer than this (90s, 1h30m)",
       duration,
     )
-    .action(list);
+    .action(adminAction(list));
   withCluster(transactions.command("describe"))
     .argument("<id...>", "transactional ids")
     .description("show the state, producer, timeout and partitions")
-    .action(describe);
+    .action(adminAction(describe));
   withCluster(transactions.command("producers"))
     .argument("<topic[:p,p]...>", "a topic, or some of its partitions", parseTopicPartitions)
     .description("show the active producers of partitions, and where their open transactions start")
-    .action(producers);
+    .action(adminAction(producers));
   addAbortCommands(transactions);
 }
 
@@ -47,36 +47,30 @@ interface ListOptions extends ConnectionFlags {
   openFor?: number;
 }
 
-async function list(options: ListOptions): Promise<void> {
+async function list(admin: Admin, options: ListOptions): Promise<void> {
   const { state, openFor } = options;
-  await withAdmin(options, async (admin) => {
-    const states = state ?? (openFor === undefined ? undefined : openStates);
-    const listed = await admin.listTransactions(states === undefined ? {} : { states });
-    const ids = listed.map(({ transactionalId }) => transactionalId);
-    const nowMs = Date.now();
-    const isWanted = (one: TransactionDescription): boolean =>
-      openFor === undefined || (openMsOf(one, nowMs) ?? -1) > openFor;
-    // An id can expire after it was listed.
-    const described = (await admin.describeTransactions(ids, { skipMissing: true })).filter(isWanted);
-    if (options.json) return printJson(described);
-    if (described.length === 0) progress("no transactions found");
-    print(transactionTable(described, nowMs));
-  });
+  const states = state ?? (openFor === undefined ? undefined : openStates);
+  const listed = await admin.listTransactions(states === undefined ? {} : { states });
+  const ids = listed.map(({ transactionalId }) => transactionalId);
+  const nowMs = Date.now();
+  const isWanted = (one: TransactionDescription): boolean =>
+    openFor === undefined || (openMsOf(one, nowMs) ?? -1) > openFor;
+  // An id can expire after it was listed.
+  const described = (await admin.describeTransactions(ids, { skipMissing: true })).filter(isWanted);
+  if (options.json) return printJson(described);
+  if (described.length === 0) progress("no transactions found");
+  print(transactionTable(described, nowMs));
 }
 
-async function describe(ids: string[], options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const described = await describeAll(admin, ids);
-    if (options.json) return printJson(described);
-    print(described.map((one) => transactionText(one, Date.now())).join("\n\n"));
-  });
+async function describe(admin: Admin, ids: string[], options: ConnectionFlags): Promise<void> {
+  const described = await describeAll(admin, ids);
+  if (options.json) return printJson(described);
+  print(described.map((one) => transactionText(one, Date.now())).join("\n\n"));
 }
 
-async function producers(topics: TopicPartitions[], options: ConnectionFlags): Promise<void> {
-  await withAdmin(options, async (admin) => {
-    const described = await admin.describeProducers(await listPartitions(admin, topics));
-    if (options.json) return printJson(described);
-    if (described.every((one) => one.producers.length === 0)) progress("no active producers");
-    print(producerTable(described, Date.now()));
-  });
+async function producers(admin: Admin, topics: TopicPartitions[], options: ConnectionFlags): Promise<void> {
+  const described = await admin.describeProducers(await listPartitions(admin, topics));
+  if (options.json) return printJson(described);
+  if (described.every((one) => one.producers.length === 0)) progress("no active producers");
+  print(producerTable(described, Date.now()));
 }

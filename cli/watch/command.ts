@@ -1,8 +1,13 @@
 // adapter: `ottla watch`: a live view of a cluster on the terminal.
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
-import { type ConnectionFlags, connectionOf, withConnection } from "../options/connection.ts";
-import { type HttpFlags, httpAccessOf, httpAddresses, withHttpAccess } from "../options/http-access.ts";
+import {
+  bootstrapOption,
+  type ConnectionFlags,
+  connectionOf,
+  withConnection,
+} from "../options/connection.ts";
+import { type HttpFlags, httpAccessOf, httpListenersOption, withHttpAccess } from "../options/http-access.ts";
 import { checkLogin, defaultBootstrap, reachCluster } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 
@@ -17,18 +22,11 @@ interface WatchCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
 }
 
 export function addWatchCommand(program: Command): void {
-  const bootstrap = new Option(
-    "--bootstrap <host:port,...>",
-    "brokers to connect to first (default: 127.0.0.1:9092)",
-  ).env("KAFKA_BOOTSTRAP");
+  const bootstrap = bootstrapOption("brokers to connect to first (default: 127.0.0.1:9092)");
   withHttpAccess(withConnection(program.command("watch"), bootstrap))
     .description("show a live view of brokers, partitions, events and write latency")
     .option("--data <dir>", "take all addresses from the data folder of an `ottla dev` cluster")
-    .option(
-      "--http <host:port,...>",
-      "the brokers' HTTP listeners (ottla.http.listener; default: each client port + 2)",
-      httpAddresses,
-    )
+    .addOption(httpListenersOption())
     .option("--topic <name>", "show only this topic's partitions and events")
     .option("--no-canary", "do not write the ten small test records per second to __ottla_canary")
     .option("--once", "print one snapshot and exit, without writing records")

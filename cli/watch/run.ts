@@ -4,6 +4,7 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ReadStream, WriteStream } from "node:tty";
+import { interruptedCode, signals } from "../launch/end-signals.ts";
 import { timeText, waitText } from "../output/amounts.ts";
 import { printed, printStyled, progress } from "../output/print.ts";
 import { jsonText } from "../output/visible.ts";
@@ -27,13 +28,11 @@ const snapshotMs = 1_000;
 const plainWidth = 120;
 /** Canary waits of at least this length are printed. */
 const longWaitMs = 250;
-/** The exit code that shells use for Ctrl-C. */
-const interruptedCode = 130;
 
 export async function watch(options: WatchOptions): Promise<void> {
   const requestTimeoutMs = options.once ? onceTimeoutMs : liveTimeoutMs;
   const gatherer = new Gatherer({ ...options, requestTimeoutMs });
-  const signalled = Promise.race(["SIGINT", "SIGTERM", "SIGHUP"].map((signal) => once(process, signal)));
+  const signalled = Promise.race(signals.map((signal) => once(process, signal)));
   const isLive = !options.once && !options.json && !options.plain && process.stdout.isTTY;
   try {
     if (isLive) await drawScreens(gatherer, signalled);

@@ -1,20 +1,7 @@
 // core: text with styles. Lines consist of spans, are cut or filled to a width, and get their colours at the
 // end. Every character is one column wide.
 
-export type Style =
-  | "plain"
-  | "title"
-  | "dim"
-  | "strong"
-  | "good"
-  | "warn"
-  | "bad"
-  | "broker0"
-  | "broker1"
-  | "broker2"
-  | "broker3"
-  | "broker4"
-  | "broker5";
+export type Style = keyof typeof codes;
 
 export interface Span {
   readonly text: string;
@@ -24,7 +11,7 @@ export interface Span {
 export type StyledLine = readonly Span[];
 
 /** SGR codes (ECMA-48). Red, yellow and green show the state; brokers have the other colours. */
-const codes: Readonly<Record<Style, string>> = {
+const codes = {
   plain: "",
   title: "1;7",
   dim: "2",

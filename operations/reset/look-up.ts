@@ -1,7 +1,6 @@
 // shell: collects what a reset of a group's offsets needs: whether the group has members, its committed
 // offsets, the log start and log end offsets, and offsets by time.
 import type { AdminClient } from "../../client/admin/admin.ts";
-import type { GroupState } from "../../client/admin/group-calls.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import { planReset, type ResetRow, type ResetTarget, type TopicPartitions } from "./plan.ts";
 
@@ -31,25 +30,14 @@ export const partitionKey = ({ topic, partition }: TopicPartition): string => `$
  * Returns whether the group exists.
  */
 export async function refuseLive(admin: GroupAdmin, group: string): Promise<boolean> {
-  const found = await stateOf(admin, group);
-  if (found === null) return false;
-  if (found.state === "Empty" || found.state === "Dead") return true;
-  const who = found.members === 1 ? "1 member" : `${found.members} members`;
-  throw new ResetRefused(`group ${group} is ${found.state} with ${who}: stop them first, then reset it`);
-}
-
-async function stateOf(
-  admin: GroupAdmin,
-  group: string,
-): Promise<{ state: GroupState; members: number } | null> {
-  try {
-    const [found] = await admin.describeGroups([group]);
-    return { state: found!.state, members: found!.members.length };
-  } catch (error) {
-    if (error instanceof Error && "errorName" in error && error.errorName === "GROUP_ID_NOT_FOUND")
-      return null;
+  const [found] = await admin.describeGroups([group]).catch((error: unknown) => {
+    if (error instanceof Error && "errorName" in error && error.errorName === "GROUP_ID_NOT_FOUND") return [];
     throw error;
-  }
+  });
+  if (found === undefined) return false;
+  if (found.state === "Empty" || found.state === "Dead") return true;
+  const who = found.members.length === 1 ? "1 member" : `${found.members.length} members`;
+  throw new ResetRefused(`group ${group} is ${found.state} with ${who}: stop them first, then reset it`);
 }
 
 /** The plan of the reset. Rejects with ResetRefused, or with ClientError UNKNOWN_TOPIC. */
