@@ -1,7 +1,6 @@
-// adapter: throughput and latency of a steady writer while brokers do other work: while a broker that was
-// away copies what it missed, and while old records of a compacted topic are removed. The writer sends at a
-// fixed rate (open loop), and latency counts from the moment a record was due, so a stall of the system shows
-// in full.
+// Throughput and latency of a steady writer while brokers do other work: while a broker that was away copies
+// what it missed, and while old records of a compacted topic are removed. The writer sends at a fixed rate
+// (open loop), and latency counts from the moment a record was due, so a stall of the system shows in full.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Admin, Producer, type ProducerRecord } from "../client/index.ts";
 import { isInSync } from "../operations/canary/failover.ts";

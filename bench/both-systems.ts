@@ -1,4 +1,4 @@
-// adapter: the two systems of a comparison. Ottla is restarted for each number of brokers and flush
+// The two systems of a comparison. Ottla is restarted for each number of brokers and flush
 // policy. Apache Kafka is started once for each number of brokers and keeps running. Both are warmed up
 // before the first measurement, in windows that each write to a new topic, so that the disk does not fill.
 import { type Bench, inSequence } from "./compare.ts";

@@ -1,4 +1,4 @@
-// adapter: the child processes and temporary folders of a benchmark. An interrupted benchmark exits without
+// The child processes and temporary folders of a benchmark. An interrupted benchmark exits without
 // unwinding, so both are also cleaned up when this process exits.
 import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-// adapter: the heart of `ottla bench`. A benchmark compares *sides* (Ottla, Kafka, a bare program) in
+// The heart of `ottla bench`. A benchmark compares *sides* (Ottla, Kafka, a bare program) in
 // alternating *runs*. In the fixed benchmarks each figure of a run becomes a *row* of the report. For a load
 // that the user describes, run/ keeps all figures of each *point*: a partition count with a flush policy.
 // systems/ starts the clusters, load/ generates load in a child process, and measure/ has the statistics.

@@ -1,4 +1,4 @@
-// adapter: a worker of Ottla Connect compared with Kafka Connect, each on its own system's broker: file to
+// A worker of Ottla Connect compared with Kafka Connect, each on its own system's broker: file to
 // topic and back, memory, startup, and the time until a killed worker's tasks resume.
 import { spawn, spawnSync } from "node:child_process";
 import { appendFileSync, existsSync, globSync, rmSync, statSync, writeFileSync } from "node:fs";

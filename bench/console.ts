@@ -1,4 +1,4 @@
-// adapter: the web console on a cluster with many topics and groups: how soon its lists arrive, how fast it
+// The web console on a cluster with many topics and groups: how soon its lists arrive, how fast it
 // searches, and how long the overview waits meanwhile. Each run starts a new console, so nothing is cached.
 import { type StdioOptions, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

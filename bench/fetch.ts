@@ -1,4 +1,4 @@
-// adapter: reading from the page cache, where one consumer reads a partition that was just written again and
+// Reading from the page cache, where one consumer reads a partition that was just written again and
 // again; and the time from writing a record until a consumer has it.
 import { realCodecs } from "../base/real/codecs.ts";
 import { makeBatch } from "../operations/canary/produce-frame.ts";

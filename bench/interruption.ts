@@ -1,4 +1,4 @@
-// adapter: handles Ctrl-C during a benchmark. Usually the process exits at once, which also stops everything
+// Handles Ctrl-C during a benchmark. Usually the process exits at once, which also stops everything
 // that it started. On a cluster that it did not start, it first aborts its loads and deletes its topics.
 import { pollUntil } from "../operations/canary/failover.ts";
 

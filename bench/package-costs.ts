@@ -1,4 +1,4 @@
-// adapter: what importing the package costs in CPU time, and how long test clusters and groups inside a test
+// What importing the package costs in CPU time, and how long test clusters and groups inside a test
 // process take to start.
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-// adapter: measurements with many partitions: throughput with three replicas for growing numbers of
+// Measurements with many partitions: throughput with three replicas for growing numbers of
 // partitions, compared with the smallest number; how fast partitions are created; and what partitions cost
 // that nobody uses. Each partition is written before the clock starts.
 import { setTimeout as sleep } from "node:timers/promises";

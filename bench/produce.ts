@@ -1,4 +1,4 @@
-// adapter: writing with 1 and 3 replicas and both flush policies, with batches of 16 and 64 KiB of records of
+// Writing with 1 and 3 replicas and both flush policies, with batches of 16 and 64 KiB of records of
 // 1 KiB, and with one record in each request: throughput in a closed loop, latency in an open one.
 import { type Bench, compare } from "./compare.ts";
 import type { LoadResult, ProduceLoad } from "./load/load-spec.ts";

@@ -1,4 +1,4 @@
-// adapter: the time from the start of the processes until all brokers are ready, the time until the first
+// The time from the start of the processes until all brokers are ready, the time until the first
 // acknowledged record, and the memory of an idle cluster. Folders are formatted before the clock starts.
 // Every run starts all brokers of a new cluster at once.
 import { setTimeout as sleep } from "node:timers/promises";

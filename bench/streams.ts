@@ -1,4 +1,4 @@
-// adapter: Ottla Streams compared with Kafka Streams, each on its own system's broker: a stateless map, a
+// Ottla Streams compared with Kafka Streams, each on its own system's broker: a stateless map, a
 // count by key, and the time from the start of the process to the first result.
 import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";

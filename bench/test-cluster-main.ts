@@ -1,4 +1,4 @@
-// entry: starts clusters inside this process and reads with groups, as a test does, and reports the times to
+// Starts clusters inside this process and reads with groups, as a test does, and reports the times to
 // the parent process.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Consumer } from "../client/index.ts";

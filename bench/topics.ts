@@ -1,4 +1,4 @@
-// adapter: topics for measurements. Each is created, has leaders and in-sync replicas before the clock
+// Topics for measurements. Each is created, has leaders and in-sync replicas before the clock
 // starts, and is deleted afterwards.
 import { readdirSync } from "node:fs";
 import { Admin } from "../client/index.ts";

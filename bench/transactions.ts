@@ -1,4 +1,4 @@
-// adapter: what transactions cost, with Ottla's client on both systems: the rate of a producer that commits
+// What transactions cost, with Ottla's client on both systems: the rate of a producer that commits
 // repeatedly, small transactions in sequence, and readers of committed records. Loads that are
 // compared with each other run in one process in the order A B B A, so that slow changes of the machine
 // affect them equally.

@@ -1,4 +1,4 @@
-// core: the warm-up of a system before its first measurement: when its rate has settled, how the time is
+// The warm-up of a system before its first measurement: when its rate has settled, how the time is
 // shared between several loads, and what the report says about it.
 
 export interface WarmedLoad {

@@ -1,4 +1,4 @@
-// entry: the command line. Each family of commands has a folder; options/, output/ and launch/ are shared.
+// The command line. Each family of commands has a folder; options/, output/ and launch/ are shared.
 // This file loads and runs the requested command, prints any error to stderr, and sets the exit code: 0 for
 // success, 1 if the cluster refused or failed, 2 for wrong usage or input.
 import { Command, CommanderError, Help } from "commander";

@@ -1,4 +1,4 @@
-// core: the two kinds of failure of a command. They decide its exit code.
+// The two kinds of failure of a command. They decide its exit code.
 import { FormatError } from "../base/formats/format-error.ts";
 
 /** Wrong usage or input: exit code 2. The message names the problem and what to do. */

@@ -1,4 +1,4 @@
-// adapter: finds the built pages. A package ships them. A clone runs unbuilt, so there they are built at
+// Finds the built pages. A package ships them. A clone runs unbuilt, so there they are built at
 // first use and again after their sources have changed.
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";

@@ -1,4 +1,4 @@
-// entry: builds the package `ottla-client` in packages/ottla-client/, from the sources of `import "ottla"`.
+// Builds the package `ottla-client` in packages/ottla-client/, from the sources of `import "ottla"`.
 // `npm run pack:client` runs it.
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// entry: builds the console's pages into the folder that its argument names. All files are in that one folder
+// Builds the console's pages into the folder that its argument names. All files are in that one folder
 // and refer to each other by relative URLs, so the console also works under a path prefix.
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";

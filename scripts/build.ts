@@ -1,4 +1,4 @@
-// entry: builds the package `ottla` in dist/. build-client.ts builds `ottla-client`.
+// Builds the package `ottla` in dist/. build-client.ts builds `ottla-client`.
 //
 // The library, the command line, threads and child processes are one graph of ES modules. Their entry points,
 // declarations and data files have the same paths as in the sources, and the code is in dist/chunks/.

@@ -1,4 +1,4 @@
-// entry: writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test
+// Writes docs/reference/config.md from the tables of settings. Run it after changing a setting; a test
 // fails until then.
 
 import { writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// entry: writes docs/reference/connectors.md. Run it after changing an option; a test fails until then.
+// Writes docs/reference/connectors.md. Run it after changing an option; a test fails until then.
 import { writeFileSync } from "node:fs";
 import type { ConnectorType } from "../connect/config/connector-types.ts";
 import { frameworkTable } from "../connect/config/framework-options.ts";

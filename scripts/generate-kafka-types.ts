@@ -1,4 +1,4 @@
-// entry: writes proto/kafka/generated/messages.ts, the TypeScript types of all Kafka messages. Run it after
+// Writes proto/kafka/generated/messages.ts, the TypeScript types of all Kafka messages. Run it after
 // changing proto/kafka/apis/ or record-schemas.ts; a test fails until then.
 //
 // Each struct becomes an interface with the fields of all versions. Decoded values have all of them: fields

@@ -1,6 +1,5 @@
-// entry: writes proto/peer/generated/messages.ts from proto/peer/peer.proto: the types of all messages
-// between brokers, and the tables that the codec uses. Run it after changing the .proto; a test fails until
-// then.
+// Writes proto/peer/generated/messages.ts from proto/peer/peer.proto: the types of all messages between
+// brokers, and the tables that the codec uses. Run it after changing the .proto; a test fails until then.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import protobuf, { type Enum, type Field, type Namespace, type Type } from "protobufjs";
 

@@ -1,4 +1,4 @@
-// entry: writes docs/reference/protocol.md: the tested clients, and the APIs with the versions that brokers
+// Writes docs/reference/protocol.md: the tested clients, and the APIs with the versions that brokers
 // support. Run it after changing proto/kafka/apis/ or the version of a client; a test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import { limits } from "../base/limits.ts";

@@ -1,4 +1,4 @@
-// entry: writes the table in docs/operate/timeline.md from the kinds of events. Run it after changing one; a
+// Writes the table in docs/operate/timeline.md from the kinds of events. Run it after changing one; a
 // test fails until then.
 import { readFileSync, writeFileSync } from "node:fs";
 import { timelineKinds } from "../services/timeline/timeline-kinds.ts";

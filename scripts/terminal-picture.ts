@@ -1,4 +1,4 @@
-// entry: turns the content of a terminal, as `tmux capture-pane -e -p` writes it, into an SVG picture:
+// Turns the content of a terminal, as `tmux capture-pane -e -p` writes it, into an SVG picture:
 //
 //   tmux capture-pane -e -p -t watch | node scripts/terminal-picture.ts "a title" > docs/pictures/watch.svg
 import { readFileSync } from "node:fs";

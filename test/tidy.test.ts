@@ -31,15 +31,20 @@ function mayImport(from: SourceFile, to: string): boolean {
 
 const isTestFile = (file: SourceFile): boolean =>
   file.path.endsWith(".test.ts") || file.path.startsWith("test/");
-const isOutside = (file: SourceFile): boolean => ["adapter", "entry", "test"].includes(file.kind);
+const isOutside = (file: SourceFile): boolean => ["adapter", "entry", "test", ""].includes(file.kind);
 
 describe("the tree", () => {
   it("has source files", () => {
     expect(tree.length).toBeGreaterThan(50);
   });
 
-  it("has the kind of each file in its first line", () => {
-    expect(tree.filter((file) => file.kind === "").map((file) => file.path)).toEqual([]);
+  it("starts each file with a comment, which names its kind in tests and simulated folders", () => {
+    const needsKind = (file: SourceFile): boolean =>
+      isTestFile(file) || !rules.unsimulated.some((folder) => file.path.startsWith(folder));
+    const wrong = tree.filter(
+      (file) => !file.text.startsWith("// ") || needsKind(file) === (file.kind === ""),
+    );
+    expect(wrong.map((file) => file.path)).toEqual([]);
     expect(
       tree.filter((file) => isTestFile(file) !== (file.kind === "test")).map((file) => file.path),
     ).toEqual([]);
@@ -110,7 +115,9 @@ describe("the tree", () => {
     const wrong = tree.flatMap((file) => {
       if (file.kind === "core" && file.isAsync) return [`${file.path}: a core is not async`];
       if (file.kind === "core") {
-        const shells = file.imports.filter((to) => ["shell", "adapter"].includes(byPath.get(to)?.kind ?? ""));
+        const shells = file.imports.filter((to) =>
+          ["shell", "adapter", ""].includes(byPath.get(to)?.kind ?? "core"),
+        );
         return shells.map((to) => `${file.path}: a core imports ${to}`);
       }
       if (file.kind === "port" && file.functions.length > 0) return [`${file.path}: a port has no code`];

@@ -1,4 +1,4 @@
-// adapter: the container of one broker: its listeners, advertised addresses and mapped ports.
+// The container of one broker: its listeners, advertised addresses and mapped ports.
 import { randomBytes } from "node:crypto";
 import { GenericContainer, getContainerRuntimeClient, Wait } from "testcontainers";
 

@@ -1,6 +1,5 @@
-// adapter: an Ottla cluster in containers. It mirrors testcontainers' Kafka container, so that a test suite
-// can switch by changing one import: clients on the host use the mapped port 9093, other containers port
-// 9092.
+// An Ottla cluster in containers. It mirrors testcontainers' Kafka container, so that a test suite can switch
+// by changing one import: clients on the host use the mapped port 9093, other containers port 9092.
 //
 // A broker tells its clients the address to connect to, so it must know its mapped port before it starts.
 // That is why the ports are chosen here, with another attempt if one is in use. They stay the same when a

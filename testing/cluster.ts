@@ -1,4 +1,4 @@
-// adapter: a cluster of brokers inside a test's process, with clients that are closed together with it.
+// A cluster of brokers inside a test's process, with clients that are closed together with it.
 import { createHmac } from "node:crypto";
 import { FormatError } from "../base/formats/format-error.ts";
 import { hasBrokerCode } from "../client/errors.ts";

@@ -1,4 +1,4 @@
-// entry: `import { Cluster } from "ottla/testing"`, clusters inside the process of a test. See
+// `import { Cluster } from "ottla/testing"`, clusters inside the process of a test. See
 // docs/guide/testing.md.
 
 export type { ClusterOptions, LogLine, Settings } from "../services/embedded/cluster-options.ts";

@@ -1,4 +1,4 @@
-// core: frames of the load generator as the bare programs read them and respond. The correlation id of a
+// Frames of the load generator as the bare programs read them and respond. The correlation id of a
 // prepared Produce request is its partition, so nothing else of the request has to be decoded.
 
 import { produceVersions } from "../../operations/canary/produce-frame.ts";

@@ -1,4 +1,4 @@
-// adapter: connections between the leader and the followers of the bare programs: plain TCP, or a
+// Connections between the leader and the followers of the bare programs: plain TCP, or a
 // bidirectional stream of grpc-js as the product uses it (opened by the follower, with a window of 8 MB and
 // bytes instead of messages). Followers acknowledge a number of frames.
 //

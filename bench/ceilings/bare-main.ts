@@ -1,7 +1,6 @@
-// entry: a bare program that does only the input and output of a broker: it receives frames over TCP, appends
-// them to a file unchanged, sends them to the followers, and responds once all of them have written it.
-// It has no checksums, offsets, indexes or epochs. Its rate is the most that a broker could reach on this
-// machine.
+// A bare program that does only the input and output of a broker: it receives frames over TCP, appends them
+// to a file unchanged, sends them to the followers, and responds once all of them have written it. It has no
+// checksums, offsets, indexes or epochs. Its rate is the most that a broker could reach on this machine.
 import { openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Socket } from "../../base/ports/network.ts";

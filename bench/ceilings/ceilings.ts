@@ -1,4 +1,4 @@
-// adapter: compares Ottla with bare programs on the same machine, under the same load and in the same run:
+// Compares Ottla with bare programs on the same machine, under the same load and in the same run:
 // appending over plain TCP, and appending with replication over plain TCP and over grpc-js.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// adapter: the longest gap of a producer when a broker is killed, stopped or stuck. The producer writes one
+// The longest gap of a producer when a broker is killed, stopped or stuck. The producer writes one
 // record after the other with acks=all to one partition with 3 replicas, with the same minimal client for
 // both systems. Each system runs all of its rounds in one go, and the numbers of rounds may differ. Under
 // heavy load the gap is that of the partition that waited longest.

@@ -1,4 +1,4 @@
-// adapter: measurements of group coordinators: commits of many small groups (how many per second, and their
+// Measurements of group coordinators: commits of many small groups (how many per second, and their
 // latency at a fixed rate), the gap in commits when the coordinator is killed, how many idle groups with
 // their heartbeats a cluster can have, and how long a broker loads its groups after a restart. A commit is
 // one request with one offset. Both systems acknowledge it when all in-sync replicas have it; Ottla also

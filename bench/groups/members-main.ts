@@ -1,6 +1,5 @@
-// entry: a process with group members. They join and leave on request, and report which partitions they get
-// and read. It is a separate process so that it can be killed, and so that its CPU time is measured
-// separately.
+// A process with group members. They join and leave on request, and report which partitions they get and
+// read. It is a separate process so that it can be killed, and so that its CPU time is measured separately.
 import { Consumer, type TopicPartition } from "../../client/index.ts";
 import { systemMonotonicMs } from "../measure/machine.ts";
 import type { MemberCommand, MemberEvent, MemberSetup } from "./members.ts";

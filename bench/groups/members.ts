@@ -1,4 +1,4 @@
-// core: which group member reads which partition, and since when, from the reports of the members; and the
+// Which group member reads which partition, and since when, from the reports of the members; and the
 // messages between a process with members and its parent. Reports of two members may arrive in any order, so
 // a partition counts as read only while exactly one member has it and has delivered a record of it since.
 import type { BenchConnection } from "../systems/bench-cluster.ts";

@@ -1,4 +1,4 @@
-// adapter: how long partitions need to move between group members: when a group starts, when a member joins,
+// How long partitions need to move between group members: when a group starts, when a member joins,
 // leaves or is killed, and when the topic gets more partitions. The time ends when every partition is read by
 // its new owner.
 import { type Bench, compareRows, inSequence } from "../compare.ts";

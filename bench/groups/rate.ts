@@ -1,4 +1,4 @@
-// adapter: how fast a group reads from the page cache, by number of consumers and partitions. Each consumer
+// How fast a group reads from the page cache, by number of consumers and partitions. Each consumer
 // is a separate process and starts again from the first record at the end.
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Bench, compareRows } from "../compare.ts";

@@ -1,4 +1,4 @@
-// adapter: a group whose members run in separate processes, and the time until all partitions are read by
+// A group whose members run in separate processes, and the time until all partitions are read by
 // their owners.
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";

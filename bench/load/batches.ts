@@ -1,4 +1,4 @@
-// core: batches with values cut from a text, so that they compress as well as the text; the size of a batch,
+// Batches with values cut from a text, so that they compress as well as the text; the size of a batch,
 // and the number of records that fit into one; and the headers of the batches in a response.
 import type { Codecs, CompressionName } from "../../base/ports/codecs.ts";
 import { buildBatch, recordBytes } from "../../proto/batch/build.ts";

@@ -1,4 +1,4 @@
-// adapter: two loads that read only the headers of fetch responses. In the first, one connection fetches a
+// Two loads that read only the headers of fetch responses. In the first, one connection fetches a
 // partition from start to end again and again, one request at a time. The second writes records at a fixed
 // rate and measures the time until each of them is read.
 import { realCodecs } from "../../base/real/codecs.ts";

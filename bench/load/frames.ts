@@ -1,4 +1,4 @@
-// core: prepared requests as bytes, and the fields that the load generator reads from their responses. A
+// Prepared requests as bytes, and the fields that the load generator reads from their responses. A
 // request is encoded once and sent repeatedly, so that encoding costs nothing while the clock runs.
 import type { Codecs } from "../../base/ports/codecs.ts";
 import {

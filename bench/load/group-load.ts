@@ -1,4 +1,4 @@
-// adapter: loads of many small groups, over few connections to their coordinators: commits in a closed loop,
+// Loads of many small groups, over few connections to their coordinators: commits in a closed loop,
 // commits at a fixed rate, one commit of each group, or members that only send heartbeats.
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// adapter: what a load must know about the cluster: API versions, the leaders of a topic and the coordinators
+// What a load must know about the cluster: API versions, the leaders of a topic and the coordinators
 // of groups. Leaders move, and a broker may not know yet that it leads a new topic, so the loads refresh
 // their routes after each refusal.
 import { setTimeout as sleep } from "node:timers/promises";

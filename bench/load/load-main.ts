@@ -1,4 +1,4 @@
-// entry: a process for loads: receives specifications from its parent, runs one load at a time, reports
+// A process for loads: receives specifications from its parent, runs one load at a time, reports
 // the results and ends. It is a separate process so that its CPU time is measured separately and nothing else
 // uses its event loop.
 import type { LoadCommand, LoadLink, LoadResult, LoadSpec } from "./load-spec.ts";

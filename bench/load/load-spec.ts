@@ -1,4 +1,4 @@
-// port: the specification of a load, its reports and its result, sent as JSON between a load process and its
+// The specification of a load, its reports and its result, sent as JSON between a load process and its
 // parent.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";

@@ -1,4 +1,4 @@
-// adapter: counts requests, bytes, latencies and errors while the clock runs, and measures the CPU time of
+// Counts requests, bytes, latencies and errors while the clock runs, and measures the CPU time of
 // the load process and of the servers; also calls a function at a fixed rate. Nothing counts before `begin`
 // or after `end`, except the samples and the number of all records.
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// adapter: makes a client use the older transaction protocol, by hiding `transaction.version` from the
+// Makes a client use the older transaction protocol, by hiding `transaction.version` from the
 // brokers' feature list. This lets us measure both protocols with the same client and brokers.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Socket, SocketEvents } from "../../base/ports/network.ts";

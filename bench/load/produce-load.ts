@@ -1,4 +1,4 @@
-// adapter: sends prepared Produce requests over many connections to the leaders, in a closed loop (a fixed
+// Sends prepared Produce requests over many connections to the leaders, in a closed loop (a fixed
 // number of requests in flight on each connection) or an open one (a fixed rate). Before the clock starts,
 // refused requests are sent to the new leader, and the clock starts once each partition was written. A load
 // that retries does this during the whole time, and also opens ended connections again.

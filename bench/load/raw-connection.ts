@@ -1,4 +1,4 @@
-// adapter: a connection of the load generator: sends prepared frames and reads only the first bytes of the
+// A connection of the load generator: sends prepared frames and reads only the first bytes of the
 // responses. It receives into one buffer, so that large responses allocate no memory. `FrameSource` holds the
 // prepared requests for all partitions.
 import { readFileSync } from "node:fs";

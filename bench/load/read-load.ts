@@ -1,4 +1,4 @@
-// adapter: consumers of a topic while others write to it. Either each reads the whole topic with its own
+// Consumers of a topic while others write to it. Either each reads the whole topic with its own
 // requests and decodes only the headers of batches, or all are members of one group with Ottla's client. They
 // start and stop counting on request. Also reads whole topics, by a group or by a single consumer.
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// core: figures from the results of loads: rates, costs, totals, and whether a load sustained its rate.
+// Figures from the results of loads: rates, costs, totals, and whether a load sustained its rate.
 import { WaitHistogram } from "../measure/histogram.ts";
 import type { LoadResult } from "./load-spec.ts";
 

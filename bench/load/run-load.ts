@@ -1,4 +1,4 @@
-// adapter: runs loads in a separate process.
+// Runs loads in a separate process.
 import { fileURLToPath } from "node:url";
 import { Child } from "../child.ts";
 import type { BenchCluster } from "../systems/bench-cluster.ts";

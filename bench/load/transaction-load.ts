@@ -1,6 +1,5 @@
-// adapter: loads with transactions, by Ottla's client: a producer that commits repeatedly while it
-// writes as much as it can, small transactions in sequence, and a topic that is filled by
-// transactions.
+// Loads with transactions, by Ottla's client: a producer that commits repeatedly while it writes as much as
+// it can, small transactions in sequence, and a topic that is filled by transactions.
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { ProducerRecord, Transaction } from "../../client/index.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";

@@ -1,4 +1,4 @@
-// adapter: writes one small record to each of some partitions, as soon as each has a leader. Refused requests
+// Writes one small record to each of some partitions, as soon as each has a leader. Refused requests
 // are retried, so the topic may be new.
 import { realCodecs } from "../../base/real/codecs.ts";
 import { Admin } from "../../client/index.ts";

@@ -1,4 +1,4 @@
-// core: an HdrHistogram of latencies, accurate to a microsecond or three significant digits. Node's own
+// An HdrHistogram of latencies, accurate to a microsecond or three significant digits. Node's own
 // histogram will not do, because results travel from the load process to its parent as JSON.
 import { build, decodeFromCompressedBase64, encodeIntoCompressedBase64 } from "hdr-histogram-js";
 

@@ -1,4 +1,4 @@
-// adapter: facts about this machine and its processes, mostly from /proc: CPU time, memory, the process
+// Facts about this machine and its processes, mostly from /proc: CPU time, memory, the process
 // behind a port, and the read-ahead of a disk; also claims free memory before a measurement.
 import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";

@@ -1,4 +1,4 @@
-// core: combines repeated runs: the median and range of a figure, the ratio of two sides, and a row of a
+// Combines repeated runs: the median and range of a figure, the ratio of two sides, and a row of a
 // report, which has both for every side.
 import type { SystemName } from "../systems/bench-cluster.ts";
 

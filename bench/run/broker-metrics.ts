@@ -1,4 +1,4 @@
-// core: reads the metrics of a broker: how long the main thread of Ottla was busy without a break, and the
+// Reads the metrics of a broker: how long the main thread of Ottla was busy without a break, and the
 // CPU time and memory of the process.
 
 export interface HeldReading {

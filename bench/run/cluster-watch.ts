@@ -1,7 +1,6 @@
-// adapter: watches a cluster under load: how often leaders moved (from the leader epochs of a topic), how
-// often a broker was considered dead, how long main threads were busy, and the CPU time and memory of the
-// brokers. Ottla lists dead brokers in its timeline; for other systems the list of brokers is read
-// repeatedly.
+// Watches a cluster under load: how often leaders moved (from the leader epochs of a topic), how often a
+// broker was considered dead, how long main threads were busy, and the CPU time and memory of the brokers.
+// Ottla lists dead brokers in its timeline; for other systems the list of brokers is read repeatedly.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { getFromNode, type HttpAccess, openAccess } from "../../base/real/http-client.ts";

@@ -1,4 +1,4 @@
-// adapter: measures a load that the user describes. Each run creates a topic, starts readers and then
+// Measures a load that the user describes. Each run creates a topic, starts readers and then
 // writers, watches the brokers meanwhile, and compares the number of records in the topic with the
 // acknowledged ones. For a steady load a difference and all leader changes are part of the result.
 import type { Admin } from "../../client/index.ts";

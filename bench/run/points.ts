@@ -1,4 +1,4 @@
-// core: combines the runs of one point: median, minimum and maximum of each figure, the latencies of all
+// Combines the runs of one point: median, minimum and maximum of each figure, the latencies of all
 // runs together, and the ratio of the first side to each other one. Also estimates how long a run takes.
 import type { LoadTarget, ProduceLoad } from "../load/load-spec.ts";
 import { type WaitCounts, WaitHistogram, type WaitSummary } from "../measure/histogram.ts";

@@ -1,4 +1,4 @@
-// port: the description of a load, the results of its runs, and the interface that shows their progress.
+// The description of a load, the results of its runs, and the interface that shows their progress.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
 import type { Spread } from "../measure/row.ts";

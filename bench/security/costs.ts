@@ -1,4 +1,4 @@
-// adapter: what security costs: TLS compared with Apache Kafka, many ACLs compared with no authorizer, and
+// What security costs: TLS compared with Apache Kafka, many ACLs compared with no authorizer, and
 // many logins at once.
 import { randomUUID } from "node:crypto";
 import { Admin } from "../../client/index.ts";

@@ -1,4 +1,4 @@
-// adapter: a throwaway authority and node certificate, as settings that Ottla and Apache Kafka both accept.
+// A throwaway authority and node certificate, as settings that Ottla and Apache Kafka both accept.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createAuthority, issueCertificate } from "../../base/real/tls/authority.ts";

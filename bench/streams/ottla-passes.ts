@@ -1,5 +1,4 @@
-// entry: Ottla Streams for `ottla bench streams`, as KafkaStreamsPasses.java: BOOTSTRAP INPUT OUTPUT
-// STATE-FOLDER.
+// Ottla Streams for `ottla bench streams`, as KafkaStreamsPasses.java: BOOTSTRAP INPUT OUTPUT STATE-FOLDER.
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 

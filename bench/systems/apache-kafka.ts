@@ -1,4 +1,4 @@
-// adapter: starts and stops Apache Kafka for a benchmark, with the scripts in bench/kafka/ or in a folder of
+// Starts and stops Apache Kafka for a benchmark, with the scripts in bench/kafka/ or in a folder of
 // the user's.
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-// port: a cluster for benchmarks, of Ottla or of another system, and the function that starts one.
+// A cluster for benchmarks, of Ottla or of another system, and the function that starts one.
 import type { HttpAccess } from "../../base/real/http-client.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import type { WireConfig } from "../../operations/canary/wire.ts";

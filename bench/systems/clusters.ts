@@ -1,4 +1,4 @@
-// adapter: running clusters that a benchmark uses but never stops or kills. Finds out which system a cluster
+// Running clusters that a benchmark uses but never stops or kills. Finds out which system a cluster
 // is, its flush policy, and where the CPU time and memory of its brokers can be read.
 import { existsSync } from "node:fs";
 import type { HttpAccess } from "../../base/real/http-client.ts";

@@ -1,4 +1,4 @@
-// adapter: preloaded into a broker process with `node --import`. While there is a file named `stuck` beside
+// Preloaded into a broker process with `node --import`. While there is a file named `stuck` beside
 // the broker's properties, fsync does not return.
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";

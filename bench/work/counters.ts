@@ -1,4 +1,4 @@
-// adapter: reads the counters of running brokers: allocated bytes from probe.ts, and system calls from /proc.
+// Reads the counters of running brokers: allocated bytes from probe.ts, and system calls from /proc.
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";

@@ -1,4 +1,4 @@
-// core: turns counter readings into work per request, and compares the repeats of two source trees.
+// Turns counter readings into work per request, and compares the repeats of two source trees.
 import { median } from "../measure/row.ts";
 
 export const figures = ["heapBytes", "calls"] as const;

@@ -1,4 +1,4 @@
-// adapter: counts the brokers' work per request. Unlike time, counts hardly depend on what else the machine
+// Counts the brokers' work per request. Unlike time, counts hardly depend on what else the machine
 // does, so they show small regressions. A case sends a fixed number of requests (requests.ts), and
 // reads the brokers' counters around each (counters.ts); figures.ts does the arithmetic.
 import { Admin } from "../../client/index.ts";

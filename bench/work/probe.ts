@@ -1,4 +1,4 @@
-// entry: preloaded into the brokers of `ottla bench work` with `--import`. It responds to each byte on a Unix
+// Preloaded into the brokers of `ottla bench work` with `--import`. It responds to each byte on a Unix
 // socket with the number of bytes allocated on the JavaScript heap so far. It imports nothing of Ottla, so it
 // works with any commit.
 import { createServer } from "node:net";

@@ -1,4 +1,4 @@
-// adapter: the requests whose work is counted. Each case has one connection with one request in flight, so
+// The requests whose work is counted. Each case has one connection with one request in flight, so
 // that the brokers cannot batch more on a busy machine than on a quiet one.
 import { realCodecs } from "../../base/real/codecs.ts";
 import {

@@ -1,4 +1,4 @@
-// adapter: `ottla bench all`: runs all measurements in sequence, each in a separate process, so
+// `ottla bench all`: runs all measurements in sequence, each in a separate process, so
 // that a failed one does not stop the others.
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Command } from "commander";

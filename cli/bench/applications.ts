@@ -1,4 +1,4 @@
-// adapter: the benchmarks of what runs beside the brokers: Streams, Connect, the console and the npm package.
+// The benchmarks of what runs beside the brokers: Streams, Connect, the console and the npm package.
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { type Bench, inSequence } from "../../bench/compare.ts";

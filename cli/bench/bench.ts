@@ -1,4 +1,4 @@
-// adapter: `ottla bench`: figures of this machine, for Ottla alone or alternating with Apache Kafka, as
+// `ottla bench`: figures of this machine, for Ottla alone or alternating with Apache Kafka, as
 // tables or JSON. Progress goes to stderr.
 import type { Command } from "commander";
 import { addAllCommand } from "./all.ts";

@@ -1,4 +1,4 @@
-// adapter: the benchmarks that put a fixed load on warm brokers.
+// The benchmarks that put a fixed load on warm brokers.
 import type { Command } from "commander";
 import { measureCeilings } from "../../bench/ceilings/ceilings.ts";
 import { inSequence } from "../../bench/compare.ts";

@@ -1,4 +1,4 @@
-// core: draws a line chart as SVG, with axes, a legend and the spread of each point. A page that embeds
+// Draws a line chart as SVG, with axes, a legend and the spread of each point. A page that embeds
 // charts includes `chartStyle` once.
 import {
   type Attributes,

@@ -1,4 +1,4 @@
-// adapter: `ottla bench cores`: a node with several brokers (ottla.brokers.per.node) compared with a node
+// `ottla bench cores`: a node with several brokers (ottla.brokers.per.node) compared with a node
 // with one. The controller is a separate process, so that its CPU time, the serial share, can be measured.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// adapter: `ottla bench groups`: rebalances, commits, loading of offsets, idle groups, and the rate at which
+// `ottla bench groups`: rebalances, commits, loading of offsets, idle groups, and the rate at which
 // groups read.
 import type { Command } from "commander";
 import { withSystems } from "../../bench/both-systems.ts";

@@ -1,4 +1,4 @@
-// core: turns the options of a load into a load, and decides with which flush policy the systems of a
+// Turns the options of a load into a load, and decides with which flush policy the systems of a
 // comparison run. Conflicting options are a usage error.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import { batchBytesOf, recordsInBatch } from "../../bench/load/batches.ts";

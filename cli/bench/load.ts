@@ -1,4 +1,4 @@
-// adapter: `ottla bench run | steady | partitions`: user-defined loads, on a new or a running cluster, alone
+// `ottla bench run | steady | partitions`: user-defined loads, on a new or a running cluster, alone
 // or compared with another system.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { measurePartitions } from "../../bench/partitions.ts";

@@ -1,4 +1,4 @@
-// adapter: runs a benchmark, and delivers its report as tables, JSON or files.
+// Runs a benchmark, and delivers its report as tables, JSON or files.
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import { type SystemRound, type Systems, type WantedRounds, withSystems } from "../../bench/both-systems.ts";

@@ -1,4 +1,4 @@
-// adapter: the options that the benchmarks share.
+// The options that the benchmarks share.
 import { tmpdir } from "node:os";
 import { type Command, Option } from "commander";
 import { wholeNumber } from "../options/options.ts";

@@ -1,4 +1,4 @@
-// adapter: the benchmarks that start, kill or stop brokers: failover, start, memory, stuck, and the
+// The benchmarks that start, kill or stop brokers: failover, start, memory, stuck, and the
 // background work of catch-up and cleaning.
 import { tmpdir } from "node:os";
 import type { Command } from "commander";

@@ -1,4 +1,4 @@
-// adapter: measures a load at some points (partition counts, flush policies) on one or two systems, shows
+// Measures a load at some points (partition counts, flush policies) on one or two systems, shows
 // progress and writes the report. The exit code is 1 if a point failed or acknowledged records are missing.
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";

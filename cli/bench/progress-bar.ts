@@ -1,4 +1,4 @@
-// adapter: shows the progress of a benchmark on standard error: a line that is updated on a terminal, or a
+// Shows the progress of a benchmark on standard error: a line that is updated on a terminal, or a
 // new line every five seconds. Messages appear above it.
 import type { ProgressListener } from "../../bench/run/run-types.ts";
 import { sendToParent } from "../launch/child-command.ts";

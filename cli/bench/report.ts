@@ -1,4 +1,4 @@
-// core: the reports of benchmarks: their types, which are also the JSON of --json, and their tables.
+// The reports of benchmarks: their types, which are also the JSON of --json, and their tables.
 import { figure } from "../../base/svg.ts";
 import type { BenchRow, SideName, Spread } from "../../bench/measure/row.ts";
 import { retriesOf, unsteadyText } from "../../bench/run/points.ts";

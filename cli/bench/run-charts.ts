@@ -1,4 +1,4 @@
-// core: the charts of a report: throughput, latency, CPU and memory by partition count, and each point over
+// The charts of a report: throughput, latency, CPU and memory by partition count, and each point over
 // time. Each system has the same color in all charts. The second flush policy is dashed.
 
 import { figure, type Tick } from "../../base/svg.ts";

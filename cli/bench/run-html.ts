@@ -1,4 +1,4 @@
-// core: the report of a load as one self-contained HTML page: setup, main figures, charts, a table of
+// The report of a load as one self-contained HTML page: setup, main figures, charts, a table of
 // all figures, and failures. It is legible in light and dark mode, on small screens and on paper.
 
 import { escaped, figure } from "../../base/svg.ts";

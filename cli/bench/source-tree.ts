@@ -1,4 +1,4 @@
-// adapter: the versions of Ottla that `ottla bench work` compares, and their clusters. A cluster is started
+// The versions of Ottla that `ottla bench work` compares, and their clusters. A cluster is started
 // with that version's own `ottla dev`, because an older broker cannot read a folder that this one formatted.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";

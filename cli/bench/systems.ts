@@ -1,4 +1,4 @@
-// adapter: turns the options of a benchmark into the systems that it measures: new clusters or running ones.
+// Turns the options of a benchmark into the systems that it measures: new clusters or running ones.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-// adapter: the flags that a benchmark inherits from `withBench` although they have no effect on it.
+// The flags that a benchmark inherits from `withBench` although they have no effect on it.
 import type { Command } from "commander";
 import { progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";

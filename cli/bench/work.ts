@@ -1,4 +1,4 @@
-// adapter: `ottla bench work`: the brokers' work per request, in this tree and in other commits.
+// `ottla bench work`: the brokers' work per request, in this tree and in other commits.
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type Command, Option } from "commander";

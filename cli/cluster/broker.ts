@@ -1,4 +1,4 @@
-// adapter: `ottla broker join | drain | remove`: adds a broker to a cluster, moves its replicas away, and
+// `ottla broker join | drain | remove`: adds a broker to a cluster, moves its replicas away, and
 // unregisters it.
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";

@@ -1,4 +1,4 @@
-// adapter: `ottla cluster quorum | elect-leaders | add-voter | remove-voter | features | upgrade |
+// `ottla cluster quorum | elect-leaders | add-voter | remove-voter | features | upgrade |
 // downgrade | log-dirs`.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";

@@ -1,4 +1,4 @@
-// core: reassignment plans as files, in the format of kafka-reassign-partitions. Each tool can carry out the
+// Reassignment plans as files, in the format of kafka-reassign-partitions. Each tool can carry out the
 // plans of the other.
 
 import type { PlannedMove } from "../../operations/balance/plan.ts";

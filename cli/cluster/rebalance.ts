@@ -1,4 +1,4 @@
-// adapter: `ottla cluster rebalance`: plans how to spread replicas and leaders evenly and carries the plan
+// `ottla cluster rebalance`: plans how to spread replicas and leaders evenly and carries the plan
 // out. `ottla broker drain` uses the same functions to show and run a plan.
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";

@@ -1,4 +1,4 @@
-// adapter: `ottla cluster status`: prints the state of the cluster. The exit code is 1 if there is a problem.
+// `ottla cluster status`: prints the state of the cluster. The exit code is 1 if there is a problem.
 
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla connect`: runs workers, and creates, previews and controls connectors. The code of Connect
+// `ottla connect`: runs workers, and creates, previews and controls connectors. The code of Connect
 // is loaded only by the commands that need it.
 import { type Command, Option } from "commander";
 import type { Config } from "../../connect/options.ts";

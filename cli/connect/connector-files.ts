@@ -1,4 +1,4 @@
-// adapter: reads the files that configure workers and connectors: JSON, properties, templates and their uses.
+// Reads the files that configure workers and connectors: JSON, properties, templates and their uses.
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";

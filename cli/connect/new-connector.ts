@@ -1,4 +1,4 @@
-// adapter: `ottla connect connectors` lists the built-in connectors, and `new` writes starter files.
+// `ottla connect connectors` lists the built-in connectors, and `new` writes starter files.
 import { existsSync, writeFileSync } from "node:fs";
 import { basename, extname } from "node:path";
 import { typedCommand } from "../../base/shell-command.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla connect plan` compares files with the running connectors, and `apply` makes them match.
+// `ottla connect plan` compares files with the running connectors, and `apply` makes them match.
 // Both work with Kafka Connect too.
 
 import type { NewConnector } from "../../connect/config/properties.ts";

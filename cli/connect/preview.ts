@@ -1,4 +1,4 @@
-// adapter: `ottla connect preview`: runs the preview, and prints each record with what every step changed.
+// `ottla connect preview`: runs the preview, and prints each record with what every step changed.
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { readWorkerSettings } from "../../connect/config/worker-settings.ts";
 import { jsonFormText } from "../../connect/data/json-form.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla connect snapshot`: requests the backfill of a table, and follows its progress in the
+// `ottla connect snapshot`: requests the backfill of a table, and follows its progress in the
 // source's offset.
 
 import { pause } from "../../base/real/pause.ts";

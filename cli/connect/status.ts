@@ -1,4 +1,4 @@
-// adapter: `ottla connect list`, `status` and `logs`.
+// `ottla connect list`, `status` and `logs`.
 
 import { pause } from "../../base/real/pause.ts";
 import type { WorkerTarget } from "../../connect/rest/worker-client.ts";

@@ -1,4 +1,4 @@
-// adapter: calls the REST API of an Ottla or Kafka Connect worker.
+// Calls the REST API of an Ottla or Kafka Connect worker.
 
 import {
   callWorker,

@@ -1,4 +1,4 @@
-// adapter: `ottla console`: serves the web console until SIGINT, SIGTERM or SIGHUP.
+// `ottla console`: serves the web console until SIGINT, SIGTERM or SIGHUP.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { bootstrapOption, withConnection } from "../options/connection.ts";
 import { httpListenersOption, withHttpAccess } from "../options/http-access.ts";

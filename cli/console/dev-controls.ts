@@ -1,4 +1,4 @@
-// adapter: what the console can do on an `ottla dev` cluster: signal and start its brokers through its
+// What the console can do on an `ottla dev` cluster: signal and start its brokers through its
 // folder, and run commands as child processes.
 import { messageOf } from "../../base/message-of.ts";
 import { argumentsOf } from "../../console/commands/ottla-command.ts";

@@ -1,4 +1,4 @@
-// adapter: decides which login of `ottla console` goes where. There are three, for the brokers, for their
+// Decides which login of `ottla console` goes where. There are three, for the brokers, for their
 // HTTP listeners and for a Connect worker, and none is ever sent to the servers of another.
 import { dirname, join, resolve } from "node:path";
 import type { HttpAccess } from "../../base/real/http-client.ts";

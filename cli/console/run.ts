@@ -1,4 +1,4 @@
-// adapter: turns the flags of `ottla console` into the server's options, starts it and prints its link.
+// Turns the flags of `ottla console` into the server's options, starts it and prints its link.
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// adapter: `ottla demo` shows a failover in a minute. `ottla demo traffic` gives a running cluster some work.
+// `ottla demo` shows a failover in a minute. `ottla demo traffic` gives a running cluster some work.
 import { Argument, type Command } from "commander";
 import {
   bootstrapOption,

@@ -1,4 +1,4 @@
-// adapter: compares the log files of a partition on several brokers, byte for byte up to the high watermark.
+// Compares the log files of a partition on several brokers, byte for byte up to the high watermark.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";

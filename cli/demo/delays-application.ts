@@ -1,4 +1,4 @@
-// core: the application of `ottla demo streams`: the delays of flights by airport and hour, with the name of
+// The application of `ottla demo streams`: the delays of flights by airport and hour, with the name of
 // the city. A plain loop computes the same results as a check.
 import { json, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";

@@ -1,6 +1,5 @@
-// adapter: the main part of the demo: writes the input, kills the leader of the busiest partition in the
-// middle, shows the events of the failover, starts the broker again, compares the logs and checks all
-// records.
+// The main part of the demo: writes the input, kills the leader of the busiest partition in the middle, shows
+// the events of the failover, starts the broker again, compares the logs and checks all records.
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

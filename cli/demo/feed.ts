@@ -1,4 +1,4 @@
-// adapter: writes the demo's input at a steady rate and records which records were acknowledged.
+// Writes the demo's input at a steady rate and records which records were acknowledged.
 import { pause } from "../../base/real/pause.ts";
 import type { Producer } from "../../client/index.ts";
 import { ClusterFailure } from "../usage-error.ts";

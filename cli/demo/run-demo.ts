@@ -1,4 +1,4 @@
-// adapter: `ottla demo`: runs three brokers, shows a failover with real input and checks the result, then
+// `ottla demo`: runs three brokers, shows a failover with real input and checks the result, then
 // measures throughput with 1 to 96 partitions. `ottla demo streams` shows an application instead.
 
 import { Admin, Producer } from "../../client/index.ts";

@@ -1,4 +1,4 @@
-// adapter: reads the demo's input from any file that `ottla produce` accepts. It stops at the demo's limits,
+// Reads the demo's input from any file that `ottla produce` accepts. It stops at the demo's limits,
 // so the file can have any size.
 //
 // A column or field named date, time, timestamp or ts gives the event time, and one named origin, key or id

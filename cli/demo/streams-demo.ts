@@ -1,4 +1,4 @@
-// adapter: `ottla demo streams`: two instances count the delays of 20,000 real flights exactly once. One is
+// `ottla demo streams`: two instances count the delays of 20,000 real flights exactly once. One is
 // killed in the middle. The results are compared with those of a single loop over the same flights.
 
 import { type ChildProcess, spawn } from "node:child_process";

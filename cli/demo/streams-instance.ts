@@ -1,4 +1,4 @@
-// entry: an instance of the demo's application, in a process of its own: BOOTSTRAP STATE-FOLDER.
+// An instance of the demo's application, in a process of its own: BOOTSTRAP STATE-FOLDER.
 import { Streams } from "../../streams/index.ts";
 import { applicationId, defineDelays } from "./delays-application.ts";
 

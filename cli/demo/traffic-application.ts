@@ -1,4 +1,4 @@
-// core: the typed topics of `ottla demo traffic`, and its Streams application: delays by airport and minute.
+// The typed topics of `ottla demo traffic`, and its Streams application: delays by airport and minute.
 // Unlike in `ottla demo streams`, windows close at once, so the state stays small however long it runs.
 
 import { json, string } from "../../client/topics/codecs.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla demo traffic`: writes real flights to a running cluster until Ctrl-C, and reads them with a
+// `ottla demo traffic`: writes real flights to a running cluster until Ctrl-C, and reads them with a
 // group that keeps up, a group that falls behind and catches up, and a Streams application.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

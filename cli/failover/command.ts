@@ -1,4 +1,4 @@
-// adapter: `ottla failover`: makes brokers fail under load, one after the other. Reports how long each phase
+// `ottla failover`: makes brokers fail under load, one after the other. Reports how long each phase
 // of a failover took, and whether all acknowledged records are still there.
 
 import { type Command, InvalidArgumentError, Option } from "commander";

@@ -1,4 +1,4 @@
-// core: finds the brokers of a compose file in the output of `docker inspect`. The node id is KAFKA_NODE_ID.
+// Finds the brokers of a compose file in the output of `docker inspect`. The node id is KAFKA_NODE_ID.
 // The HTTP address is the published port of KAFKA_OTTLA_HTTP_LISTENER (8080 by default). Clients on this
 // machine use the advertised listeners on localhost.
 import type { WatchedNode } from "../../operations/timeline/events.ts";

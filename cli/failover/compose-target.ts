@@ -1,4 +1,4 @@
-// adapter: makes the containers of a compose file fail with docker: kills, stops or pauses them, or
+// Makes the containers of a compose file fail with docker: kills, stops or pauses them, or
 // disconnects their networks. Works with `docker compose` and the older `docker-compose`.
 
 import { execFile } from "node:child_process";

@@ -1,4 +1,4 @@
-// adapter: makes the brokers of a development cluster fail: those of a running `ottla dev`, by their process
+// Makes the brokers of a development cluster fail: those of a running `ottla dev`, by their process
 // ids, or those of a temporary three-broker cluster, which runs behind proxies if brokers are to be isolated.
 
 import { pause } from "../../base/real/pause.ts";

@@ -1,4 +1,4 @@
-// adapter: Ctrl-C during `ottla failover`. The first signal ends the run gracefully: no further broker is
+// Ctrl-C during `ottla failover`. The first signal ends the run gracefully: no further broker is
 // made to fail, the current one is restored, and finished rounds are reported. A second signal ends the
 // process at once.
 import { interruptedCode, sameKeyMs, signals } from "../launch/end-signals.ts";

@@ -1,4 +1,4 @@
-// core: draws a run of failovers as SVG: the phases of each round as stacked bars, and the distribution of
+// Draws a run of failovers as SVG: the phases of each round as stacked bars, and the distribution of
 // the gaps. It is legible on light and dark backgrounds.
 import { escaped, niceTop } from "../../base/svg.ts";
 import { failoverPhases, type PhaseName } from "../../operations/timeline/phases.ts";

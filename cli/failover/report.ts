@@ -1,4 +1,4 @@
-// core: the report of a run of failovers: its types, which are also the JSON of --json, distributions, and
+// The report of a run of failovers: its types, which are also the JSON of --json, distributions, and
 // lines for the terminal.
 import { failoverPhases, type Marks, type PhaseName, type Phases } from "../../operations/timeline/phases.ts";
 import type { Verification } from "./verify-records.ts";

@@ -1,4 +1,4 @@
-// core: plans one round of `ottla failover`: which broker fails, and where the partition's replicas are.
+// Plans one round of `ottla failover`: which broker fails, and where the partition's replicas are.
 import { placeFor } from "../../operations/canary/outage.ts";
 import { UsageError } from "../usage-error.ts";
 

@@ -1,4 +1,4 @@
-// adapter: runs failovers under load, one after the other. Each round writes to a topic of its own from
+// Runs failovers under load, one after the other. Each round writes to a topic of its own from
 // before the failure until the broker is in sync again. At the end all acknowledged records are read back.
 
 import { randomBytes } from "node:crypto";

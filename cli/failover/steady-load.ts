@@ -1,4 +1,4 @@
-// adapter: a producer that writes numbered records at a steady rate, and checks that read them back: no
+// A producer that writes numbered records at a steady rate, and checks that read them back: no
 // acknowledged record may be missing, duplicated or out of order.
 import { pause } from "../../base/real/pause.ts";
 import { Consumer, Producer } from "../../client/index.ts";

@@ -1,4 +1,4 @@
-// port: a cluster whose brokers `ottla failover` can make fail and restore.
+// A cluster whose brokers `ottla failover` can make fail and restore.
 import type { WatchedNode } from "../../operations/timeline/events.ts";
 import type { FailureKind } from "./report.ts";
 

@@ -1,6 +1,5 @@
-// core: checks the records of a topic: every acknowledged record is there exactly once, records of a key are
-// in the order in which they were sent, and there are no other records. Records are identified by their
-// number.
+// Checks the records of a topic: every acknowledged record is there exactly once, records of a key are in the
+// order in which they were sent, and there are no other records. Records are identified by their number.
 
 export interface Seen {
   number: number;

@@ -1,4 +1,4 @@
-// core: groups, partitions and offsets as users name them: `orders` or `orders:0,2` on a command line, and
+// Groups, partitions and offsets as users name them: `orders` or `orders:0,2` on a command line, and
 // `topic,partition,offset` in the lines of a file.
 import { InputError } from "../../base/formats/format-error.ts";
 import { type FileOffset, offsetsIn } from "../../operations/reset/offsets-file.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla group lag | describe`: state, members and lag of consumer groups, once or repeatedly.
+// `ottla group lag | describe`: state, members and lag of consumer groups, once or repeatedly.
 
 import type { Command } from "commander";
 import { pause } from "../../base/real/pause.ts";

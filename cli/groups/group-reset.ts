@@ -1,4 +1,4 @@
-// adapter: `ottla group reset | seek`: changes the committed offsets of a group without members. It only
+// `ottla group reset | seek`: changes the committed offsets of a group without members. It only
 // prints the plan unless --execute is given.
 import type { Command } from "commander";
 import { readTextFile } from "../../base/formats/read-input.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla group list | delete | delete-offsets | remove-members`. The other subcommands are in
+// `ottla group list | delete | delete-offsets | remove-members`. The other subcommands are in
 // group-lag.ts and group-reset.ts.
 import type { Command } from "commander";
 import type { Admin, GroupState, GroupType, MemberName } from "../../client/index.ts";

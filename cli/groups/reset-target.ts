@@ -1,4 +1,4 @@
-// core: parses the target of an offset reset.
+// Parses the target of an offset reset.
 
 import { timeOf } from "../../base/times.ts";
 import { parseDuration } from "../../operations/reset/duration.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla completion SHELL` prints a script that completes commands, options and their choices. The
+// `ottla completion SHELL` prints a script that completes commands, options and their choices. The
 // script is generated from the definitions of the commands and never contacts a cluster, so names of topics
 // and groups are not completed.
 import { Argument, type Command, type Option } from "commander";

@@ -1,4 +1,4 @@
-// core: the examples that `ottla COMMAND --help` shows, by command. They fit a cluster started by `ottla dev
+// The examples that `ottla COMMAND --help` shows, by command. They fit a cluster started by `ottla dev
 // --data cluster`, with a topic `orders` and a group `billing`. A test parses each of them.
 
 export const examples: Readonly<Record<string, readonly string[]>> = {

@@ -1,4 +1,4 @@
-// adapter: a broker as a child process: start, signals, stop, and checks whether it runs and is ready. The
+// A broker as a child process: start, signals, stop, and checks whether it runs and is ready. The
 // child has an IPC channel to its parent and stops when the parent ends, so that no broker outlives a test.
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";

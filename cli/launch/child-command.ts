@@ -1,4 +1,4 @@
-// adapter: an `ottla` command as a child of another one. It has an IPC channel to its parent, and gets
+// An `ottla` command as a child of another one. It has an IPC channel to its parent, and gets
 // SIGTERM when that channel closes, so it also ends after kill -9 of the parent.
 import { spawn } from "node:child_process";
 import { launcher } from "./broker-process.ts";

@@ -1,4 +1,4 @@
-// adapter: the folder of a development cluster: cluster.json, and for each broker a folder with its
+// The folder of a development cluster: cluster.json, and for each broker a folder with its
 // properties, data and log. Through it other processes find, signal and start the brokers of an `ottla dev`.
 
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";

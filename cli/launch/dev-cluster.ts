@@ -1,6 +1,5 @@
-// adapter: a development cluster on this machine: formats its folder at the first start, runs one process per
-// broker, waits until they are ready, and stops them. `ottla dev`, the demo, benchmarks and process tests use
-// it.
+// A development cluster on this machine: formats its folder at the first start, runs one process per broker,
+// waits until they are ready, and stops them. `ottla dev`, the demo, benchmarks and process tests use it.
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

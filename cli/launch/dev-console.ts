@@ -1,4 +1,4 @@
-// adapter: the console of `ottla dev`. It is `ottla console` in a child process, so `ottla dev` loads none of
+// The console of `ottla dev`. It is `ottla console` in a child process, so `ottla dev` loads none of
 // its code, and the cluster does not depend on it.
 import { styleText } from "node:util";
 import { portsInUse } from "../../base/real/free-ports.ts";

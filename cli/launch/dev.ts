@@ -1,4 +1,4 @@
-// adapter: `ottla dev` runs a cluster on this machine, one process per broker, until SIGINT, SIGTERM or
+// `ottla dev` runs a cluster on this machine, one process per broker, until SIGINT, SIGTERM or
 // SIGHUP. `ottla chaos` kills, pauses and starts its brokers.
 import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";

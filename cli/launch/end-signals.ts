@@ -1,5 +1,4 @@
-// adapter: stops a command on SIGINT, SIGTERM or SIGHUP, when its parent is killed, or when its output
-// is closed.
+// Stops a command on SIGINT, SIGTERM or SIGHUP, when its parent is killed, or when its output is closed.
 import { existsSync, readFileSync } from "node:fs";
 
 export const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;

@@ -1,4 +1,4 @@
-// adapter: the ports of a development cluster.
+// The ports of a development cluster.
 import { isPortFree, portsInUse } from "../../base/real/free-ports.ts";
 import { httpAboveKafka } from "../../operations/status/node-metrics.ts";
 

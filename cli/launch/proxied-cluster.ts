@@ -1,4 +1,4 @@
-// adapter: a development cluster whose connections, between brokers and from clients, go through a proxy that
+// A development cluster whose connections, between brokers and from clients, go through a proxy that
 // can block each direction. The proxy for port P listens on P + 3. HTTP has no proxy, so that an isolated
 // broker can still be observed.
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";

@@ -1,4 +1,4 @@
-// entry: `ottla log`: checks, salvages and prints the files of a stopped node.
+// `ottla log`: checks, salvages and prints the files of a stopped node.
 import { existsSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import type { Command } from "commander";

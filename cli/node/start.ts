@@ -1,6 +1,5 @@
-// adapter: `ottla start` runs one node in the foreground. `ottla container` does the same in the container
-// image, configured as Apache Kafka's image is: by the environment, which overrides a mounted
-// server.properties.
+// `ottla start` runs one node in the foreground. `ottla container` does the same in the container image,
+// configured as Apache Kafka's image is: by the environment, which overrides a mounted server.properties.
 import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { accessSync, constants, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";

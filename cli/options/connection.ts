@@ -1,4 +1,4 @@
-// adapter: turns the command line into the connection value. Every command calls `connectionOf` and passes
+// Turns the command line into the connection value. Every command calls `connectionOf` and passes
 // the whole result to its clients and raw connections, so a new connection flag is added only in this file.
 import { type Command, Option } from "commander";
 import { type ConnectionConfig, pickConnection } from "../../client/options/connection-options.ts";

@@ -1,4 +1,4 @@
-// adapter: the flags with which a command logs in to HTTP ports: a Connect worker's, or the brokers'.
+// The flags with which a command logs in to HTTP ports: a Connect worker's, or the brokers'.
 import { readFileSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ClientTls } from "../../base/ports/tls.ts";

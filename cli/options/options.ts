@@ -1,4 +1,4 @@
-// adapter: options that many commands share, and connections to the cluster with Ottla's own client.
+// Options that many commands share, and connections to the cluster with Ottla's own client.
 
 import { type Command, InvalidArgumentError } from "commander";
 import { editDistance } from "../../base/nearest-name.ts";

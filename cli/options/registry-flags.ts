@@ -1,4 +1,4 @@
-// adapter: the flags that name a schema registry other than the one in Ottla's brokers.
+// The flags that name a schema registry other than the one in Ottla's brokers.
 import { type Command, Option } from "commander";
 import type { SchemaRegistryOptions } from "../../client/options/registry-options.ts";
 import { UsageError } from "../usage-error.ts";

@@ -1,4 +1,4 @@
-// adapter: the flags and variables with which a command uses TLS and logs in. A properties file is read
+// The flags and variables with which a command uses TLS and logs in. A properties file is read
 // first, and flags override it. No flag takes a secret, because other users can see a command line.
 import { readFileSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";

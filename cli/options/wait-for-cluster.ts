@@ -1,4 +1,4 @@
-// shell: waits for bootstrap servers and for an active controller before a command starts, and chooses the
+// Waits for bootstrap servers and for an active controller before a command starts, and chooses the
 // default bootstrap servers. A client would retry for a minute, but at a terminal the cause is usually a
 // mistyped name or a stopped cluster, so commands fail fast and suggest a remedy.
 import type { ClientEnv } from "../../base/ports/env.ts";

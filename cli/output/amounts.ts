@@ -1,4 +1,4 @@
-// core: amounts as text: bytes, counts, times, and the progress of a benchmark.
+// Amounts as text: bytes, counts, times, and the progress of a benchmark.
 import { figure } from "../../base/svg.ts";
 
 export function countText(count: number | null): string {

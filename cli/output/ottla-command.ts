@@ -1,4 +1,4 @@
-// adapter: spells an Ottla command so that it works on this machine, for messages that suggest one.
+// Spells an Ottla command so that it works on this machine, for messages that suggest one.
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 

@@ -1,5 +1,4 @@
-// adapter: the output of commands: tables and JSON on standard output, progress on standard error, and report
-// files.
+// The output of commands: tables and JSON on standard output, progress on standard error, and report files.
 import { closeSync, lstatSync, openSync, rmSync, writeFileSync } from "node:fs";
 import Table from "cli-table3";
 import { messageOf } from "../../base/message-of.ts";

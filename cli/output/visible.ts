@@ -1,4 +1,4 @@
-// core: makes text safe for a terminal. Control characters become visible, so that text from users and other
+// Makes text safe for a terminal. Control characters become visible, so that text from users and other
 // machines cannot move the cursor, change colours or set a title.
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.

@@ -1,4 +1,4 @@
-// adapter: the flags of `ottla consume` that choose records and decode them, as the console's search does.
+// The flags of `ottla consume` that choose records and decode them, as the console's search does.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import {
   type Condition,

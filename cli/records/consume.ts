@@ -1,4 +1,4 @@
-// adapter: `ottla consume`: prints records of a topic, or those that a consumer group assigns to this member.
+// `ottla consume`: prints records of a topic, or those that a consumer group assigns to this member.
 // With a group, an offset is committed only after its record was printed or found not to match.
 
 import { type Command, Option } from "commander";

@@ -1,4 +1,4 @@
-// adapter: `ottla produce`: writes the records of a file or of standard input to a topic.
+// `ottla produce`: writes the records of a file or of standard input to a topic.
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type FormatName, formatNames } from "../../base/formats/format.ts";

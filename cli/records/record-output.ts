@@ -1,4 +1,4 @@
-// adapter: how `ottla consume` prints a record.
+// How `ottla consume` prints a record.
 
 import { type Decoded, decodedJson } from "../../base/formats/decoders.ts";
 import { recordLine } from "../../base/formats/record-line.ts";

@@ -1,4 +1,4 @@
-// adapter: writes the records of a file to a topic. At the first error it stops and says what was written and
+// Writes the records of a file to a topic. At the first error it stops and says what was written and
 // how to continue.
 
 import { asBuffer } from "../../base/as-buffer.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla schemas register | check`, and the schema files of `ottla produce`.
+// `ottla schemas register | check`, and the schema files of `ottla produce`.
 import { RegistryError } from "../../client/errors.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { contextOf, qualified } from "../../registry/core/subject-names.ts";

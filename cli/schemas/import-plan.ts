@@ -1,4 +1,4 @@
-// core: compares an export with a registry, and works out the steps that make the registry contain it.
+// Compares an export with a registry, and works out the steps that make the registry contain it.
 // The plan depends only on those two, so an import that was cut off is finished by planning again.
 import { limits } from "../../base/limits.ts";
 import { typedCommand } from "../../base/shell-command.ts";

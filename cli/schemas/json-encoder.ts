@@ -1,4 +1,4 @@
-// adapter: for `ottla produce --schema`: finds or registers a schema, and encodes JSON text with it.
+// For `ottla produce --schema`: finds or registers a schema, and encodes JSON text with it.
 import type { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import type { WriterRequest } from "../../client/schemas/schema-source.ts";
 import { RecordEncoder } from "../../registry/tools/record-encoder.ts";

@@ -1,4 +1,4 @@
-// adapter: reads a schema file together with the files that it refers to.
+// Reads a schema file together with the files that it refers to.
 import { readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { readTextFile } from "../../base/formats/read-input.ts";

@@ -1,4 +1,4 @@
-// adapter: a registry client whose requests go to a function in this process.
+// A registry client whose requests go to a function in this process.
 import { createHash } from "node:crypto";
 import type { HttpCall } from "../../base/ports/http.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";

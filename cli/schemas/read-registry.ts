@@ -1,4 +1,4 @@
-// shell: reads everything from a registry, with the routes that all Confluent-compatible registries have.
+// Reads everything from a registry, with the routes that all Confluent-compatible registries have.
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { orNull } from "../../client/schemas/registry-client.ts";

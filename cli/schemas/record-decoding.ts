@@ -1,4 +1,4 @@
-// adapter: for `ottla consume`: decodes keys and values, and says once why some are not decoded. The code
+// For `ottla consume`: decodes keys and values, and says once why some are not decoded. The code
 // for schemas is loaded when a record first needs it.
 import {
   type Decoded,

@@ -1,4 +1,4 @@
-// shell: checks and registers a schema that refers to other files. Each of those gets the name of its
+// Checks and registers a schema that refers to other files. Each of those gets the name of its
 // reference as its subject, as with Confluent's serializers and Ottla's codecs.
 import { RegistryError } from "../../client/errors.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";

@@ -1,4 +1,4 @@
-// adapter: opens the schema registry for a command.
+// Opens the schema registry for a command.
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { hasClientCode } from "../../client/errors.ts";
 import { openSchemaCache, type SchemaCache } from "../../client/schemas/schema-cache.ts";

@@ -1,4 +1,4 @@
-// core: keeps new schemas from getting the ids that the source of an export has deleted permanently.
+// Keeps new schemas from getting the ids that the source of an export has deleted permanently.
 // The API cannot set the next id, so a placeholder is imported with the highest one, and deleted.
 import { placeOf } from "../../registry/core/state.ts";
 import { contextOf, defaultContext, qualified } from "../../registry/core/subject-names.ts";

@@ -1,4 +1,4 @@
-// shell: carries out the plan of an import, and verifies it. Only the subjects that are being written are in
+// Carries out the plan of an import, and verifies it. Only the subjects that are being written are in
 // IMPORT mode, so the rest of the registry keeps working. Every request can be repeated.
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { orNull } from "../../client/schemas/registry-client.ts";

@@ -1,4 +1,4 @@
-// adapter: reads a schema from a file that a command names.
+// Reads a schema from a file that a command names.
 import { extname } from "node:path";
 import { readTextFile } from "../../base/formats/read-input.ts";
 import type { NewSchema } from "../../client/schemas/registry-responses.ts";

@@ -1,4 +1,4 @@
-// core: which names the text of a schema defines, and which it needs from other files. Text that does not
+// Which names the text of a schema defines, and which it needs from other files. Text that does not
 // parse has none: the format's own parser says what is wrong with it.
 import type { SchemaType } from "../../proto/schemas/types.ts";
 import { primitiveKinds } from "../../registry/formats/avro/schema.ts";

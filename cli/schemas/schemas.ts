@@ -1,4 +1,4 @@
-// adapter: `ottla schemas`: the commands for a schema registry.
+// `ottla schemas`: the commands for a schema registry.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { SchemaReference } from "../../proto/schemas/types.ts";
 import { wholeNumber, withCluster, withExecute } from "../options/options.ts";

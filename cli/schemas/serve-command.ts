@@ -1,4 +1,4 @@
-// adapter: `ottla schemas serve`: the flags of a schema registry that runs outside the brokers.
+// `ottla schemas serve`: the flags of a schema registry that runs outside the brokers.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { collect, listenAddress } from "../console/command.ts";
 import { bootstrapOption, withConnection } from "../options/connection.ts";

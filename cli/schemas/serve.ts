@@ -1,4 +1,4 @@
-// adapter: runs `ottla schemas serve` until SIGINT or SIGTERM.
+// Runs `ottla schemas serve` until SIGINT or SIGTERM.
 import { isLoopback } from "../../base/host-check.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ClientTls, ServerTls } from "../../base/ports/tls.ts";

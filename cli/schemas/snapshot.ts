@@ -1,4 +1,4 @@
-// core: the whole content of a registry, and the file in which `ottla schemas export` keeps it.
+// The whole content of a registry, and the file in which `ottla schemas export` keeps it.
 import {
   fieldsOf,
   readHighestIds,

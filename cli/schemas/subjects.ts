@@ -1,4 +1,4 @@
-// adapter: `ottla schemas list | show | config | delete`.
+// `ottla schemas list | show | config | delete`.
 import { indentJson } from "../../base/indent-json.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import type { RegistryConfig, StoredSchema } from "../../client/schemas/registry-responses.ts";

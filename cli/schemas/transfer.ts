@@ -1,4 +1,4 @@
-// adapter: `ottla schemas export | import`.
+// `ottla schemas export | import`.
 import { readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onStopSignal } from "../../base/real/stop-signals.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla schemas types`.
+// `ottla schemas types`.
 import { existsSync, readFileSync } from "node:fs";
 import { basename, extname } from "node:path";
 import type { SchemaText } from "../../proto/schemas/types.ts";

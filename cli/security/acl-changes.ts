@@ -1,4 +1,4 @@
-// adapter: reads and changes the ACLs of a cluster for `ottla acl` and `ottla user`.
+// Reads and changes the ACLs of a cluster for `ottla acl` and `ottla user`.
 import type { Admin } from "../../client/index.ts";
 import { aclsIfAny, grantWarnings, unknownUserNote } from "../../operations/access/access-calls.ts";
 import { leavesOnlySuperUsers } from "../../operations/access/acl-checks.ts";

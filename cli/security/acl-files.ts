@@ -1,5 +1,4 @@
-// adapter: `ottla acl plan` compares files of ACLs with the cluster, and `apply` makes the cluster match
-// them.
+// `ottla acl plan` compares files of ACLs with the cluster, and `apply` makes the cluster match them.
 import { readFileSync } from "node:fs";
 import { textOf } from "../../base/formats/encoding.ts";
 import { errorInFile } from "../../base/formats/format-error.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla acl learn` reads audit logs and proposes ACLs. It contacts the cluster only to add them.
+// `ottla acl learn` reads audit logs and proposes ACLs. It contacts the cluster only to add them.
 import { createReadStream } from "node:fs";
 import { createInterface } from "node:readline";
 import { checkReadable } from "../../base/formats/read-input.ts";

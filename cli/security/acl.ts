@@ -1,4 +1,4 @@
-// adapter: `ottla acl list | add | remove | plan | apply | why | learn`.
+// `ottla acl list | add | remove | plan | apply | why | learn`.
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import { changeAcls, readAuthorizerSettings } from "../../operations/access/access-calls.ts";

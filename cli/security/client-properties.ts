@@ -1,4 +1,4 @@
-// adapter: the client.properties of a user, for Ottla's commands and for Java. The brokers and the trusted
+// The client.properties of a user, for Ottla's commands and for Java. The brokers and the trusted
 // certificates are those of the command's own connection; none of that connection's secrets are copied.
 import { resolve } from "node:path";
 import { formatJaas } from "../../base/formats/jaas.ts";

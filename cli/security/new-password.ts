@@ -1,4 +1,4 @@
-// adapter: the password of a new user. It never comes from the command line, which other processes can read.
+// The password of a new user. It never comes from the command line, which other processes can read.
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";

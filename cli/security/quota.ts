@@ -1,4 +1,4 @@
-// adapter: `ottla quota list | set | delete`.
+// `ottla quota list | set | delete`.
 import type { Command } from "commander";
 import { entityForms, entityText, parseQuotaKey, takeEntity } from "../../operations/access/quota-text.ts";
 import {

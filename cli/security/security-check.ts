@@ -1,4 +1,4 @@
-// adapter: `ottla security check` reads every broker's settings and certificates, and the ACLs.
+// `ottla security check` reads every broker's settings and certificates, and the ACLs.
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate } from "node:tls";
 import { realClientEnv } from "../../base/real/client-env.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla security`, with the commands that concern the security of a whole cluster.
+// `ottla security`, with the commands that concern the security of a whole cluster.
 import { fstatSync } from "node:fs";
 import type { Command } from "commander";
 import { hashPassword } from "../../base/real/password-hash.ts";

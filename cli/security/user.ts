@@ -1,4 +1,4 @@
-// adapter: `ottla user add | list | password | delete`, for the SCRAM users in the cluster's metadata.
+// `ottla user add | list | password | delete`, for the SCRAM users in the cluster's metadata.
 import { rmSync, writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla whoami`, which shows the principal that a login or certificate maps to.
+// `ottla whoami`, which shows the principal that a login or certificate maps to.
 import type { Command } from "commander";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { describeOwnLogin } from "../../operations/access/own-login.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla streams describe | top | skip | reset`: inspects, repairs and resets Streams applications.
+// `ottla streams describe | top | skip | reset`: inspects, repairs and resets Streams applications.
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";

@@ -1,4 +1,4 @@
-// adapter: `ottla config describe | set | delete`, for topics, one broker, or all brokers.
+// `ottla config describe | set | delete`, for topics, one broker, or all brokers.
 
 import type { Command } from "commander";
 import type { ConfigChange, ConfigSubject } from "../../client/index.ts";

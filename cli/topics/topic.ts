@@ -1,4 +1,4 @@
-// adapter: `ottla topic create | list | describe | alter | delete | delete-records`.
+// `ottla topic create | list | describe | alter | delete | delete-records`.
 
 import { type Command, InvalidArgumentError } from "commander";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";

@@ -1,4 +1,4 @@
-// adapter: `ottla transactions hanging | abort`: transactions that block read_committed consumers.
+// `ottla transactions hanging | abort`: transactions that block read_committed consumers.
 // `abort` only shows its plan unless --execute is given.
 import type { Command } from "commander";
 import type { Admin, HangingQuery, HangingTransaction, TransactionDescription } from "../../client/index.ts";

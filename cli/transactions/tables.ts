@@ -1,4 +1,4 @@
-// adapter: transactions and their producers as tables for a terminal.
+// Transactions and their producers as tables for a terminal.
 import type { HangingTransaction, PartitionProducers, TransactionDescription } from "../../client/index.ts";
 import { openMsOf } from "../../operations/transactions/open.ts";
 import { partitionNames } from "../groups/group-arguments.ts";

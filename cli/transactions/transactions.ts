@@ -1,4 +1,4 @@
-// adapter: `ottla transactions list | describe | producers`: transactional producers and their open
+// `ottla transactions list | describe | producers`: transactional producers and their open
 // transactions. The other subcommands are in abort.ts.
 import type { Command } from "commander";
 import type { Admin, TransactionDescription, TransactionState } from "../../client/index.ts";

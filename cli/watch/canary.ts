@@ -1,4 +1,4 @@
-// adapter: the canary of `ottla watch` and of the console: writes a small record with acks=all ten times a
+// The canary of `ottla watch` and of the console: writes a small record with acks=all ten times a
 // second to a topic of its own, one after the other, and measures how long each one waits. It creates the
 // topic if it does not exist, and again if it is deleted.
 

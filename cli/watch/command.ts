@@ -1,4 +1,4 @@
-// adapter: `ottla watch`: a live view of a cluster on the terminal.
+// `ottla watch`: a live view of a cluster on the terminal.
 import type { Command } from "commander";
 import { flagsForCluster, readCluster } from "../launch/cluster-folder.ts";
 import {

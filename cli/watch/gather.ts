@@ -1,4 +1,4 @@
-// adapter: collects what `ottla watch` shows: timelines and metrics over HTTP, and the cluster's state and
+// Collects what `ottla watch` shows: timelines and metrics over HTTP, and the cluster's state and
 // health by the Kafka protocol. Each source is polled independently, so that a hanging one does not delay the
 // others. Its last data is kept until it answers again.
 

@@ -1,4 +1,4 @@
-// core: derives what `ottla watch` shows from its sources: rows of brokers from metrics and metadata, the
+// Derives what `ottla watch` shows from its sources: rows of brokers from metrics and metadata, the
 // controller, a list of events, and the waits of the canary.
 
 import type { NodeLoad } from "../../operations/status/node-metrics.ts";

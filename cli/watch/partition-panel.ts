@@ -1,4 +1,4 @@
-// core: the map of partitions, as detailed as the height allows:
+// The map of partitions, as detailed as the height allows:
 //
 //   detailed   orders     0▸1,2,3   1▸2,3 ✗1      leader, in-sync followers, replicas that are not in sync
 //   compact    orders     123123!23123            one leader per partition; ! no leader, red: not all in sync

@@ -1,4 +1,4 @@
-// adapter: runs `ottla watch`: draws several times a second on a terminal, or writes lines if there is none.
+// Runs `ottla watch`: draws several times a second on a terminal, or writes lines if there is none.
 // It uses the alternate screen, so that the previous content comes back however the process ends.
 
 import { once } from "node:events";

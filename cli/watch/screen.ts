@@ -1,4 +1,4 @@
-// core: the screen of `ottla watch`: turns a state into lines that fill the terminal exactly. Brokers and
+// The screen of `ottla watch`: turns a state into lines that fill the terminal exactly. Brokers and
 // canary get the lines that they need; partitions and timeline share the rest.
 
 import { binaryBytesText } from "../../base/binary-bytes.ts";

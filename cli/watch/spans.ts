@@ -1,4 +1,4 @@
-// core: text with styles. Lines consist of spans, are cut or filled to a width, and get their colours at the
+// Text with styles. Lines consist of spans, are cut or filled to a width, and get their colours at the
 // end. Every character is one column wide.
 
 export type Style = keyof typeof codes;

@@ -1,4 +1,4 @@
-// port: what `ottla watch` shows at one moment. This is also the JSON of --json.
+// What `ottla watch` shows at one moment. This is also the JSON of --json.
 import type { NodeLoad } from "../../operations/status/node-metrics.ts";
 
 export interface BrokerRow extends NodeLoad {

@@ -1,4 +1,4 @@
-// core: the CSV format of the file sinks: RFC 4180 with a header. Text is always quoted and numbers never
+// The CSV format of the file sinks: RFC 4180 with a header. Text is always quoted and numbers never
 // are, so a reader can tell "7" from 7, and the empty string from null.
 import { csvRowsOf } from "../../base/formats/csv.ts";
 import { jsonForm } from "../data/json-form.ts";

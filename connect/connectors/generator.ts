@@ -1,4 +1,4 @@
-// adapter: generates sample records for demos and tests, like Confluent's Datagen connector.
+// Generates sample records for demos and tests, like Confluent's Datagen connector.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Problems, type Source, source } from "../connector.ts";

@@ -1,4 +1,4 @@
-// adapter: the connectors that come with Ottla, and the Java classes whose configurations they understand.
+// The connectors that come with Ottla, and the Java classes whose configurations they understand.
 import { version } from "../../base/version.ts";
 import { type ConnectorType, ConnectorTypes } from "../config/connector-types.ts";
 import type { Connector } from "../connector.ts";

@@ -1,4 +1,4 @@
-// adapter: packages that only some connectors need. They are installed by those who use them.
+// Packages that only some connectors need. They are installed by those who use them.
 import { ConfigError } from "../errors.ts";
 
 /** Throws ConfigError with the command that installs the package. */

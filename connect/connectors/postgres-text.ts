@@ -1,4 +1,4 @@
-// core: parsers for PostgreSQL's text output of arrays and bytea, and for its type modifiers.
+// Parsers for PostgreSQL's text output of arrays and bytea, and for its type modifiers.
 
 /** The elements as text. They are arrays themselves if there are several dimensions. */
 export type TextArray = readonly (string | null | TextArray)[];

@@ -1,4 +1,4 @@
-// core: the contract suite's model: it generates changes, and compares what has arrived with them.
+// The contract suite's model: it generates changes, and compares what has arrived with them.
 import type { SeededRandom } from "../../base/virtual/seeded-random.ts";
 
 /** A row of a table with two columns. */

@@ -1,4 +1,4 @@
-// adapter: the contract suite's entry points. A connector keeps the contract if nothing is missing, nothing
+// The contract suite's entry points. A connector keeps the contract if nothing is missing, nothing
 // is changed, and nothing is repeated without a crash.
 import { pickConnection } from "../../client/core.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";

@@ -1,4 +1,4 @@
-// adapter: one run of the contract suite. It feeds generated changes to a connector while it stops the
+// One run of the contract suite. It feeds generated changes to a connector while it stops the
 // connector, makes the external system reject it, cuts it off, kills it and resets it, in that order. The
 // phases that must not repeat anything come first, so that any repetition in them is the connector's fault.
 

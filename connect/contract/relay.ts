@@ -1,4 +1,4 @@
-// adapter: a TCP relay that a test puts between a connector and its server, to cause an outage.
+// A TCP relay that a test puts between a connector and its server, to cause an outage.
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 

@@ -1,4 +1,4 @@
-// adapter: a worker with one connector, in a process of its own so that the contract suite can kill it.
+// A worker with one connector, in a process of its own so that the contract suite can kill it.
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// core: the commands that change users, ACLs and quotas. A password is never part of one: the command asks.
+// The commands that change users, ACLs and quotas. A password is never part of one: the command asks.
 import type { Quota, QuotaEntity, QuotaKey } from "../../proto/security/quota.ts";
 import type { OttlaCommand } from "./ottla-command.ts";
 

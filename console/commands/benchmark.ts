@@ -1,4 +1,4 @@
-// core: the benchmark that the console can run: its limits, and its command. The server runs this command.
+// The benchmark that the console can run: its limits, and its command. The server runs this command.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export interface BenchmarkPlan {

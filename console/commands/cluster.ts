@@ -1,4 +1,4 @@
-// core: the commands for actions on brokers, failovers, transactions and sample traffic.
+// The commands for actions on brokers, failovers, transactions and sample traffic.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export const electLeadersCommand: OttlaCommand = { name: ["cluster", "elect-leaders"] };

@@ -1,4 +1,4 @@
-// core: the `ottla connect` commands for the actions on connectors.
+// The `ottla connect` commands for the actions on connectors.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export type Control = "pause" | "resume" | "stop" | "restart" | "delete";

@@ -1,4 +1,4 @@
-// core: the commands that do the same as the actions on groups.
+// The commands that do the same as the actions on groups.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export const resetTargets = [

@@ -1,4 +1,4 @@
-// core: the `ottla` command that does the same as an action in the console. The files beside this one build
+// The `ottla` command that does the same as an action in the console. The files beside this one build
 // them, the pages show them, and tests check each against the real command line.
 import { typedCommand } from "../../base/shell-command.ts";
 import type { CommandLine } from "../server/options.ts";

@@ -1,4 +1,4 @@
-// core: the commands that read and write the same records as the records tab.
+// The commands that read and write the same records as the records tab.
 import { type Condition, printConditions } from "../../base/formats/conditions.ts";
 import type { Decoders } from "../../base/formats/decoders.ts";
 import type { OttlaCommand } from "./ottla-command.ts";

@@ -1,4 +1,4 @@
-// core: the commands that print, check and register schemas.
+// The commands that print, check and register schemas.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export function showSchema(subject: string, version: number, flags: readonly string[]): OttlaCommand {

@@ -1,4 +1,4 @@
-// core: the commands that do the same as the actions on topics and settings, and which changes of a setting
+// The commands that do the same as the actions on topics and settings, and which changes of a setting
 // delete records.
 import type { OttlaCommand } from "./ottla-command.ts";
 

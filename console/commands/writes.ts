@@ -1,4 +1,4 @@
-// core: the commands that write the same records as the dialogs of the records tab.
+// The commands that write the same records as the dialogs of the records tab.
 import type { OttlaCommand } from "./ottla-command.ts";
 import { recordCommand } from "./records.ts";
 

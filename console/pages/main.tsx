@@ -1,4 +1,4 @@
-// entry: the console in the browser. shell/ has the frame and the menu, ui/ the components that all pages
+// The console in the browser. shell/ has the frame and the menu, ui/ the components that all pages
 // share, api/ the calls to the server; every other folder is one part of the menu. The server contributes
 // only types. Text that comes from the cluster is rendered through ui/text.tsx.
 import "./ui/theme.css";

@@ -1,4 +1,4 @@
-// adapter: the console's API. Each folder beside this file holds the routes of one part of the menu. They get
+// The console's API. Each folder beside this file holds the routes of one part of the menu. They get
 // a ConsoleContext, check their input with input.ts, poll through source.ts, and throw to report a problem.
 // Route functions leave their return type to inference, because the pages take their types from it.
 import { Hono } from "hono";

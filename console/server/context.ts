@@ -1,4 +1,4 @@
-// adapter: what all routes share: the options, one admin client, and the end of the server.
+// What all routes share: the options, one admin client, and the end of the server.
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { Admin } from "../../client/index.ts";
 import { RegistryClient } from "../../client/shells.ts";

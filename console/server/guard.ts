@@ -1,4 +1,4 @@
-// adapter: the checks that every request to the API passes before any route sees it: the token, the read-only
+// The checks that every request to the API passes before any route sees it: the token, the read-only
 // switch, and the form that a page on another site cannot send. `start.ts` checks Host and Origin.
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { HttpBindings } from "@hono/node-server";

@@ -1,4 +1,4 @@
-// adapter: checks the query and the body of a request, and gives their types to the routes and the pages.
+// Checks the query and the body of a request, and gives their types to the routes and the pages.
 // Unknown fields are refused, so that a misspelled one is never silently ignored.
 import type { MiddlewareHandler } from "hono";
 import { isObject } from "../../base/objects.ts";

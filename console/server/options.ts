@@ -1,4 +1,4 @@
-// port: what `ottla console` gives to the server. Every address that the console calls comes from here or
+// What `ottla console` gives to the server. Every address that the console calls comes from here or
 // from the cluster's broker list, never from a request. For the one exception, see connect/published.ts.
 
 import type { ServerTls } from "../../base/ports/tls.ts";

@@ -1,4 +1,4 @@
-// core: shortens the client's messages, which list every attempt, to what a page needs to say.
+// Shortens the client's messages, which list every attempt, to what a page needs to say.
 
 const refused = /connect to (\S+): connect ECONNREFUSED [^\s;]+/g;
 const allRefused = new RegExp(`Metadata: no broker responded: (${refused.source}(; )?)+$`);

@@ -1,4 +1,4 @@
-// adapter: turns any failure into the one form in which the API reports it, so that every page can tell a
+// Turns any failure into the one form in which the API reports it, so that every page can tell a
 // denied request from a missing topic or a cluster that is down.
 
 import { messageOf } from "../../base/message-of.ts";

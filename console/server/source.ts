@@ -1,4 +1,4 @@
-// adapter: one thing that pages poll, such as the list of topics. It is loaded only when it is read, once
+// One thing that pages poll, such as the list of topics. It is loaded only when it is read, once
 // for all viewers. If its origin fails or falls silent, the last data is still served, with its age.
 import { pause } from "../../base/real/pause.ts";
 import { type Problem, problemOf } from "./problem.ts";

@@ -1,4 +1,4 @@
-// adapter: the web console's server. It is an ordinary client in a process of its own, so it outlives the
+// The web console's server. It is an ordinary client in a process of its own, so it outlives the
 // brokers it watches and also works with Apache Kafka. api.ts has the routes; ../pages is the browser's side.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener } from "@hono/node-server";

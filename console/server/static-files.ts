@@ -1,4 +1,4 @@
-// adapter: serves the built pages. They are read into memory at the start, so no part of a URL ever reaches
+// Serves the built pages. They are read into memory at the start, so no part of a URL ever reaches
 // the file system.
 import { readdirSync, readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";

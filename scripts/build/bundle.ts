@@ -1,4 +1,4 @@
-// adapter: bundles the sources into one graph of ES modules or of CommonJS modules. Finding and linking
+// Bundles the sources into one graph of ES modules or of CommonJS modules. Finding and linking
 // hundreds of files would take most of the time that a broker needs to start, or a client to load.
 import { isBuiltin } from "node:module";
 import { join, posix, relative, sep } from "node:path";

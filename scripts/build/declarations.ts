@@ -1,4 +1,4 @@
-// adapter: writes the declaration files that a package's entry points reach.
+// Writes the declaration files that a package's entry points reach.
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// adapter: the libraries that the packages contain instead of depending on them. They are plain JavaScript,
+// The libraries that the packages contain instead of depending on them. They are plain JavaScript,
 // and as dependencies they would install some 60 packages, mostly files that are never loaded.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";

@@ -1,4 +1,4 @@
-// adapter: the options and output of `ottla security init`.
+// The options and output of `ottla security init`.
 import { isIP } from "node:net";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { wholeNumber } from "../../options/options.ts";

@@ -1,4 +1,4 @@
-// core: the contents of the settings files that secure a node, and that log clients in as the admin.
+// The contents of the settings files that secure a node, and that log clients in as the admin.
 import { formatJaas } from "../../../base/formats/jaas.ts";
 import { formatProperties } from "../../../base/formats/properties.ts";
 import { adminMechanism, adminName, secureSettings } from "../../../services/security/secure-settings.ts";

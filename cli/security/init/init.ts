@@ -1,4 +1,4 @@
-// adapter: `ottla security init`: writes everything that a secured cluster needs, in the form that Compose,
+// `ottla security init`: writes everything that a secured cluster needs, in the form that Compose,
 // the Helm chart or plain machines take it. Running it again renews the nodes' certificate.
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -1,4 +1,4 @@
-// adapter: a folder with a cluster's CA, its nodes' certificate, the admin's password and ready settings for
+// A folder with a cluster's CA, its nodes' certificate, the admin's password and ready settings for
 // clients. The CA and the password are created once and then kept. Each file is replaced atomically, so a
 // run that was interrupted can be repeated, and a running node never reads half a certificate.
 import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";

@@ -1,5 +1,4 @@
-// core: what `ottla security init` generates files for, and the names and addresses that the nodes have
-// there.
+// What `ottla security init` generates files for, and the names and addresses that the nodes have there.
 import { hostText } from "../../../base/text.ts";
 import { UsageError } from "../../usage-error.ts";
 

@@ -1,5 +1,4 @@
-// core: the bulk API that Elasticsearch and OpenSearch share: a record's operation, and what its result
-// means.
+// The bulk API that Elasticsearch and OpenSearch share: a record's operation, and what its result means.
 import { quoted } from "../../../base/quoted.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { parseJson } from "../../data/json-text.ts";

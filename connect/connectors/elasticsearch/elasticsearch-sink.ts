@@ -1,4 +1,4 @@
-// adapter: elasticsearch-sink writes records as documents to Elasticsearch or OpenSearch.
+// elasticsearch-sink writes records as documents to Elasticsearch or OpenSearch.
 //
 // A document's version is its record's offset. The index can hold a higher version for two reasons: another
 // task has taken over the partition, or the offsets have restarted (a replay, a recreated topic, a key

@@ -1,4 +1,4 @@
-// core: the options of elasticsearch-sink, under the names of Confluent's and Aiven's connectors.
+// The options of elasticsearch-sink, under the names of Confluent's and Aiven's connectors.
 import {
   duration,
   flag,

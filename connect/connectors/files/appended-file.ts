@@ -1,4 +1,4 @@
-// adapter: a file that a sink appends lines to. Each batch is a single write in append mode, so tasks that
+// A file that a sink appends lines to. Each batch is a single write in append mode, so tasks that
 // share the file do not mix their lines. Only starting an empty file and repairing its end need a lock.
 import type { Stats } from "node:fs";
 import { type FileHandle, open, rm, stat } from "node:fs/promises";

@@ -1,4 +1,4 @@
-// adapter: what the file connectors share: file system errors, reading, syncing, and who writes a file.
+// What the file connectors share: file system errors, reading, syncing, and who writes a file.
 import { readdirSync, readlinkSync } from "node:fs";
 import { type FileHandle, lstat, open, realpath, stat } from "node:fs/promises";
 import { basename } from "node:path";

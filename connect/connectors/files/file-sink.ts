@@ -1,4 +1,4 @@
-// adapter: Kafka's FileStreamSink: appends each record to a file as a line of text, JSON or CSV.
+// Kafka's FileStreamSink: appends each record to a file as a line of text, JSON or CSV.
 import { stat } from "node:fs/promises";
 import { quoted } from "../../../base/quoted.ts";
 import { type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";

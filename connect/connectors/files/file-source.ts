@@ -1,4 +1,4 @@
-// adapter: Kafka's FileStreamSource: follows a file like `tail -F`, and emits each line as a record.
+// Kafka's FileStreamSource: follows a file like `tail -F`, and emits each line as a record.
 import { createReadStream, fstatSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Socket } from "node:net";

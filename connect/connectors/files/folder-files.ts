@@ -1,4 +1,4 @@
-// adapter: finds the files of an input folder, and moves them out of it.
+// Finds the files of an input folder, and moves them out of it.
 import { type BigIntStats, constants } from "node:fs";
 import {
   access,

@@ -1,4 +1,4 @@
-// core: the options of folder-source, which include all options of the spooldir connectors.
+// The options of folder-source, which include all options of the spooldir connectors.
 
 import type { Schema } from "../../data/schema.ts";
 import { unixUnit } from "../../data/unix-unit.ts";

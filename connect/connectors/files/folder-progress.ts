@@ -1,4 +1,4 @@
-// adapter: how far each file of a folder has been read, and the offset that stores it. A file is identified
+// How far each file of a folder has been read, and the offset that stores it. A file is identified
 // by its name and by a checksum of the records read so far, so a new file with an old name is read from its
 // start, while a corrected or extended file is continued.
 import { hash } from "node:crypto";

@@ -1,4 +1,4 @@
-// adapter: turns a file of a folder into records, with the parsers of `ottla produce`.
+// Turns a file of a folder into records, with the parsers of `ottla produce`.
 import { basename, dirname, extname, resolve } from "node:path";
 import { crc32 } from "node:zlib";
 import type { TableLayout } from "../../../base/formats/csv.ts";

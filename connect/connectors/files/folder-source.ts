@@ -1,6 +1,5 @@
-// adapter: reads the CSV, JSON and text files that appear in a folder. Each poll lists the folder and reads
-// what is new. A file is moved or deleted only when a stored offset says that this version of it has been
-// read.
+// Reads the CSV, JSON and text files that appear in a folder. Each poll lists the folder and reads what is
+// new. A file is moved or deleted only when a stored offset says that this version of it has been read.
 import { realpath, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// adapter: notices uploads that are not complete. Not every writer is visible, so the files that were moved
+// Notices uploads that are not complete. Not every writer is visible, so the files that were moved
 // or deleted last are watched for a while, in case their upload continues.
 
 import { type FileHandle, open, stat } from "node:fs/promises";

@@ -1,4 +1,4 @@
-// core: the option that names a character encoding, and file format errors that name the option to change.
+// The option that names a character encoding, and file format errors that name the option to change.
 
 import { messageWith, type OptionSpelling } from "../../../base/formats/format-error.ts";
 import { type Option, text } from "../../options.ts";

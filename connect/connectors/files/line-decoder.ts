@@ -1,4 +1,4 @@
-// core: splits the bytes of a growing file into lines, and knows the byte position after each. The lines of
+// Splits the bytes of a growing file into lines, and knows the byte position after each. The lines of
 // `ottla produce` cannot serve here: they have no positions, and a final CR waits for the next byte.
 import type { Encoding } from "../../../base/formats/encoding.ts";
 

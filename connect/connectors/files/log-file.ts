@@ -1,4 +1,4 @@
-// adapter: an open log file, and its rotated files. An offset names its file by the inode and by checksums
+// An open log file, and its rotated files. An offset names its file by the inode and by checksums
 // of the bytes at the start and before the position, so it survives both renaming and copying.
 import { type FileHandle, lstat, open, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

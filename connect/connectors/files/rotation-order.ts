@@ -1,4 +1,4 @@
-// core: which rotated files of a log are newer than a given one, and in which order. Dates that start
+// Which rotated files of a log are newer than a given one, and in which order. Dates that start
 // with the year settle that. Numbers do not: logrotate gives the oldest file the highest number, but Log4j 2
 // the lowest. Files with other names have the order of their modification times.
 import { ConfigError } from "../../errors.ts";

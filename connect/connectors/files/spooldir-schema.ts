@@ -1,4 +1,4 @@
-// core: the schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
+// The schemas of the spooldir connectors (`value.schema`, `key.schema`), and the conversion of a row to
 // their types. An integer or a decimal that does not fit its type is an error.
 
 import { quoted } from "../../../base/quoted.ts";

@@ -1,4 +1,4 @@
-// core: which records of a partition http-sink has finished. Requests run concurrently, so one can succeed
+// Which records of a partition http-sink has finished. Requests run concurrently, so one can succeed
 // while an earlier one fails. Such records are listed in the note that is committed with the offset, and the
 // next task does not send them again.
 

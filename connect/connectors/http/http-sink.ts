@@ -1,4 +1,4 @@
-// adapter: http-sink sends each record, or each batch of records, to an HTTP server.
+// http-sink sends each record, or each batch of records, to an HTTP server.
 import { createHash } from "node:crypto";
 import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";

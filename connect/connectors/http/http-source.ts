@@ -1,4 +1,4 @@
-// adapter: http-source polls an HTTP server for a JSON listing, follows its pages, and emits each new item.
+// http-source polls an HTTP server for a JSON listing, follows its pages, and emits each new item.
 import { createHash } from "node:crypto";
 import { quoted } from "../../../base/quoted.ts";
 import { basicAuthorization } from "../../../base/text.ts";

@@ -1,4 +1,4 @@
-// core: decides which items of an HTTP server's listing are new.
+// Decides which items of an HTTP server's listing are new.
 //
 // The offset holds the newest item's fields, for the templates of the next request, and the fingerprints of
 // the most recently listed items. An item is new if its fingerprint is unknown. That works in any order, and

@@ -1,4 +1,4 @@
-// adapter: access tokens from OAuth 2's client credentials grant (RFC 6749, section 4.4).
+// Access tokens from OAuth 2's client credentials grant (RFC 6749, section 4.4).
 
 import { basicAuthorization } from "../../../base/text.ts";
 import { ConfigError, orElse } from "../../errors.ts";

@@ -1,4 +1,4 @@
-// adapter: requests a page of a listing, and finds the next one by link, cursor or page number.
+// Requests a page of a listing, and finds the next one by link, cursor or page number.
 import { jsonFormText } from "../../data/json-form.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { getField, isObject } from "../../data/schema.ts";

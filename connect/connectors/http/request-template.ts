@@ -1,4 +1,4 @@
-// core: fills the offset into http-source's requests. It supports the common forms of FreeMarker templates.
+// Fills the offset into http-source's requests. It supports the common forms of FreeMarker templates.
 import type { SourceOffset } from "../../connector.ts";
 import { JavaDateFormat } from "../../data/java-date-format.ts";
 import { getField } from "../../data/schema.ts";

@@ -1,4 +1,4 @@
-// adapter: HTTP requests for connectors. It classifies failures as transient or permanent, and follows a
+// HTTP requests for connectors. It classifies failures as transient or permanent, and follows a
 // redirect only if the request stays the same.
 import { quoted } from "../../../base/quoted.ts";
 import { basicAuthorization, percentDecoded } from "../../../base/text.ts";

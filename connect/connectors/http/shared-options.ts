@@ -1,4 +1,4 @@
-// core: options of the Java HTTP and Elasticsearch connectors that Ottla's connectors all treat the same way.
+// Options of the Java HTTP and Elasticsearch connectors that Ottla's connectors all treat the same way.
 import { ignored, unsupported } from "../../options.ts";
 
 export const retryOption = ignored(

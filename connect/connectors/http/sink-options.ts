@@ -1,4 +1,4 @@
-// core: the options of http-sink, under the names of Aiven's and Confluent's connectors.
+// The options of http-sink, under the names of Aiven's and Confluent's connectors.
 import {
   flag,
   ignored,

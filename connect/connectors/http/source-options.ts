@@ -1,4 +1,4 @@
-// core: the options of http-source, under the names of castorm's connector.
+// The options of http-source, under the names of castorm's connector.
 import { unixUnits } from "../../data/unix-unit.ts";
 import {
   duration,

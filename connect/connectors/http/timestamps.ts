@@ -1,4 +1,4 @@
-// core: reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
+// Reads the timestamps of http-source's items, in the unit, pattern and zone that the options state.
 
 import { quoted } from "../../../base/quoted.ts";
 import { canOnlyBeMillis, dayMs, tryParseTimestamp } from "../../data/calendar.ts";

@@ -1,4 +1,4 @@
-// core: the connection options that jdbc-source and jdbc-sink share.
+// The connection options that jdbc-source and jdbc-sink share.
 import { orElse } from "../../errors.ts";
 import { ignored, type Option, secret, text, unsupported } from "../../options.ts";
 import { filesOf, parseJdbcUrl } from "./jdbc-url.ts";

@@ -1,4 +1,4 @@
-// port: a connection to a database, as the JDBC connectors use it. The session's time zone is UTC, and
+// A connection to a database, as the JDBC connectors use it. The session's time zone is UTC, and
 // methods reject with the driver's own errors.
 import type { Dialect } from "./jdbc-url.ts";
 

@@ -1,4 +1,4 @@
-// adapter: the JDBC sink, which inserts, updates and deletes rows. sink/sink-writer.ts explains how it works.
+// The JDBC sink, which inserts, updates and deletes rows. sink/sink-writer.ts explains how it works.
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";

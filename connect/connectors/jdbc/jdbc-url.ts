@@ -1,4 +1,4 @@
-// core: JDBC URLs. Every parameter is honoured, refused if it concerns security, or reported in a warning.
+// JDBC URLs. Every parameter is honoured, refused if it concerns security, or reported in a warning.
 // Messages never quote the URL or a parameter's value, because either may contain a password.
 import { hostText, percentDecoded } from "../../../base/text.ts";
 import { ConfigError, orElse } from "../../errors.ts";

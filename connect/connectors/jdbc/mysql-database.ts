@@ -1,4 +1,4 @@
-// adapter: connections to MySQL and MariaDB, using the mysql2 package.
+// Connections to MySQL and MariaDB, using the mysql2 package.
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { Socket } from "node:net";

@@ -1,4 +1,4 @@
-// adapter: opens the database that a URL names, and classifies failures as transient or permanent.
+// Opens the database that a URL names, and classifies failures as transient or permanent.
 import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import type { ConnectionOptions } from "./connection-options.ts";
 import type { Database } from "./database.ts";

@@ -1,4 +1,4 @@
-// adapter: connections to PostgreSQL, using the pg package.
+// Connections to PostgreSQL, using the pg package.
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// core: identifiers, placeholders and literals in the three SQL dialects.
+// Identifiers, placeholders and literals in the three SQL dialects.
 import { ConfigError, DataError } from "../../errors.ts";
 import type { TableName } from "./database.ts";
 import type { Dialect } from "./jdbc-url.ts";

@@ -1,4 +1,4 @@
-// adapter: SQLite files, using node:sqlite.
+// SQLite files, using node:sqlite.
 import { existsSync } from "node:fs";
 import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite";
 import { exactNumber } from "../../data/schema.ts";

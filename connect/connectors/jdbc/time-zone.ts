@@ -1,4 +1,4 @@
-// core: conversions between instants and a time zone's wall-clock time, both in microseconds since 1970.
+// Conversions between instants and a time zone's wall-clock time, both in microseconds since 1970.
 import { floorDivide } from "../../data/calendar.ts";
 import { type Option, text } from "../../options.ts";
 

@@ -1,4 +1,4 @@
-// adapter: reads the certificates and keys that TLS settings name, and builds Node's options from them.
+// Reads the certificates and keys that TLS settings name, and builds Node's options from them.
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { ConnectionOptions } from "node:tls";

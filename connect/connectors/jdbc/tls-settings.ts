@@ -1,4 +1,4 @@
-// core: the TLS parameters of the PostgreSQL, MySQL and MariaDB JDBC drivers, translated to one form.
+// The TLS parameters of the PostgreSQL, MySQL and MariaDB JDBC drivers, translated to one form.
 import { ConfigError } from "../../errors.ts";
 
 const postgresModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;

@@ -1,4 +1,4 @@
-// adapter: reads a table again, in chunks that are merged into the running stream.
+// Reads a table again, in chunks that are merged into the running stream.
 //
 // Each chunk is read in a short transaction, and is emitted at the point of the stream that matches that
 // transaction's snapshot: after the changes that it has seen, and before the first one that it has not. So

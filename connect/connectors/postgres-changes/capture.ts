@@ -1,4 +1,4 @@
-// adapter: applies the configuration to the database's current tables. The snapshot, the stream and the
+// Applies the configuration to the database's current tables. The snapshot, the stream and the
 // preview all get their table formats here.
 import { createHash, getHashes } from "node:crypto";
 import { ConfigError } from "../../errors.ts";

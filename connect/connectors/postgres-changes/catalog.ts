@@ -1,4 +1,4 @@
-// adapter: reads tables, columns, types and publications from PostgreSQL's system catalogs.
+// Reads tables, columns, types and publications from PostgreSQL's system catalogs.
 import type { PostgresType } from "./column-types.ts";
 import { parseLsn, type RelationColumn, type ReplicaIdentity } from "./pgoutput.ts";
 import type { Session } from "./session.ts";

@@ -1,4 +1,4 @@
-// core: turns rows and their changes into Debezium's change events.
+// Turns rows and their changes into Debezium's change events.
 import type { SourceRecord } from "../../connector.ts";
 import { enumSchema } from "../../data/logical-types.ts";
 import { exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";

@@ -1,4 +1,4 @@
-// core: the options of postgres-changes, which are those of Debezium's PostgreSQL connector.
+// The options of postgres-changes, which are those of Debezium's PostgreSQL connector.
 import {
   duration,
   family,

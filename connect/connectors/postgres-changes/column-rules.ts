@@ -1,4 +1,4 @@
-// core: what the configuration says about a column: whether it is captured, masked or part of the key.
+// What the configuration says about a column: whether it is captured, masked or part of the key.
 import { nameUuid } from "../../data/bytes.ts";
 import { dateOrCount, debezium, isHeldInDate, variableScaleValue } from "../../data/logical-types.ts";
 import { Decimal, decimalName, type Schema } from "../../data/schema.ts";

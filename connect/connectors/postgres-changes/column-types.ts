@@ -1,4 +1,4 @@
-// core: maps PostgreSQL's types to Debezium's schemas, and their text output to values. The snapshot and the
+// Maps PostgreSQL's types to Debezium's schemas, and their text output to values. The snapshot and the
 // stream both deliver text under the same session settings, so their values are identical.
 import { quoted } from "../../../base/quoted.ts";
 import { dayNanos, floorDivide, formatTime, parseTime, parseTimestamp } from "../../data/calendar.ts";

@@ -1,4 +1,4 @@
-// core: follows the rows of a table with a deferrable key through one transaction.
+// Follows the rows of a table with a deferrable key through one transaction.
 //
 // Until the key is checked, two rows can share it, as in SET id = id + 1. The one that gives it up then
 // causes a delete, although the other row still has the key. That row is emitted again.

@@ -1,4 +1,4 @@
-// core: remembers what each table's topic has received, and decides whether the stream alone keeps it right.
+// Remembers what each table's topic has received, and decides whether the stream alone keeps it right.
 //
 // Logical replication sends no DDL, so the offset stores each captured table's OID, partitions and key. Rows
 // that the stream cannot deliver are read by a snapshot. Rows that no event can remove stop the task.

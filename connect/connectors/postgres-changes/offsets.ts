@@ -1,4 +1,4 @@
-// core: the connector's offsets, and which changes an offset already covers.
+// The connector's offsets, and which changes an offset already covers.
 //
 // While streaming: {lsn, skip, commit_lsn}. Every transaction that committed before `lsn` has been emitted,
 // and so have the first `skip` changes of the one that commits at `commit_lsn`. The LSNs of the changes

@@ -1,4 +1,4 @@
-// adapter: which slot and publication belong to a connector.
+// Which slot and publication belong to a connector.
 //
 // Reading a slot discards its changes, so no two connectors may share one. The default names are derived from
 // the connector's name. A slot cannot carry a note, so its reader is named in the publication's comment.

@@ -1,4 +1,4 @@
-// core: decodes PostgreSQL's streaming replication protocol and version 1 of pgoutput's messages.
+// Decodes PostgreSQL's streaming replication protocol and version 1 of pgoutput's messages.
 
 /** Microseconds from 1970 to PostgreSQL's epoch, the year 2000. */
 const epochMicros = 946_684_800_000_000n;

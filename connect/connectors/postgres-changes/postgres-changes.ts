@@ -1,4 +1,4 @@
-// adapter: captures changes from PostgreSQL by logical replication, and emits them as Debezium's events.
+// Captures changes from PostgreSQL by logical replication, and emits them as Debezium's events.
 //
 // A new connector creates a slot, reads the tables in the slot's own snapshot, and then streams from the
 // slot, so that every row appears exactly once in one or the other. Only stored offsets are confirmed to the

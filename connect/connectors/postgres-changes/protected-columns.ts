@@ -1,4 +1,4 @@
-// core: remembers which columns are masked or excluded, so that they stay protected after a rename.
+// Remembers which columns are masked or excluded, so that they stay protected after a rename.
 //
 // Patterns match names, but a column is identified by its table's OID and its number. The offset stores the
 // name that matched for each such column, and the column goes by that name for as long as a pattern has it.

@@ -1,4 +1,4 @@
-// adapter: creates and maintains the publication, and reports tables that it omits or blocks.
+// Creates and maintains the publication, and reports tables that it omits or blocks.
 //
 // PostgreSQL rejects the published updates and deletes of a table without a replica identity, so the
 // connector gives such a table REPLICA IDENTITY FULL in the transaction that publishes it.

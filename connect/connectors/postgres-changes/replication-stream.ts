@@ -1,4 +1,4 @@
-// adapter: reads a replication slot in batches, with back-pressure, and confirms stored offsets.
+// Reads a replication slot in batches, with back-pressure, and confirms stored offsets.
 import type { EventEmitter } from "node:events";
 import type { Duplex } from "node:stream";
 import type { SourceContext } from "../../connector.ts";

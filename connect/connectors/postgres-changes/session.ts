@@ -1,4 +1,4 @@
-// adapter: a connection to PostgreSQL, either for SQL or for replication.
+// A connection to PostgreSQL, either for SQL or for replication.
 import type { Client, QueryArrayConfig, QueryConfig } from "pg";
 import type { SourceContext, SourceOffset } from "../../connector.ts";
 import { fullMessage, isTransient, retriable } from "../../errors.ts";

@@ -1,4 +1,4 @@
-// adapter: the replication slot, and whether it still has every change after the stored offset.
+// The replication slot, and whether it still has every change after the stored offset.
 import { ConfigError, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { walEnd } from "./catalog.ts";

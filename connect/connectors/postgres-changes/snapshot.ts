@@ -1,4 +1,4 @@
-// adapter: reads the rows that the tables already have, in primary key order so that it can be resumed.
+// Reads the rows that the tables already have, in primary key order so that it can be resumed.
 import { setTimeout as delay } from "node:timers/promises";
 import type { SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";

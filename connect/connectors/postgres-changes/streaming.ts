@@ -1,4 +1,4 @@
-// adapter: streams the slot's transactions as change events, each with the offset that follows it.
+// Streams the slot's transactions as change events, each with the offset that follows it.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, retriable } from "../../errors.ts";
 import type { Backfill } from "./backfill.ts";

@@ -1,4 +1,4 @@
-// core: the topic, key and value schemas of one table, and the conversion of its rows.
+// The topic, key and value schemas of one table, and the conversion of its rows.
 import { setField } from "../../../base/objects.ts";
 import { asOptional, type Field, type Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";

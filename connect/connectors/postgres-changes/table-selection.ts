@@ -1,4 +1,4 @@
-// core: decides which tables are captured, and under which name a partition's rows appear.
+// Decides which tables are captured, and under which name a partition's rows appear.
 import { javaPattern } from "../../transforms/java-pattern.ts";
 import type { ChangeOptions } from "./change-options.ts";
 

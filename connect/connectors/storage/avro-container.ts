@@ -1,4 +1,4 @@
-// adapter: Avro's object container files: a header with the schema, then blocks of records, each compressed
+// Avro's object container files: a header with the schema, then blocks of records, each compressed
 // by itself and followed by the file's sync marker. https://avro.apache.org/docs/1.12.0/specification/
 import { createHash } from "node:crypto";
 import { promisify } from "node:util";

@@ -1,4 +1,4 @@
-// adapter: AvroFormat, for the sinks and for s3-source. The Avro code is loaded on first use.
+// AvroFormat, for the sinks and for s3-source. The Avro code is loaded on first use.
 import { avroSchemaOptions } from "../../data/registry/avro-options.ts";
 import type { Data, Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";

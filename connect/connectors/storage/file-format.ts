@@ -1,4 +1,4 @@
-// port: a format of the files in S3 and HDFS.
+// A format of the files in S3 and HDFS.
 import type { Data } from "../../data/schema.ts";
 
 export interface Row<Content = unknown> {

@@ -1,4 +1,4 @@
-// adapter: the formats of files: JSON lines, text, bytes, CSV, Parquet and Avro. A record is converted when
+// The formats of files: JSON lines, text, bytes, CSV, Parquet and Avro. A record is converted when
 // it arrives, so one that does not fit is a single bad record and never corrupts a file.
 import { promisify } from "node:util";
 import { brotliCompressSync, constants, gzip, gzipSync, zstdCompressSync } from "node:zlib";

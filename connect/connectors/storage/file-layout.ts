@@ -1,4 +1,4 @@
-// adapter: the options that the S3 and HDFS sinks share, and how they map a record to its folder, and its
+// The options that the S3 and HDFS sinks share, and how they map a record to its folder, and its
 // row in the file of values, keys or headers.
 import type { Problems } from "../../connector.ts";
 import { jsonForm } from "../../data/json-form.ts";

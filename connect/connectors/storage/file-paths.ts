@@ -1,4 +1,4 @@
-// core: the folders and names of files, which are those of Confluent's S3 and HDFS sinks.
+// The folders and names of files, which are those of Confluent's S3 and HDFS sinks.
 import { quoted } from "../../../base/quoted.ts";
 import { dayMs, floorDivide, tryParseTimestamp } from "../../data/calendar.ts";
 import { decimalOf, temporalNanos, temporalText, temporalType } from "../../data/logical-types.ts";

@@ -1,4 +1,4 @@
-// core: groups the records of one partition into files, and decides where they end.
+// Groups the records of one partition into files, and decides where they end.
 //
 // All open files of a partition end at the same offset, the cut, and together they are a round. A cut may
 // depend on the clock or on memory, so it is committed as a note, beside the offset of the round's first

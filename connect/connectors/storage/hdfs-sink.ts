@@ -1,4 +1,4 @@
-// adapter: hdfs-sink, which writes the records of topics to files in HDFS.
+// hdfs-sink, which writes the records of topics to files in HDFS.
 import { type Sink, sink } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import { ignored, type OptionsOf, oneOf, text, unsupported } from "../../options.ts";

@@ -1,4 +1,4 @@
-// adapter: turns the bytes of an object into lines. It recognizes gzip and byte order marks by the content.
+// Turns the bytes of an object into lines. It recognizes gzip and byte order marks by the content.
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { encodingOf, isGzip } from "../../../base/formats/encoding.ts";

@@ -1,5 +1,4 @@
-// core: maps records to Parquet columns: by their schema if they have one, and otherwise by all values of a
-// file.
+// Maps records to Parquet columns: by their schema if they have one, and otherwise by all values of a file.
 import { dayNanos } from "../../data/calendar.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { debezium, decimalOf, temporalNanos, temporalType } from "../../data/logical-types.ts";

@@ -1,4 +1,4 @@
-// core: the offset of s3-source, which tracks in bounded space which objects of a bucket have been read.
+// The offset of s3-source, which tracks in bounded space which objects of a bucket have been read.
 //
 // New objects can appear anywhere in a listing, so the offset is based on modification time. Each poll is a
 // sweep through the listing that reads all objects older than a horizon, which then becomes the watermark

@@ -1,4 +1,4 @@
-// adapter: the requests of s3-source: it lists objects and unfinished uploads, and opens objects.
+// The requests of s3-source: it lists objects and unfinished uploads, and opens objects.
 import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
 import type { ListedObject } from "./read-objects.ts";

@@ -1,4 +1,4 @@
-// adapter: the connection to S3 that the sink and the source share: its options, its client and its errors.
+// The connection to S3 that the sink and the source share: its options, its client and its errors.
 import type { S3Client } from "@aws-sdk/client-s3";
 import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import { flag, ignored, type OptionsOf, secret, text, unsupported } from "../../options.ts";

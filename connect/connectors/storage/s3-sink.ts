@@ -1,4 +1,4 @@
-// adapter: s3-sink, which writes the records of topics to files in S3.
+// s3-sink, which writes the records of topics to files in S3.
 import { createHash } from "node:crypto";
 import { unescape as unescaped } from "node:querystring";
 import type { PutObjectCommandInput } from "@aws-sdk/client-s3";

@@ -1,4 +1,4 @@
-// adapter: s3-source, which turns the lines or Avro records of the objects in S3 into records.
+// s3-source, which turns the lines or Avro records of the objects in S3 into records.
 // read-objects.ts explains its offset, in which an Avro record counts as a line.
 import type { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";

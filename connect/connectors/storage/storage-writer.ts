@@ -1,4 +1,4 @@
-// adapter: the writer of the S3 and HDFS sinks. It buffers records, and stores each round of files in three
+// The writer of the S3 and HDFS sinks. It buffers records, and stores each round of files in three
 // steps: it checks that their names are free, commits where the round ends, and uploads the files whole.
 // file-rounds.ts explains why that puts each record into exactly one file.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";

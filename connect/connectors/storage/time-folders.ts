@@ -1,4 +1,4 @@
-// core: names the folder of a point in time, as Confluent's TimeBasedPartitioner does. Its patterns are
+// Names the folder of a point in time, as Confluent's TimeBasedPartitioner does. Its patterns are
 // Joda's, in which Y is the calendar year and x the week year, unlike in Java's own.
 import { quoted } from "../../../base/quoted.ts";
 import { dayMs } from "../../data/calendar.ts";

@@ -1,4 +1,4 @@
-// adapter: stores files in HDFS through the WebHDFS API of a NameNode or of HttpFS. It uses node:http,
+// Stores files in HDFS through the WebHDFS API of a NameNode or of HttpFS. It uses node:http,
 // because a DataNode sends an unsolicited "100 Continue", which fetch treats as an error.
 import { randomUUID } from "node:crypto";
 import * as http from "node:http";

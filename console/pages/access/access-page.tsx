@@ -1,4 +1,4 @@
-// adapter: the Access page: who the console is, and the cluster's users, ACLs and quotas.
+// The Access page: who the console is, and the cluster's users, ACLs and quotas.
 import "./access.css";
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";

@@ -1,4 +1,4 @@
-// adapter: the ACLs tab: the list, and the form that explains why an access is allowed or denied.
+// The ACLs tab: the list, and the form that explains why an access is allowed or denied.
 import { type ReactNode, type SubmitEvent, useState } from "react";
 import { changeAcl, explainAccess } from "../../commands/access.ts";
 import type { AclRow } from "../../server/access/routes.ts";

@@ -1,4 +1,4 @@
-// adapter: the dialog for a change of ACLs. The server says what it would do, and later does exactly that.
+// The dialog for a change of ACLs. The server says what it would do, and later does exactly that.
 import { type ReactNode, useEffect, useState } from "react";
 import type { OttlaCommand } from "../../commands/ottla-command.ts";
 import type { AccessChange } from "../../server/access/routes.ts";

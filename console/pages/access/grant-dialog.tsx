@@ -1,4 +1,4 @@
-// adapter: the dialog that grants a role, or adds ACLs for one resource.
+// The dialog that grants a role, or adds ACLs for one resource.
 import { type ReactNode, useState } from "react";
 import { changeAcl, type Grant } from "../../commands/access.ts";
 import { api } from "../api/client.ts";

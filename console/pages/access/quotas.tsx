@@ -1,4 +1,4 @@
-// adapter: the Quotas tab: the limits of users, client ids and IP addresses.
+// The Quotas tab: the limits of users, client ids and IP addresses.
 import { type ReactNode, useState } from "react";
 import { changeQuotas, entityWords, type Quota, type QuotaKey } from "../../commands/access.ts";
 import { api } from "../api/client.ts";

@@ -1,4 +1,4 @@
-// adapter: the Users tab: the SCRAM users in the cluster's metadata.
+// The Users tab: the SCRAM users in the cluster's metadata.
 import { type ReactNode, useState } from "react";
 import { deleteUser, setPassword } from "../../commands/access.ts";
 import { api } from "../api/client.ts";

@@ -1,4 +1,4 @@
-// adapter: the typed client of the console's API. A call that fails rejects with ApiError.
+// The typed client of the console's API. A call that fails rejects with ApiError.
 import { hc } from "hono/client";
 import { messageOf } from "../../../base/message-of.ts";
 import type { Api } from "../../server/api.ts";

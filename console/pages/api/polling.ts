@@ -1,4 +1,4 @@
-// adapter: polls the API while a page is visible, and keeps the last response when a poll fails.
+// Polls the API while a page is visible, and keeps the last response when a poll fails.
 
 import { QueryCache, QueryClient, type UseQueryResult, useQuery } from "@tanstack/react-query";
 import type { Health } from "../../server/cluster/health.ts";

@@ -1,4 +1,4 @@
-// adapter: what this console may do. The frame loads it before any page is shown.
+// What this console may do. The frame loads it before any page is shown.
 import { createContext, use } from "react";
 import type { Session } from "../../server/session.ts";
 

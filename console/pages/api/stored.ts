@@ -1,4 +1,4 @@
-// adapter: values that the browser keeps for this console. If storage is blocked, they last until a reload.
+// Values that the browser keeps for this console. If storage is blocked, they last until a reload.
 
 const inMemory = new Map<string, string>();
 

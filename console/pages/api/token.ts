@@ -1,4 +1,4 @@
-// adapter: the token that the API asks for. It arrives after the `#` of the printed link, which browsers send
+// The token that the API asks for. It arrives after the `#` of the printed link, which browsers send
 // to no server. It is not a cookie, because all ports of a host would share that.
 import { store, stored } from "./stored.ts";
 

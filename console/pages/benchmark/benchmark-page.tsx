@@ -1,4 +1,4 @@
-// adapter: the Benchmark page: the console's latest run while it is plotted, or a saved result.
+// The Benchmark page: the console's latest run while it is plotted, or a saved result.
 import "./benchmark.css";
 import { type ReactNode, useRef, useState } from "react";
 import type { BenchmarkResult } from "../../server/benchmark/result.ts";

@@ -1,4 +1,4 @@
-// adapter: the dialog that starts a benchmark.
+// The dialog that starts a benchmark.
 import { type ReactNode, useState } from "react";
 import {
   type BenchmarkPlan,

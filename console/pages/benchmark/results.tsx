@@ -1,4 +1,4 @@
-// adapter: the charts and the table of a benchmark, and how it was measured.
+// The charts and the table of a benchmark, and how it was measured.
 import type { ReactNode } from "react";
 import type { Measured, Setup } from "../../server/benchmark/result.ts";
 import { byteRate, bytes, count, counted, duration, moment } from "../ui/amounts.ts";

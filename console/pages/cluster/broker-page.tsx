@@ -1,4 +1,4 @@
-// adapter: one broker: its state and load, its log directories, and its settings.
+// One broker: its state and load, its log directories, and its settings.
 import type { ReactNode } from "react";
 import type { BrokerRow } from "../../server/cluster/overview.ts";
 import type { Overview } from "../../server/cluster/overview-watch.ts";

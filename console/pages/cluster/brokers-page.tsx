@@ -1,4 +1,4 @@
-// adapter: the list of brokers, moves in progress, the quorum, and the election of preferred leaders.
+// The list of brokers, moves in progress, the quorum, and the election of preferred leaders.
 import type { ReactNode } from "react";
 import { electLeadersCommand } from "../../commands/cluster.ts";
 import type { BrokerRow, QuorumView } from "../../server/cluster/overview.ts";

@@ -1,4 +1,4 @@
-// adapter: the partitions that are moving, how the console's last plan ended, and a throttle that was left.
+// The partitions that are moving, how the console's last plan ended, and a throttle that was left.
 import "./cluster.css";
 import type { ReactNode } from "react";
 import { cancelMovesCommand, removeBrokerCommand } from "../../commands/cluster.ts";

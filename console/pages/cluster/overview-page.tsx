@@ -1,4 +1,4 @@
-// adapter: the first page: what is wrong, key figures, the brokers, traffic, partitions, lags and incidents.
+// The first page: what is wrong, key figures, the brokers, traffic, partitions, lags and incidents.
 import type { ReactNode } from "react";
 import type { BrokerRow } from "../../server/cluster/overview.ts";
 import type { Overview } from "../../server/cluster/overview-watch.ts";

@@ -1,4 +1,4 @@
-// adapter: the partition map: a cell per partition with its leader's id and colour, or a bar per topic.
+// The partition map: a cell per partition with its leader's id and colour, or a bar per topic.
 import "./cluster.css";
 import { memo, type ReactNode } from "react";
 import type { MapCounts, PartitionMap as MapData, MapTopic } from "../../server/cluster/partition-map.ts";

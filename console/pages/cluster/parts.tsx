@@ -1,4 +1,4 @@
-// adapter: what the overview and the brokers' pages share: their data, a broker's state, and the troubles.
+// What the overview and the brokers' pages share: their data, a broker's state, and the troubles.
 import "./cluster.css";
 import type { ReactNode } from "react";
 import type { BrokerRow } from "../../server/cluster/overview.ts";

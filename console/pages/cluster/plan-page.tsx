@@ -1,4 +1,4 @@
-// adapter: the plan of a rebalance or a drain, and the dialog that starts it. The plan is not refreshed while
+// The plan of a rebalance or a drain, and the dialog that starts it. The plan is not refreshed while
 // somebody reads it; the server refuses it if the cluster has changed.
 import { type ReactNode, useEffect, useState } from "react";
 import { moveCommand } from "../../commands/cluster.ts";

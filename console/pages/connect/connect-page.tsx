@@ -1,4 +1,4 @@
-// adapter: the connectors and workers of the Connect cluster.
+// The connectors and workers of the Connect cluster.
 import type { ReactNode } from "react";
 import type { ConnectorRow } from "../../server/connect/connectors.ts";
 import type { WorkerSearch } from "../../server/connect/workers.ts";

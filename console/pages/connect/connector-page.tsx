@@ -1,4 +1,4 @@
-// adapter: one connector: its tasks, settings, offsets and log, and the actions on it.
+// One connector: its tasks, settings, offsets and log, and the actions on it.
 import { type ReactNode, useState } from "react";
 import { type Control, controlCommand } from "../../commands/connect.ts";
 import type { ConnectorView, LogLine, TaskRow } from "../../server/connect/connectors.ts";

@@ -1,4 +1,4 @@
-// adapter: the dialog that creates or edits a connector. It sends only the settings that were changed, so a
+// The dialog that creates or edits a connector. It sends only the settings that were changed, so a
 // hidden value is never sent back.
 import "./connect.css";
 import { type ReactNode, useId, useState } from "react";

@@ -1,4 +1,4 @@
-// adapter: the state and the errors of connectors and tasks.
+// The state and the errors of connectors and tasks.
 import type { ReactNode } from "react";
 import type { ConnectorRow } from "../../server/connect/connectors.ts";
 import { Badge, type Tone } from "../ui/layout.tsx";

@@ -1,4 +1,4 @@
-// adapter: the Connect workers that the console has found in their groups.
+// The Connect workers that the console has found in their groups.
 import { type ReactNode, useEffect } from "react";
 import { manageCommand } from "../../commands/connect.ts";
 import type { ConnectorRow } from "../../server/connect/connectors.ts";

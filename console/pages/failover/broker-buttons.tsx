@@ -1,4 +1,4 @@
-// adapter: kills, pauses, resumes and starts a broker of a dev cluster. Elsewhere it shows nothing.
+// Kills, pauses, resumes and starts a broker of a dev cluster. Elsewhere it shows nothing.
 import type { ReactNode } from "react";
 import { type ChaosAction, chaosCommand } from "../../commands/cluster.ts";
 import { api, json } from "../api/client.ts";

@@ -1,4 +1,4 @@
-// adapter: the Failover page: the brokers, their timelines, the incidents found in them, and the partitions.
+// The Failover page: the brokers, their timelines, the incidents found in them, and the partitions.
 import "./failover.css";
 import { type ReactNode, useEffect } from "react";
 import { canaryCommand } from "../../commands/cluster.ts";

@@ -1,4 +1,4 @@
-// adapter: incidents, each with a sentence, a bar of its four phases, and how the broker came back.
+// Incidents, each with a sentence, a bar of its four phases, and how the broker came back.
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";

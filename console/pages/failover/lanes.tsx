@@ -1,4 +1,4 @@
-// adapter: one lane for each node and one for the canary's waits, on a common time axis.
+// One lane for each node and one for the canary's waits, on a common time axis.
 import { type ReactNode, useLayoutEffect, useRef, useState } from "react";
 import type { Incident } from "../../server/failover/incidents.ts";
 import type { Lanes } from "../../server/failover/routes.ts";

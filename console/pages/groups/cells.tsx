@@ -1,4 +1,4 @@
-// adapter: how the tables show a group's name, type, state and lag.
+// How the tables show a group's name, type, state and lag.
 import type { ReactNode } from "react";
 import { useSession } from "../api/session.ts";
 import { href } from "../ui/view.ts";

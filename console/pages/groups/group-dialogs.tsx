@@ -1,4 +1,4 @@
-// adapter: the dialogs that reset a group's offsets and delete a group.
+// The dialogs that reset a group's offsets and delete a group.
 import { type ReactNode, useEffect, useState } from "react";
 import { deleteGroupCommand, type ResetChoice, resetCommand } from "../../commands/groups.ts";
 import type { GroupDetail } from "../../server/groups/group-state.ts";

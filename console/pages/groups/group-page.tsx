@@ -1,4 +1,4 @@
-// adapter: the Group page.
+// The Group page.
 import type { ReactNode } from "react";
 import type { GroupDetail } from "../../server/groups/group-state.ts";
 import type { GroupMember, LagRow } from "../../server/topics/client-types.ts";

@@ -1,4 +1,4 @@
-// adapter: the Groups page. Names and states come first; members and lag follow for the rows in view.
+// The Groups page. Names and states come first; members and lag follow for the rows in view.
 import { type ReactNode, useMemo, useState } from "react";
 import type { GroupList } from "../../server/groups/group-state.ts";
 import type { GroupListing } from "../../server/topics/client-types.ts";

@@ -1,4 +1,4 @@
-// adapter: the groups that read a topic.
+// The groups that read a topic.
 import type { ReactNode } from "react";
 import type { GroupSummary } from "../../server/groups/group-state.ts";
 import { api } from "../api/client.ts";

@@ -1,4 +1,4 @@
-// adapter: the overview's card of the groups that are furthest behind.
+// The overview's card of the groups that are furthest behind.
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";

@@ -1,4 +1,4 @@
-// adapter: fields as columns of the list: choosing them, and filling them in.
+// Fields as columns of the list: choosing them, and filling them in.
 import { Fragment, type ReactNode, type SubmitEvent, useEffect, useId, useMemo, useState } from "react";
 import type { Problem } from "../../server/problem.ts";
 import type { Cell, RecordField } from "../../server/records/field-routes.ts";

@@ -1,4 +1,4 @@
-// adapter: fields as columns: how the URL holds them, which to suggest, and what a row's start says of them.
+// Fields as columns: how the URL holds them, which to suggest, and what a row's start says of them.
 import { isJson, JsonText, pathWith, stepsOf, textAt } from "../../../base/json-text.ts";
 import type { Cell, RecordField } from "../../server/records/field-routes.ts";
 import type { Part, Row } from "../../server/records/rows.ts";

@@ -1,4 +1,4 @@
-// core: the lines of the JSON view, given what has been folded and what the search matched. Their number is
+// The lines of the JSON view, given what has been folded and what the search matched. Their number is
 // bounded, however large or deep the value is.
 import { type Entry, type JsonText, pathWith, type Span } from "../../../base/json-text.ts";
 

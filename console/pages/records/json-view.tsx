@@ -1,4 +1,4 @@
-// adapter: JSON as a tree that folds. Every key and value is shown as it is written.
+// JSON as a tree that folds. Every key and value is shown as it is written.
 import { type CSSProperties, type ReactNode, useMemo, useState } from "react";
 import type { JsonText, Span } from "../../../base/json-text.ts";
 import { count, counted } from "../ui/amounts.ts";

@@ -1,4 +1,4 @@
-// adapter: shows new records as they arrive. The stream is closed while it is paused or the tab is hidden,
+// Shows new records as they arrive. The stream is closed while it is paused or the tab is hidden,
 // and resumes after the last record that was shown.
 import { type ReactNode, useEffect, useRef, useState, useSyncExternalStore } from "react";
 import type { Problem } from "../../server/problem.ts";

@@ -1,4 +1,4 @@
-// core: where the conditions of a search match in a text that is shown, and which parts of a long text to
+// Where the conditions of a search match in a text that is shown, and which parts of a long text to
 // show so that those matches are among them.
 import { compareDecimal, parseDecimal } from "../../../base/compare-decimal.ts";
 import type { Condition } from "../../../base/formats/conditions.ts";

@@ -1,4 +1,4 @@
-// adapter: updates the rows of a live view whose transaction has ended.
+// Updates the rows of a live view whose transaction has ended.
 import type { Ended } from "../../server/records/follow.ts";
 import type { Row } from "../../server/records/rows.ts";
 

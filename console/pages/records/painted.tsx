@@ -1,4 +1,4 @@
-// adapter: a record's text with the search's matches marked, and with colours if it is JSON.
+// A record's text with the search's matches marked, and with colours if it is JSON.
 import { Fragment, type ReactNode } from "react";
 import type { Span } from "../../../base/json-text.ts";
 import { counted } from "../ui/amounts.ts";

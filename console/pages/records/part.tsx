@@ -1,4 +1,4 @@
-// adapter: shows a key, a value or a header's value: on one line, or whole with a choice of views.
+// Shows a key, a value or a header's value: on one line, or whole with a choice of views.
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import { JsonText } from "../../../base/json-text.ts";
 import type { Condition } from "../../server/records/filter.ts";

@@ -1,4 +1,4 @@
-// adapter: the search as the form and the URL hold it, and as the API takes it.
+// The search as the form and the URL hold it, and as the API takes it.
 import { namesKeys } from "../../../base/formats/conditions.ts";
 import type { DecoderName } from "../../../base/formats/decoders.ts";
 import type { Condition } from "../../server/records/filter.ts";

@@ -1,4 +1,4 @@
-// adapter: an opened record. It is fetched whole, since the list has only the start of its key and value.
+// An opened record. It is fetched whole, since the list has only the start of its key and value.
 
 import { type ReactNode, useEffect, useState } from "react";
 import { recordCommand } from "../../commands/records.ts";

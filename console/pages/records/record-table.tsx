@@ -1,4 +1,4 @@
-// adapter: the list of records that a search and the live view share, and its download.
+// The list of records that a search and the live view share, and its download.
 import { type ReactNode, useState } from "react";
 import type { Offline } from "../../server/records/reading.ts";
 import type { Selection } from "../../server/records/routes.ts";

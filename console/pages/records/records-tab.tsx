@@ -1,4 +1,4 @@
-// adapter: a topic's records: the search form, and below it the matches or the live view.
+// A topic's records: the search form, and below it the matches or the live view.
 import "./records.css";
 import { type ReactNode, useState } from "react";
 import { readCommand } from "../../commands/records.ts";

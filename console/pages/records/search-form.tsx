@@ -1,4 +1,4 @@
-// adapter: the form above the records. It starts as one box; more conditions and options come on demand.
+// The form above the records. It starts as one box; more conditions and options come on demand.
 
 import { type ReactNode, useState } from "react";
 import { parseDecimal } from "../../../base/compare-decimal.ts";

@@ -1,4 +1,4 @@
-// adapter: runs a search request by request, and says how much of the range it has read.
+// Runs a search request by request, and says how much of the range it has read.
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import type { Problem } from "../../server/problem.ts";
 import type { SearchQuery } from "../../server/records/routes.ts";

@@ -1,4 +1,4 @@
-// adapter: a key, value or header as it is typed, and the request that writes it. A part that was opened from
+// A key, value or header as it is typed, and the request that writes it. A part that was opened from
 // a record and not changed is left out of the request, so that it keeps its bytes.
 import { indentJson } from "../../../base/indent-json.ts";
 import type { Part, WholeRecord } from "../../server/records/rows.ts";

@@ -1,4 +1,4 @@
-// adapter: the one place where the bytes of a key, value or header become something to read. No view
+// The one place where the bytes of a key, value or header become something to read. No view
 // alters them silently: a byte order mark stays, and JSON stays the text that it is.
 import { isJson } from "../../../base/json-text.ts";
 import type { Part } from "../../server/records/rows.ts";

@@ -1,4 +1,4 @@
-// adapter: the dialogs that write a new record, and that write an existing one again, as it is or edited.
+// The dialogs that write a new record, and that write an existing one again, as it is or edited.
 import { type ReactNode, useState } from "react";
 import { commandText, type OttlaCommand } from "../../commands/ottla-command.ts";
 import { copyCommands, encodeCommand, type Target, writeCommand } from "../../commands/writes.ts";

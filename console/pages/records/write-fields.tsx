@@ -1,4 +1,4 @@
-// adapter: the fields for the key, value and headers of a record to write, with the choice of a schema.
+// The fields for the key, value and headers of a record to write, with the choice of a schema.
 import { type ReactNode, useEffect, useRef } from "react";
 import { indentJson } from "../../../base/indent-json.ts";
 import type { Expectation, SchemaChoice } from "../../server/records/topic-schemas.ts";

@@ -1,4 +1,4 @@
-// adapter: asks the server what a dialog would write, and has the user confirm a record that could stop the
+// Asks the server what a dialog would write, and has the user confirm a record that could stop the
 // topic's consumers.
 import { type ReactNode, useEffect, useState } from "react";
 import type { Problem } from "../../server/problem.ts";

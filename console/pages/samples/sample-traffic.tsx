@@ -1,4 +1,4 @@
-// adapter: offers sample traffic on an empty dev cluster, stops it, and removes what it has made.
+// Offers sample traffic on an empty dev cluster, stops it, and removes what it has made.
 
 import type { ReactNode } from "react";
 import { removeTrafficCommand, trafficCommand } from "../../commands/cluster.ts";

@@ -1,4 +1,4 @@
-// adapter: the registry's verdict on a draft, what the draft changes, and the Register button.
+// The registry's verdict on a draft, what the draft changes, and the Register button.
 import type { ReactNode } from "react";
 import { schemaFiles, submitSchema } from "../../commands/schemas.ts";
 import type { Draft, Verdict } from "../../server/schemas/registering.ts";

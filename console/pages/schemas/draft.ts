@@ -1,4 +1,4 @@
-// adapter: the schema that somebody is writing. The tab keeps it through a reload or a visit to another page.
+// The schema that somebody is writing. The tab keeps it through a reload or a visit to another page.
 import { useState } from "react";
 import type { Draft, SchemaVersion } from "../../server/schemas/registering.ts";
 import { readable } from "./schema-text.tsx";

@@ -1,4 +1,4 @@
-// core: the lines that differ between two texts, by their longest common subsequence.
+// The lines that differ between two texts, by their longest common subsequence.
 
 export interface DiffLine {
   readonly kind: "same" | "removed" | "added";

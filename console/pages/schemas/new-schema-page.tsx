@@ -1,4 +1,4 @@
-// adapter: the editor for a subject's next version, or for the first version of a new subject. It is a page
+// The editor for a subject's next version, or for the first version of a new subject. It is a page
 // and not a dialog, which one key would close.
 import { type ReactNode, type SubmitEvent, useRef, useState } from "react";
 import type { Problem } from "../../server/problem.ts";

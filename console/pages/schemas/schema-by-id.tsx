@@ -1,4 +1,4 @@
-// adapter: the schema with the id or guid that a record carries: `#/schemas?id=7`.
+// The schema with the id or guid that a record carries: `#/schemas?id=7`.
 import type { ReactNode } from "react";
 import { showSchemaById } from "../../commands/schemas.ts";
 import type { SchemaById } from "../../server/schemas/routes.ts";

@@ -1,4 +1,4 @@
-// adapter: what the Schemas pages share: a schema's text with its differences, and links to schemas.
+// What the Schemas pages share: a schema's text with its differences, and links to schemas.
 import "./schemas.css";
 import { type ReactNode, useMemo } from "react";
 import { indentJson } from "../../../base/indent-json.ts";

@@ -1,4 +1,4 @@
-// adapter: the list of the schema registry's subjects.
+// The list of the schema registry's subjects.
 import type { ReactNode } from "react";
 import type { SubjectRow } from "../../server/schemas/routes.ts";
 import { api } from "../api/client.ts";

@@ -1,4 +1,4 @@
-// adapter: one subject: a version of its schema, and how that differs from another version.
+// One subject: a version of its schema, and how that differs from another version.
 import type { ReactNode } from "react";
 import { showSchema } from "../../commands/schemas.ts";
 import type { SchemaVersion } from "../../server/schemas/registering.ts";

@@ -1,4 +1,4 @@
-// adapter: the frame around every page: the token prompt, the menu, and a message if a page crashes.
+// The frame around every page: the token prompt, the menu, and a message if a page crashes.
 import { BrokerButtons } from "../failover/broker-buttons.tsx";
 import "./shell.css";
 import { Component, Fragment, type ReactNode, useCallback, useEffect, useRef, useState } from "react";

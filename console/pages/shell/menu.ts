@@ -1,4 +1,4 @@
-// adapter: the pages of the console, and their places in the menu.
+// The pages of the console, and their places in the menu.
 import type { ComponentType } from "react";
 import { AccessPage } from "../access/access-page.tsx";
 import { BenchmarkPage } from "../benchmark/benchmark-page.tsx";

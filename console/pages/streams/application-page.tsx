@@ -1,4 +1,4 @@
-// adapter: one Streams application: its topology, tasks, instances and dropped records.
+// One Streams application: its topology, tasks, instances and dropped records.
 import type { ReactNode } from "react";
 import type {
   ApplicationView,

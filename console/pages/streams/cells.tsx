@@ -1,4 +1,4 @@
-// adapter: the cells and columns that the tables of the Streams pages share.
+// The cells and columns that the tables of the Streams pages share.
 
 import type { ReactNode } from "react";
 import type { ApplicationState } from "../../server/streams/application-view.ts";

@@ -1,4 +1,4 @@
-// adapter: the list of Streams applications.
+// The list of Streams applications.
 import type { ReactNode } from "react";
 import type { ApplicationList, ApplicationRow } from "../../server/streams/applications.ts";
 import { api } from "../api/client.ts";

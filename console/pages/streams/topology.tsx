@@ -1,4 +1,4 @@
-// adapter: draws the topology that the server has laid out, with the figures of its topics and processors.
+// Draws the topology that the server has laid out, with the figures of its topics and processors.
 import "./streams.css";
 import type { ReactNode } from "react";
 import type { ApplicationView } from "../../server/streams/application-view.ts";

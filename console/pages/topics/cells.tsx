@@ -1,4 +1,4 @@
-// adapter: how the pages show a topic's health, and the owner of an internal topic.
+// How the pages show a topic's health, and the owner of an internal topic.
 import type { ReactNode } from "react";
 import type { TopicOwner } from "../../server/topics/owner-evidence.ts";
 import type { TopicRow } from "../../server/topics/topic-state.ts";

@@ -1,4 +1,4 @@
-// adapter: a topic's partitions, and the dialog that deletes their records.
+// A topic's partitions, and the dialog that deletes their records.
 import { type ReactNode, useState } from "react";
 import { deleteRecordsCommand } from "../../commands/topics.ts";
 import type { PartitionLayout } from "../../server/cluster/cluster-state.ts";

@@ -1,4 +1,4 @@
-// adapter: the table of numbers with which a dialog previews its change.
+// The table of numbers with which a dialog previews its change.
 import "./topics.css";
 import type { ReactNode } from "react";
 import { Text } from "../ui/text.tsx";

@@ -1,4 +1,4 @@
-// adapter: the settings of a topic or a broker. Values stay text from end to end, so long numbers are exact.
+// The settings of a topic or a broker. Values stay text from end to end, so long numbers are exact.
 import { type ReactNode, useState } from "react";
 import { lossOf, settingCommand } from "../../commands/topics.ts";
 import type { ConfigEntry, ConfigSource } from "../../server/topics/client-types.ts";

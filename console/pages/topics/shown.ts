@@ -1,4 +1,4 @@
-// adapter: polls costly figures for the rows in view, or for all rows of a table that is sorted by one.
+// Polls costly figures for the rows in view, or for all rows of a table that is sorted by one.
 import { useEffect, useState } from "react";
 import type { Reading } from "../../server/source.ts";
 import { usePolled } from "../api/polling.ts";

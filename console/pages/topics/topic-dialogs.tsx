@@ -1,4 +1,4 @@
-// adapter: the dialogs that create and delete a topic and add partitions. Each keeps the topic as it was when
+// The dialogs that create and delete a topic and add partitions. Each keeps the topic as it was when
 // the dialog opened, so a newer topic of the same name is never the one that changes.
 import { type ReactNode, useState } from "react";
 import { addPartitionsCommand, createTopicCommand, deleteTopicCommand } from "../../commands/topics.ts";

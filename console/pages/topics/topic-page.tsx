@@ -1,4 +1,4 @@
-// adapter: the Topic page.
+// The Topic page.
 
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";

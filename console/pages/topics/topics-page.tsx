@@ -1,4 +1,4 @@
-// adapter: the Topics page. Names and health come first; the other figures follow for the rows in view.
+// The Topics page. Names and health come first; the other figures follow for the rows in view.
 
 import { type ReactNode, useMemo, useState } from "react";
 import type { TopicRow } from "../../server/topics/topic-state.ts";

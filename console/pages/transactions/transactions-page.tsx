@@ -1,4 +1,4 @@
-// adapter: the Transactions page: what is open, what hangs, and where consumers wait for it.
+// The Transactions page: what is open, what hangs, and where consumers wait for it.
 import type { ReactNode } from "react";
 import { abortById, abortHanging } from "../../commands/cluster.ts";
 import type { Blocker, Blockers } from "../../server/transactions/blockers.ts";

@@ -1,4 +1,4 @@
-// adapter: the two ways to change something: a button that acts at once, and a dialog that first shows what
+// The two ways to change something: a button that acts at once, and a dialog that first shows what
 // will happen. Both show the equivalent command, run one request at a time, and never repeat it.
 import {
   createContext,

@@ -1,4 +1,4 @@
-// core: numbers, sizes and times as the pages show them. An unknown value is a dash.
+// Numbers, sizes and times as the pages show them. An unknown value is a dash.
 
 type Amount = number | null | undefined;
 

@@ -1,4 +1,4 @@
-// adapter: line charts: a full one with axes and a legend, and a sparkline for a cell or a figure.
+// Line charts: a full one with axes and a legend, and a sparkline for a cell or a figure.
 import "uplot/dist/uPlot.min.css";
 import "./chart.css";
 import { type ReactNode, useEffect, useRef } from "react";

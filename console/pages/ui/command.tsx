@@ -1,4 +1,4 @@
-// adapter: shows the `ottla` command that does the same as an action.
+// Shows the `ottla` command that does the same as an action.
 import type { ReactNode } from "react";
 import { commandText, type OttlaCommand } from "../../commands/ottla-command.ts";
 import { useSession } from "../api/session.ts";

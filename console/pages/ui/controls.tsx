@@ -1,4 +1,4 @@
-// adapter: buttons and form fields. They are native elements, so they work by keyboard.
+// Buttons and form fields. They are native elements, so they work by keyboard.
 import { type ComponentProps, type ReactNode, useEffect, useState } from "react";
 import { useSession } from "../api/session.ts";
 import { Icon, type IconName } from "./icon.tsx";

@@ -1,4 +1,4 @@
-// adapter: the icons, each one stroked path on a grid of 16 by 16. They always stand beside a text or label.
+// The icons, each one stroked path on a grid of 16 by 16. They always stand beside a text or label.
 import type { ReactNode } from "react";
 
 const paths = {

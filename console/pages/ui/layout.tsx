@@ -1,4 +1,4 @@
-// adapter: the parts of a page, from top to bottom: title and actions, key figures, tabs, cards.
+// The parts of a page, from top to bottom: title and actions, key figures, tabs, cards.
 import { type ReactNode, useEffect } from "react";
 import { Icon, type IconName } from "./icon.tsx";
 import { Text, visible } from "./text.tsx";

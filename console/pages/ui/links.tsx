@@ -1,4 +1,4 @@
-// adapter: links to the things that several pages mention.
+// Links to the things that several pages mention.
 import type { ReactNode } from "react";
 import { Text, visible } from "./text.tsx";
 import { brokerColor } from "./theme.ts";

@@ -1,4 +1,4 @@
-// adapter: the states of polled data: loading, failed, and shown although it is out of date.
+// The states of polled data: loading, failed, and shown although it is out of date.
 import { type ReactNode, useRef } from "react";
 import type { Problem, ProblemKind } from "../../server/problem.ts";
 import type { Reading } from "../../server/source.ts";

@@ -1,4 +1,4 @@
-// core: which columns of a table fit its width. None is ever squeezed: minor columns drop out, and if the
+// Which columns of a table fit its width. None is ever squeezed: minor columns drop out, and if the
 // others still do not fit, the table scrolls sideways.
 
 export interface ColumnSize {

@@ -1,4 +1,4 @@
-// adapter: the table of every page. It sorts, opens rows in place, and of a long list keeps only the rows
+// The table of every page. It sorts, opens rows in place, and of a long list keeps only the rows
 // near the screen in the document.
 import "./table.css";
 import { useWindowVirtualizer } from "@tanstack/react-virtual";

@@ -1,4 +1,4 @@
-// adapter: text from strangers: keys, values, headers, ids and error messages. React never parses it as
+// Text from strangers: keys, values, headers, ids and error messages. React never parses it as
 // markup. Characters that are invisible or change the writing direction are shown as their code points.
 import type { ReactNode } from "react";
 

@@ -1,4 +1,4 @@
-// adapter: light or dark, and the colours that tell brokers and series apart.
+// Light or dark, and the colours that tell brokers and series apart.
 import { useSyncExternalStore } from "react";
 import { store, stored } from "../api/stored.ts";
 

@@ -1,4 +1,4 @@
-// adapter: the field for a point in time. It reads text as the command line does, so a time that is copied
+// The field for a point in time. It reads text as the command line does, so a time that is copied
 // from any page means the same instant, and it says how it has read any other text.
 import { type ReactNode, useId, useRef } from "react";
 import { timeOf } from "../../../base/times.ts";

@@ -1,4 +1,4 @@
-// adapter: reports the outcome of an action in a corner of the window, with its command.
+// Reports the outcome of an action in a corner of the window, with its command.
 import { type ReactNode, useSyncExternalStore } from "react";
 import type { Problem } from "../../server/problem.ts";
 import { Command, type Commands } from "./command.tsx";

@@ -1,4 +1,4 @@
-// adapter: the current view, kept after the `#` of the URL: a page and its parameters, as in
+// The current view, kept after the `#` of the URL: a page and its parameters, as in
 // `#/topic?name=orders&tab=settings`. So every view has a link, also under a path prefix.
 import { useMemo, useSyncExternalStore } from "react";
 

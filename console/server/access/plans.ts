@@ -1,4 +1,4 @@
-// adapter: works out what a change of users or ACLs would do. The page shows the plan, and the change is made
+// Works out what a change of users or ACLs would do. The page shows the plan, and the change is made
 // only if the plan is still the same.
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import type { Acl } from "../../../client/index.ts";

@@ -1,4 +1,4 @@
-// adapter: the API of the Access page: users, ACLs and quotas. Passwords go to the cluster and nowhere else.
+// The API of the Access page: users, ACLs and quotas. Passwords go to the cluster and nowhere else.
 import { Hono } from "hono";
 import { FormatError } from "../../../base/formats/format-error.ts";
 import type { Acl } from "../../../client/index.ts";

@@ -1,4 +1,4 @@
-// adapter: reads the JSON of `ottla bench partitions --list`, `run` and `steady` into what the page draws.
+// Reads the JSON of `ottla bench partitions --list`, `run` and `steady` into what the page draws.
 // A saved file can come from anyone, so every field that is used is checked. Others are ignored.
 import { list, nullable, refuse, type Shape, text, type ValueOf, whole } from "../input.ts";
 import { ProblemError } from "../problem.ts";

@@ -1,4 +1,4 @@
-// adapter: the API of the Benchmark page. The server keeps the latest run, so all viewers see the same one.
+// The API of the Benchmark page. The server keeps the latest run, so all viewers see the same one.
 
 import { Hono } from "hono";
 import { planLimits, pointsMax } from "../../commands/benchmark.ts";

@@ -1,4 +1,4 @@
-// adapter: one run of the benchmark: its child process, the progress that this reports, and the cleanup.
+// One run of the benchmark: its child process, the progress that this reports, and the cleanup.
 import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";
 import { type BenchmarkPlan, benchmarkCommand } from "../../commands/benchmark.ts";

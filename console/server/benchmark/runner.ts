@@ -1,4 +1,4 @@
-// port: runs `ottla` commands as children of the console, on a dev cluster: a benchmark, or sample traffic.
+// Runs `ottla` commands as children of the console, on a dev cluster: a benchmark, or sample traffic.
 // The server builds each command from checked numbers and fixed words. No shell is involved.
 
 /** The flags of the cluster and its login are added. */

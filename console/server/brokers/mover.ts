@@ -1,4 +1,4 @@
-// adapter: starts and cancels reassignments. It hands the cluster the whole plan at once, so the moves finish
+// Starts and cancels reassignments. It hands the cluster the whole plan at once, so the moves finish
 // even if the console stops. Only electing the preferred leaders and removing the throttle need the console.
 import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";

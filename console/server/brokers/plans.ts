@@ -1,4 +1,4 @@
-// adapter: makes plans and keeps the latest few. Planning again can give other moves, because sizes change
+// Makes plans and keeps the latest few. Planning again can give other moves, because sizes change
 // all the time, so a page starts the plan that it shows by its id.
 import { randomUUID } from "node:crypto";
 import type { Admin } from "../../../client/index.ts";

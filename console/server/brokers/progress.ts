@@ -1,4 +1,4 @@
-// adapter: the reassignments in progress and the throttles, as the cluster reports them, whoever set them.
+// The reassignments in progress and the throttles, as the cluster reports them, whoever set them.
 import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";
 import { type BrokerThrottle, throttleOf } from "../../../operations/balance/reassignment.ts";

@@ -1,4 +1,4 @@
-// adapter: the API that rebalances and drains brokers. plans.ts makes a plan and remembers it, mover.ts hands
+// The API that rebalances and drains brokers. plans.ts makes a plan and remembers it, mover.ts hands
 // it to the cluster and tidies up afterwards, and progress.ts reads from the cluster what is moving.
 import { Hono } from "hono";
 import type { ConsoleContext } from "../context.ts";

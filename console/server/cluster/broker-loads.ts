@@ -1,4 +1,4 @@
-// adapter: the load of each broker, from its /metrics. Only sums over all topics are kept, because these
+// The load of each broker, from its /metrics. Only sums over all topics are kept, because these
 // listeners know no ACLs and their labels name every topic.
 import { HttpAccessError } from "../../../base/real/http-client.ts";
 import {

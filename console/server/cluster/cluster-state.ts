@@ -1,4 +1,4 @@
-// adapter: what several pages need to know about the cluster. It comes from whichever brokers answer, so it
+// What several pages need to know about the cluster. It comes from whichever brokers answer, so it
 // stays current while the bootstrap server or the controller is dead or paused.
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { pause } from "../../../base/real/pause.ts";

@@ -1,4 +1,4 @@
-// adapter: a dev cluster's folder outlives its brokers, and another cluster can take over their ports. So the
+// A dev cluster's folder outlives its brokers, and another cluster can take over their ports. So the
 // console checks whose they are before it writes a canary, samples or a benchmark.
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";

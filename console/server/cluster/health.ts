@@ -1,4 +1,4 @@
-// core: the state of the cluster in one line, for the banner above the pages.
+// The state of the cluster in one line, for the banner above the pages.
 import { someOf } from "../../../operations/status/cluster-report.ts";
 import { isLost } from "../../../operations/status/partition-health.ts";
 import type { BrokerRow } from "./overview.ts";

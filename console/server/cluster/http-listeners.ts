@@ -1,4 +1,4 @@
-// adapter: the brokers' HTTP listeners, which serve metrics and timelines. Requests with the login for these
+// The brokers' HTTP listeners, which serve metrics and timelines. Requests with the login for these
 // listeners all go through `get`.
 import { getFromNode } from "../../../base/real/http-client.ts";
 import { httpBeside } from "../../../operations/status/node-metrics.ts";

@@ -1,4 +1,4 @@
-// adapter: polls the sources of the overview, each on its own, and hands what they have to overview.ts.
+// Polls the sources of the overview, each on its own, and hands what they have to overview.ts.
 
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { pause } from "../../../base/real/pause.ts";

@@ -1,4 +1,4 @@
-// core: combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
+// Combines what the sources know into the overview: a row per broker, counts of partitions, the quorum.
 import { hostText } from "../../../base/text.ts";
 import type { QuorumDescription } from "../../../client/core.ts";
 import type { LogDirState, PartitionState, TopicState } from "../../../operations/status/cluster-report.ts";

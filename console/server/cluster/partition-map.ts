@@ -1,4 +1,4 @@
-// core: the data of the partition map: a cell per partition, or counts per topic if those would be too many.
+// The data of the partition map: a cell per partition, or counts per topic if those would be too many.
 import { conditionOf } from "../../../operations/status/partition-health.ts";
 import type { ProbedTopic } from "../../../operations/status/probed-cluster.ts";
 

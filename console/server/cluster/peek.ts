@@ -1,4 +1,4 @@
-// adapter: reads a source for a page that combines several. It waits only briefly and never rejects, so one
+// Reads a source for a page that combines several. It waits only briefly and never rejects, so one
 // silent or denied origin neither delays nor blanks the others.
 import { pause } from "../../../base/real/pause.ts";
 import { type Problem, problemOf } from "../problem.ts";

@@ -1,4 +1,4 @@
-// adapter: records traffic and lag from the console's start, so that charts have no holes where no page was
+// Records traffic and lag from the console's start, so that charts have no holes where no page was
 // open. What an open page has just measured is not measured again.
 import { pause } from "../../../base/real/pause.ts";
 import type { ConsoleContext } from "../context.ts";

@@ -1,4 +1,4 @@
-// adapter: the API of the overview, the brokers' pages and the partition map.
+// The API of the overview, the brokers' pages and the partition map.
 import { Hono } from "hono";
 import type { Admin } from "../../../client/index.ts";
 import { isLost } from "../../../operations/status/partition-health.ts";

@@ -1,4 +1,4 @@
-// adapter: checks Connect, Streams, transactions and the schema registry for the overview. A check that fails
+// Checks Connect, Streams, transactions and the schema registry for the overview. A check that fails
 // or has not ended is reported as such, and never counts as passed.
 import { hasClientCode, RegistryError } from "../../../client/core.ts";
 import type { RegistryClient } from "../../../client/shells.ts";

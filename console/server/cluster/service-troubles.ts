@@ -1,4 +1,4 @@
-// adapter: what is wrong with the things that run on the cluster: Connect, Streams and transactions.
+// What is wrong with the things that run on the cluster: Connect, Streams and transactions.
 import type { ConnectorRow } from "../connect/connectors.ts";
 import type { WorkerSearch } from "../connect/workers.ts";
 import type { ApplicationList } from "../streams/applications.ts";

@@ -1,4 +1,4 @@
-// core: the cluster's traffic during the last 15 minutes.
+// The cluster's traffic during the last 15 minutes.
 
 /** Per second; null if unknown. */
 export interface Rates {

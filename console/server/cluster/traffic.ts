@@ -1,4 +1,4 @@
-// adapter: samples the cluster's traffic: from the brokers' metrics, or from the growth of the end offsets if
+// Samples the cluster's traffic: from the brokers' metrics, or from the growth of the end offsets if
 // a broker has none.
 import { endOffsetsOf } from "../../../operations/status/broker-requests.ts";
 import type { ConsoleContext } from "../context.ts";

@@ -1,4 +1,4 @@
-// core: presents the findings of `cluster status` at the top of the overview.
+// Presents the findings of `cluster status` at the top of the overview.
 import type { Finding } from "../../../operations/status/cluster-report.ts";
 import { longTransactionNotes } from "../../../operations/status/node-metrics.ts";
 import type { BrokerRow } from "./overview.ts";

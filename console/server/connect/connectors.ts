@@ -1,4 +1,4 @@
-// adapter: reads and changes the connectors of the worker. Nothing leaves this file unmasked.
+// Reads and changes the connectors of the worker. Nothing leaves this file unmasked.
 import { createHmac, randomBytes } from "node:crypto";
 import { readersRedactor } from "../../../connect/config/masking.ts";
 import type { Redact } from "../../../connect/config/secrets.ts";

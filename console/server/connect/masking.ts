@@ -1,4 +1,4 @@
-// core: a connector's settings as a visitor sees them, and the edits that may keep its hidden values. A
+// A connector's settings as a visitor sees them, and the edits that may keep its hidden values. A
 // worker can return literal passwords, so the console masks them itself.
 import { masked, type OptionTypes } from "../../../connect/config/masking.ts";
 import { hidden } from "../../../connect/config/secrets.ts";

@@ -1,4 +1,4 @@
-// core: the address that a Connect worker publishes in its group, and whether the console may call it.
+// The address that a Connect worker publishes in its group, and whether the console may call it.
 // Anyone who may read the group can join it and publish anything.
 import { isLoopback } from "../../../base/host-check.ts";
 

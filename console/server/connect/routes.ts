@@ -1,4 +1,4 @@
-// adapter: the API of the Connect pages. Each route makes fixed calls to the worker chosen in workers.ts.
+// The API of the Connect pages. Each route makes fixed calls to the worker chosen in workers.ts.
 import { Hono } from "hono";
 import type { Control } from "../../commands/connect.ts";
 import type { ConsoleContext } from "../context.ts";

@@ -1,4 +1,4 @@
-// adapter: the console's calls to a Connect worker. It follows no redirect, and bounds the time and size of
+// The console's calls to a Connect worker. It follows no redirect, and bounds the time and size of
 // each response. Responses are read without trusting their shape.
 import { TlsError } from "../../../base/tls-error.ts";
 import { type Redact, redactorFor } from "../../../connect/config/secrets.ts";

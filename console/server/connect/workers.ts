@@ -1,4 +1,4 @@
-// adapter: finds the Connect workers in their groups, and decides which one the console calls. With
+// Finds the Connect workers in their groups, and decides which one the console calls. With
 // `--connect` that is the given one alone. An address that was found never gets a login.
 import { openAccess } from "../../../base/real/http-client.ts";
 import { parseBootstrap } from "../../../client/core.ts";

@@ -1,4 +1,4 @@
-// adapter: the canary's switch, which all viewers share. It writes only while a page renews its lease.
+// The canary's switch, which all viewers share. It writes only while a page renews its lease.
 
 import { pause } from "../../../base/real/pause.ts";
 import type { Admin } from "../../../client/index.ts";

@@ -1,4 +1,4 @@
-// core: the events that the console has read, in bounded memory, and the times from which some are missing.
+// The events that the console has read, in bounded memory, and the times from which some are missing.
 import type { NodeEvent } from "../../../operations/timeline/events.ts";
 
 /** Some events between these times were dropped, by a node or here. */

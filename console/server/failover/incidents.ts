@@ -1,6 +1,5 @@
-// core: turns each outage into an incident: how many partitions moved, the four phases, and how long a
-// producer waited. An incident has counts, never names: the nodes' listeners know nothing of the login's
-// rights.
+// Turns each outage into an incident: how many partitions moved, the four phases, and how long a producer
+// waited. An incident has counts, never names: the nodes' listeners know nothing of the login's rights.
 
 import type { NodeEvent } from "../../../operations/timeline/events.ts";
 import { marksOf, type Phases, phasesOf } from "../../../operations/timeline/phases.ts";

@@ -1,4 +1,4 @@
-// core: the events as the lanes show them. Those of many partitions become one note with a count. No note
+// The events as the lanes show them. Those of many partitions become one note with a count. No note
 // has a topic's name, because the nodes' listeners know nothing of the login's rights.
 import { eventText, type NodeEvent } from "../../../operations/timeline/events.ts";
 

@@ -1,4 +1,4 @@
-// core: finds in the nodes' events when a node was away and when the controller changed. A lost connection or
+// Finds in the nodes' events when a node was away and when the controller changed. A lost connection or
 // a missed heartbeat is only a suspicion. It becomes an outage when the cluster acts on it, when the node
 // restarts, or while the node does not answer; otherwise it is forgotten.
 import type { NodeEvent } from "../../../operations/timeline/events.ts";

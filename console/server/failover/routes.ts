@@ -1,4 +1,4 @@
-// adapter: the API of the Failover page: incidents, lanes, the canary, and the processes of a dev cluster.
+// The API of the Failover page: incidents, lanes, the canary, and the processes of a dev cluster.
 import { Hono } from "hono";
 import { pause } from "../../../base/real/pause.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";

@@ -1,4 +1,4 @@
-// adapter: reads the nodes' timelines when a page asks, once for all viewers, and folds them into incidents.
+// Reads the nodes' timelines when a page asks, once for all viewers, and folds them into incidents.
 // Each read continues where the last one ended, so a page that opens catches up from the nodes' buffers.
 import { HttpAccessError } from "../../../base/real/http-client.ts";
 import { pause } from "../../../base/real/pause.ts";

@@ -1,4 +1,4 @@
-// core: how long the canary's records waited for their acknowledgements, in bounded memory.
+// How long the canary's records waited for their acknowledgements, in bounded memory.
 
 export interface Wait {
   readonly sentMs: number;

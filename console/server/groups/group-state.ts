@@ -1,4 +1,4 @@
-// adapter: what the pages poll about groups: their names, the lag of those in view, and one index from topics
+// What the pages poll about groups: their names, the lag of those in view, and one index from topics
 // to the groups that read them.
 import { hasBrokerCode } from "../../../client/core.ts";
 import type { GroupListing, GroupMember } from "../../../client/index.ts";

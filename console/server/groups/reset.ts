@@ -1,4 +1,4 @@
-// adapter: previews a reset of a group's offsets, and applies exactly the previewed offsets. The server keeps
+// Previews a reset of a group's offsets, and applies exactly the previewed offsets. The server keeps
 // nothing in between: the preview carries a digest of the state that it is based on.
 import { createHash } from "node:crypto";
 import { InputError } from "../../../base/formats/format-error.ts";

@@ -1,4 +1,4 @@
-// adapter: the API of the groups pages. Group ids travel in bodies, because they can be longer than a URL.
+// The API of the groups pages. Group ids travel in bodies, because they can be longer than a URL.
 import { Hono } from "hono";
 import { resetTargets } from "../../commands/groups.ts";
 import type { ConsoleContext } from "../context.ts";

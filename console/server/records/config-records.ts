@@ -1,4 +1,4 @@
-// core: masks the records of a Connect config topic, before anything shows or searches them. They are
+// Masks the records of a Connect config topic, before anything shows or searches them. They are
 // recognized by their format, because the topic can have any name.
 import { masked } from "../../../connect/config/masking.ts";
 import { hidden } from "../../../connect/config/secrets.ts";

@@ -1,4 +1,4 @@
-// adapter: decodes the keys and values of one request. Unlike a consumer, it does not wait for a registry
+// Decodes the keys and values of one request. Unlike a consumer, it does not wait for a registry
 // that is away: a page can still show the bytes.
 import {
   type Decoders,

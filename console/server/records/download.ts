@@ -1,4 +1,4 @@
-// adapter: a line of a download, in the form of `ottla consume --json`. It also says if the record's
+// A line of a download, in the form of `ottla consume --json`. It also says if the record's
 // transaction was not committed, if it is masked, and why a part that was to be decoded is not.
 import { decodedJson, problemIn } from "../../../base/formats/decoders.ts";
 import { recordLine } from "../../../base/formats/record-line.ts";

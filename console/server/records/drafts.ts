@@ -1,5 +1,4 @@
-// adapter: turns what a user has typed or edited into the record to write, and warns if it could break
-// consumers.
+// Turns what a user has typed or edited into the record to write, and warns if it could break consumers.
 import type { PartName } from "../../../base/formats/decoders.ts";
 import { contentOfLine, type RecordContent } from "../../../base/formats/record-line.ts";
 import { readFrame, schemaIdHeaders, schemaKeyOf } from "../../../proto/schemas/framing.ts";

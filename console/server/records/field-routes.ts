@@ -1,4 +1,4 @@
-// adapter: the API for fields as columns. A list has only the start of each key and value and no headers, so
+// The API for fields as columns. A list has only the start of each key and value and no headers, so
 // the page asks here for the fields that it cannot find itself.
 import { Hono } from "hono";
 import { asBuffer } from "../../../base/as-buffer.ts";

@@ -1,4 +1,4 @@
-// adapter: the conditions and decoders of a search, as a request has them.
+// The conditions and decoders of a search, as a request has them.
 import { conditionFields, conditionOperators } from "../../../base/formats/conditions.ts";
 import { decoderNames } from "../../../base/formats/decoders.ts";
 import { flag, object, oneOf, optional, text, type ValueOf } from "../input.ts";

@@ -1,4 +1,4 @@
-// adapter: follows the end of a topic. Every record is read and examined, but at most 100 a second are sent.
+// Follows the end of a topic. Every record is read and examined, but at most 100 a second are sent.
 // When more arrive, the oldest that wait are dropped and counted.
 
 import { pause } from "../../../base/real/pause.ts";

@@ -1,4 +1,4 @@
-// core: one partition of a search: the offsets that are left, and the records that are loaded but not yet
+// One partition of a search: the offsets that are left, and the records that are loaded but not yet
 // examined. It is finished when its position says so, not after a count of records, since compaction and
 // transaction markers leave gaps.
 //

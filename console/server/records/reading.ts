@@ -1,4 +1,4 @@
-// adapter: what every request that reads records needs: a place among the few that may run at once,
+// What every request that reads records needs: a place among the few that may run at once,
 // connections of its own, and a response that follows the browser's pace and ends when the browser is gone.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { realClientEnv } from "../../../base/real/client-env.ts";

@@ -1,4 +1,4 @@
-// adapter: the API of a topic's records: search, follow and read.
+// The API of a topic's records: search, follow and read.
 import { Hono } from "hono";
 import { namesKeys } from "../../../base/formats/conditions.ts";
 import type { TopicLog } from "../../../operations/records/topic-log.ts";

@@ -1,4 +1,4 @@
-// adapter: records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
+// Records as the pages get them. Bytes travel as base64, so nothing is altered on the way.
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { problemIn } from "../../../base/formats/decoders.ts";
 import type { LogRecord } from "../../../operations/records/topic-log.ts";

@@ -1,4 +1,4 @@
-// adapter: fixes the range of a search at its first request. Later requests bring it back as their cursor,
+// Fixes the range of a search at its first request. Later requests bring it back as their cursor,
 // so the server keeps nothing, and pages neither skip nor repeat while producers write.
 
 import type { TopicLog } from "../../../operations/records/topic-log.ts";

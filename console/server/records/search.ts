@@ -1,4 +1,4 @@
-// adapter: one request of a search. It loads records into a cursor per partition, examines them up to each
+// One request of a search. It loads records into a cursor per partition, examines them up to each
 // partition's next match, and sends the matches merged by timestamp, until it reaches a limit.
 
 import { pause } from "../../../base/real/pause.ts";

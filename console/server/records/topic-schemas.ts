@@ -1,4 +1,4 @@
-// adapter: which schemas the keys and values of a topic have, for one request that writes to it. A topic has
+// Which schemas the keys and values of a topic have, for one request that writes to it. A topic has
 // one if a subject is named after it, or if its latest records were written with one.
 import type { PartName } from "../../../base/formats/decoders.ts";
 import type { RecordContent } from "../../../base/formats/record-line.ts";

@@ -1,4 +1,4 @@
-// adapter: reads whole records by partition and offset, and writes single records.
+// Reads whole records by partition and offset, and writes single records.
 import type { RecordContent } from "../../../base/formats/record-line.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/core.ts";

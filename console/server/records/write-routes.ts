@@ -1,4 +1,4 @@
-// adapter: the API that downloads, writes and copies whole records. Each write has a preview that only reads.
+// The API that downloads, writes and copies whole records. Each write has a preview that only reads.
 import { Hono } from "hono";
 import { contentLine } from "../../../base/formats/record-line.ts";
 import { isObject } from "../../../base/objects.ts";

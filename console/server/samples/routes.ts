@@ -1,4 +1,4 @@
-// adapter: sample traffic on a dev cluster: `ottla demo traffic` as a child of the console.
+// Sample traffic on a dev cluster: `ottla demo traffic` as a child of the console.
 
 import { Hono } from "hono";
 import { findSampleData, findSampleTopics, removeSampleData } from "../../../operations/sample-data.ts";

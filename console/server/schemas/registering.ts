@@ -1,4 +1,4 @@
-// adapter: checks a draft of a schema against a subject, and registers it unless the subject has changed.
+// Checks a draft of a schema against a subject, and registers it unless the subject has changed.
 import { RegistryError } from "../../../client/core.ts";
 import type { RegistryClient } from "../../../client/shells.ts";
 import type { SchemaReference, SchemaType } from "../../../proto/schemas/types.ts";

@@ -1,4 +1,4 @@
-// adapter: the API of the Schemas pages.
+// The API of the Schemas pages.
 import { Hono } from "hono";
 import { hasClientCode, RegistryError } from "../../../client/core.ts";
 import type { RegistryClient } from "../../../client/shells.ts";

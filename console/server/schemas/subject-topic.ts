@@ -1,4 +1,4 @@
-// core: the topic that a subject is named after, by TopicNameStrategy or TopicRecordNameStrategy.
+// The topic that a subject is named after, by TopicNameStrategy or TopicRecordNameStrategy.
 import type { SchemaType } from "../../../proto/schemas/types.ts";
 
 interface Named {

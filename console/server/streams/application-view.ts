@@ -1,4 +1,4 @@
-// adapter: one application as its page shows it. Anyone who may join the group can write member data and
+// One application as its page shows it. Anyone who may join the group can write member data and
 // commit metadata, so every field is checked here before it is used.
 import { topicPartitionKey } from "../../../client/core.ts";
 import type { GroupDescription, GroupLag, GroupOffset, PartitionLag } from "../../../client/index.ts";

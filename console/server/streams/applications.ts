@@ -1,4 +1,4 @@
-// adapter: finds the Streams applications among the groups. A running one is known by its assignor, and a
+// Finds the Streams applications among the groups. A running one is known by its assignor, and a
 // stopped one by the metadata of its offsets.
 
 import type { Admin, GroupDescription, GroupListing } from "../../../client/index.ts";

@@ -1,4 +1,4 @@
-// adapter: the topics that Streams applications read as global tables. They commit no offsets there, so only
+// The topics that Streams applications read as global tables. They commit no offsets there, so only
 // the topology that the group's leader publishes tells.
 import type { Admin } from "../../../client/index.ts";
 import type { SurveyedGroup } from "../../../operations/survey/survey.ts";

@@ -1,4 +1,4 @@
-// core: lays out the steps that a member has published. Each sub-topology is a drawing of its own, from left
+// Lays out the steps that a member has published. Each sub-topology is a drawing of its own, from left
 // to right, so a repartition topic ends one and begins another.
 import { place } from "../../../streams/plan/picture-svg.ts";
 import {

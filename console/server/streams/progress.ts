@@ -1,4 +1,4 @@
-// adapter: how fast an application's committed offsets advance, from those seen while a page was open.
+// How fast an application's committed offsets advance, from those seen while a page was open.
 import { topicPartitionKey } from "../../../client/core.ts";
 import type { PartitionLag } from "../../../client/index.ts";
 import { backlogOf } from "../../../streams/inspect/application.ts";

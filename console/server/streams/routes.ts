@@ -1,4 +1,4 @@
-// adapter: the API of the Streams pages. Everything comes from the brokers: the group's member data, and its
+// The API of the Streams pages. Everything comes from the brokers: the group's member data, and its
 // offsets with their metadata. The console never calls an instance.
 import { Hono } from "hono";
 import type { ConsoleContext } from "../context.ts";

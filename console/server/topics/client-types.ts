@@ -1,4 +1,4 @@
-// adapter: the client's types that the API passes on, for the pages, which may not import the client.
+// The client's types that the API passes on, for the pages, which may not import the client.
 export type {
   ConfigEntry,
   ConfigSource,

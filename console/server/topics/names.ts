@@ -1,4 +1,4 @@
-// adapter: the names that the topics and groups routes accept.
+// The names that the topics and groups routes accept.
 import { refuse, type Shape } from "../input.ts";
 
 /** More rows than the tallest window shows. */

@@ -1,4 +1,4 @@
-// adapter: tells from its first records whether a topic holds the state of Connect or of a schema registry.
+// Tells from its first records whether a topic holds the state of Connect or of a schema registry.
 import { barrierKeys } from "../../../connect/runtime/table-topic.ts";
 
 export interface TopicOwner {

@@ -1,4 +1,4 @@
-// adapter: finds the topics that belong to Connect, a schema registry or a Streams application. To brokers
+// Finds the topics that belong to Connect, a schema registry or a Streams application. To brokers
 // they are ordinary topics. A topic is read again only if it may have new evidence.
 import { Consumer, type TopicDescription } from "../../../client/index.ts";
 import { decodeManifest, isManifestName, manifestName } from "../../../streams/plan/manifest.ts";

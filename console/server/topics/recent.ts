@@ -1,4 +1,4 @@
-// core: short histories of a number, one for each of a bounded number of keys.
+// Short histories of a number, one for each of a bounded number of keys.
 
 export interface Sample {
   readonly atMs: number;

@@ -1,4 +1,4 @@
-// adapter: the API of the topics pages, and of the settings of topics and brokers.
+// The API of the topics pages, and of the settings of topics and brokers.
 import { Hono } from "hono";
 import type { Admin, ConfigSubject } from "../../../client/index.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";

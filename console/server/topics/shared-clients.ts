@@ -1,4 +1,4 @@
-// adapter: the two clients of the topics and groups pages.
+// The two clients of the topics and groups pages.
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import type { Admin } from "../../../client/index.ts";
 import { Survey } from "../../../operations/survey/survey.ts";

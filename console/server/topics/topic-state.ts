@@ -1,4 +1,4 @@
-// adapter: what the pages poll about single topics, and about the topics in view.
+// What the pages poll about single topics, and about the topics in view.
 import type { ConfigEntry, ConfigSubject, TopicDescription } from "../../../client/index.ts";
 import { laggingReplicas } from "../../../operations/status/partition-health.ts";
 import type { PartitionLog, TopicLogs } from "../../../operations/survey/lags.ts";

@@ -1,4 +1,4 @@
-// adapter: asks the partition leaders which transactions hold back read_committed consumers.
+// Asks the partition leaders which transactions hold back read_committed consumers.
 import type { Admin, HangingTransaction } from "../../../client/index.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 

@@ -1,4 +1,4 @@
-// adapter: the API of the Transactions page. An abort names one transaction, and is refused if that one has
+// The API of the Transactions page. An abort names one transaction, and is refused if that one has
 // ended since the page showed it.
 import { Hono } from "hono";
 import type { Admin, TransactionDescription } from "../../../client/index.ts";

@@ -3,6 +3,18 @@
 
 export const sizes = { fileLines: 600, functionLines: 100, lineLength: 110 };
 
+/** The simulation does not run these folders, so their files have no kind and may use anything. */
+export const unsimulated = [
+  "cli/",
+  "console/",
+  "bench/",
+  "scripts/",
+  "testing/",
+  "testcontainers/",
+  "connect/connectors/",
+  "connect/contract/",
+];
+
 /** Longest matching folder wins. A folder may always import itself. */
 export const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],

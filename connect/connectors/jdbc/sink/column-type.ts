@@ -1,4 +1,4 @@
-// core: what a column can hold, read from the type name in the database's catalog.
+// What a column can hold, read from the type name in the database's catalog.
 import type { Dialect } from "../jdbc-url.ts";
 
 export interface IntegerType {

@@ -1,4 +1,4 @@
-// shell: reads what the sink must know about a table from the database's catalog.
+// Reads what the sink must know about a table from the database's catalog.
 import type { Database, DatabaseRow, TableName } from "../database.ts";
 import { quoteTable } from "../sql.ts";
 import { type ColumnType, columnTypeOf, integerType } from "./column-type.ts";

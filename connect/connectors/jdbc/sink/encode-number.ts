@@ -1,4 +1,4 @@
-// core: encodes values for numeric columns. Servers round silently, so every limit is checked here.
+// Encodes values for numeric columns. Servers round silently, so every limit is checked here.
 import { quoted } from "../../../../base/quoted.ts";
 import { fromBase64 } from "../../../data/bytes.ts";
 import { bitsText, debezium, decimalOf, temporalNanos, temporalType } from "../../../data/logical-types.ts";

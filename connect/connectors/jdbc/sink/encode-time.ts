@@ -1,4 +1,4 @@
-// core: encodes values for date, time, timestamp and interval columns.
+// Encodes values for date, time, timestamp and interval columns.
 import { quoted } from "../../../../base/quoted.ts";
 import {
   canOnlyBeMillis,

@@ -1,4 +1,4 @@
-// core: encodes a value for its target column, so that it is stored unchanged or not at all.
+// Encodes a value for its target column, so that it is stored unchanged or not at all.
 import { quoted } from "../../../../base/quoted.ts";
 import { jsonFormText } from "../../../data/json-form.ts";
 import { parseJson } from "../../../data/json-text.ts";

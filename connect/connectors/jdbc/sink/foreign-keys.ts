@@ -1,4 +1,4 @@
-// shell: reads the foreign keys from and to a table, and finds rows that a delete would cascade to.
+// Reads the foreign keys from and to a table, and finds rows that a delete would cascade to.
 import type { Database, TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";

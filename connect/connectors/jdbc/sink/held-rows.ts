@@ -1,4 +1,4 @@
-// core: rows that the database refuses because of other rows, such as a child whose parent has not arrived,
+// Rows that the database refuses because of other rows, such as a child whose parent has not arrived,
 // or a replayed row whose unique value has since passed to another. They are held back, uncommitted, until
 // other records resolve the conflict or a later record of their key supersedes them.
 import type { SinkRecord } from "../../../record.ts";

@@ -1,4 +1,4 @@
-// shell: the table ottla_offsets, in which exactly.once stores how far each partition has been written.
+// The table ottla_offsets, in which exactly.once stores how far each partition has been written.
 import { ConfigError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database, TableName } from "../database.ts";

@@ -1,4 +1,4 @@
-// core: derives the change that a record stands for: which table, which operation, and which fields and key.
+// Derives the change that a record stands for: which table, which operation, and which fields and key.
 import { quoted } from "../../../../base/quoted.ts";
 import { decimalOf } from "../../../data/logical-types.ts";
 import { type Data, isObject, kindOf, type Schema } from "../../../data/schema.ts";

@@ -1,4 +1,4 @@
-// core: matches the fields of changes with a table's columns, and encodes them.
+// Matches the fields of changes with a table's columns, and encodes them.
 import { quoted } from "../../../../base/quoted.ts";
 import type { Data } from "../../../data/schema.ts";
 import { ConfigError, DataError } from "../../../errors.ts";

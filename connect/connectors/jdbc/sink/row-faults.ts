@@ -1,4 +1,4 @@
-// core: decides whether a database error is the fault of the one row that was being written. Only the errors
+// Decides whether a database error is the fault of the one row that was being written. Only the errors
 // listed here are. Anything else, such as a missing privilege or a failing trigger, would fail good rows too.
 import type { Dialect } from "../jdbc-url.ts";
 import type { Row } from "./row-encoder.ts";

@@ -1,4 +1,4 @@
-// shell: writes encoded rows through one connection, and finds the ones that the database refuses.
+// Writes encoded rows through one connection, and finds the ones that the database refuses.
 import { quoted } from "../../../../base/quoted.ts";
 import { ConfigError, DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";

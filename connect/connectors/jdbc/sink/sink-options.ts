@@ -1,4 +1,4 @@
-// core: the options of the JDBC sink under Confluent's, Aiven's and Debezium's names, merged into settings.
+// The options of the JDBC sink under Confluent's, Aiven's and Debezium's names, merged into settings.
 import { ConfigError } from "../../../errors.ts";
 import {
   type Config,

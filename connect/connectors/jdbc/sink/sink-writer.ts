@@ -1,4 +1,4 @@
-// adapter: a running JDBC sink task. Each batch is one transaction.
+// A running JDBC sink task. Each batch is one transaction.
 //
 // A record becomes a change (row-change.ts), whose fields are encoded for the table's columns
 // (row-encoder.ts) and written with few statements (statements.ts). If that fails, a second transaction looks

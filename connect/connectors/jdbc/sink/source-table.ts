@@ -1,4 +1,4 @@
-// shell: stops a sink that is about to write records into the table that they come from.
+// Stops a sink that is about to write records into the table that they come from.
 // Equal names prove nothing, because a copy on another server usually has them too.
 import type { Feed } from "../../../connector.ts";
 import { isObject } from "../../../data/schema.ts";

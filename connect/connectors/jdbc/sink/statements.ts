@@ -1,4 +1,4 @@
-// core: turns rows into statements whose effect is that of writing the rows one by one, in order.
+// Turns rows into statements whose effect is that of writing the rows one by one, in order.
 import { base64 } from "../../../data/schema.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";

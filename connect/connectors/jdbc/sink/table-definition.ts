@@ -1,4 +1,4 @@
-// core: the statements of auto.create and auto.evolve. A column's type follows from the schemas of its field,
+// The statements of auto.create and auto.evolve. A column's type follows from the schemas of its field,
 // or else from all of its values in the batch.
 import { quoted } from "../../../../base/quoted.ts";
 import { debezium, decimalOf, temporalType } from "../../../data/logical-types.ts";

@@ -1,4 +1,4 @@
-// shell: finds a table, and creates it or adds columns if the settings allow that.
+// Finds a table, and creates it or adds columns if the settings allow that.
 //
 // A missing table or column fails the task with a plain Error. The task then restarts by itself, and
 // continues as soon as someone has changed the database.

@@ -1,4 +1,4 @@
-// core: what the sink knows about a table that it writes to.
+// What the sink knows about a table that it writes to.
 import type { TableName } from "../database.ts";
 import type { ColumnType } from "./column-type.ts";
 

@@ -1,4 +1,4 @@
-// core: recognizes Debezium's placeholder for an unchanged TOAST value, which has a form for each type.
+// Recognizes Debezium's placeholder for an unchanged TOAST value, which has a form for each type.
 import { nameUuid } from "../../../data/bytes.ts";
 import { base64, Decimal, isObject } from "../../../data/schema.ts";
 

@@ -1,4 +1,4 @@
-// core: turns the values of a column into the values and the schema of a record's field. A value arrives
+// Turns the values of a column into the values and the schema of a record's field. A value arrives
 // unchanged or is refused, unless the user has asked for a lossy mapping.
 import { quoted } from "../../../../base/quoted.ts";
 import { floorDivide, formatTimestamp, parseTime, parseTimestamp } from "../../../data/calendar.ts";

@@ -1,4 +1,4 @@
-// adapter: waits for other sessions' transactions during one poll, and shows the wait in the task's status.
+// Waits for other sessions' transactions during one poll, and shows the wait in the task's status.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectorContext } from "../../../connector.ts";
 import type { Listing, OpenTransaction } from "./source-database.ts";

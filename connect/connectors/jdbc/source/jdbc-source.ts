@@ -1,4 +1,4 @@
-// adapter: jdbc-source polls tables, or a query, and emits each row as a record. Every table is a source
+// jdbc-source polls tables, or a query, and emits each row as a record. Every table is a source
 // partition. table-reader.ts explains how new rows are found.
 import { type Problems, type Source, type SourcePartition, source } from "../../../connector.ts";
 import { ConfigError, fullMessage } from "../../../errors.ts";

@@ -1,4 +1,4 @@
-// shell: the catalog and the open transactions of MySQL and MariaDB.
+// The catalog and the open transactions of MySQL and MariaDB.
 import { roundToFloat32 } from "../../../data/numbers.ts";
 import type { DatabaseRow } from "../database.ts";
 import type { MysqlDatabase, MysqlField } from "../mysql-database.ts";

@@ -1,4 +1,4 @@
-// core: a row's position in the order of reading, and the offset that stores it.
+// A row's position in the order of reading, and the offset that stores it.
 import { floorDivide } from "../../../data/calendar.ts";
 import { exactNumber } from "../../../data/schema.ts";
 import type { TimeZone } from "../time-zone.ts";

@@ -1,4 +1,4 @@
-// shell: PostgreSQL's catalog and locks. Everything here is visible to a user who has only SELECT.
+// PostgreSQL's catalog and locks. Everything here is visible to a user who has only SELECT.
 import { formatTimestamp } from "../../../data/calendar.ts";
 import { numericSize } from "../../postgres-text.ts";
 import type { DatabaseRow, TableName } from "../database.ts";

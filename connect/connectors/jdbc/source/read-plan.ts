@@ -1,4 +1,4 @@
-// core: how to read one table or query: its columns, the order of its rows, and the SQL for a range of them.
+// How to read one table or query: its columns, the order of its rows, and the SQL for a range of them.
 import { duplicatesOf } from "../../../../base/duplicates.ts";
 import { quoted } from "../../../../base/quoted.ts";
 import { formatTimestamp, tryParseTimestamp } from "../../../data/calendar.ts";

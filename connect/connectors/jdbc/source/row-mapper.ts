@@ -1,4 +1,4 @@
-// core: builds the record for a row.
+// Builds the record for a row.
 import type { SourceRecord } from "../../../connector.ts";
 import { asOptional, type Field, type Schema } from "../../../data/schema.ts";
 import { DataError } from "../../../errors.ts";

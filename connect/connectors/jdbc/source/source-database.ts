@@ -1,4 +1,4 @@
-// port: what jdbc-source needs from a database, beyond running statements.
+// What jdbc-source needs from a database, beyond running statements.
 import type { Database, RawRow, TableName } from "../database.ts";
 
 type PlainKind = "boolean" | "int8" | "int16" | "int32" | "int64" | "float32" | "float64" | "bytes";

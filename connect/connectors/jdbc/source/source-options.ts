@@ -1,4 +1,4 @@
-// core: the options of jdbc-source.
+// The options of jdbc-source.
 import {
   duration,
   flag,

@@ -1,4 +1,4 @@
-// adapter: SQLite's catalog, and its single writer.
+// SQLite's catalog, and its single writer.
 import { stat } from "node:fs/promises";
 import { DataError } from "../../../errors.ts";
 import { quoteName } from "../sql.ts";

@@ -1,4 +1,4 @@
-// core: which tables a configuration selects.
+// Which tables a configuration selects.
 import { ConfigError } from "../../../errors.ts";
 import { javaPattern } from "../../../transforms/java-pattern.ts";
 import type { TableName } from "../database.ts";

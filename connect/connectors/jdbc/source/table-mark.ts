@@ -1,4 +1,4 @@
-// adapter: notices that a table's ids have restarted, so that an incrementing offset would skip rows.
+// Notices that a table's ids have restarted, so that an incrementing offset would skip rows.
 //
 // The offset carries a mark of the table's storage and its two newest rows. New storage alone proves nothing,
 // as after ALTER TABLE or a restore, and neither do changed rows. Both together look like another table.

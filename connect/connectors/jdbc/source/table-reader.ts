@@ -1,4 +1,4 @@
-// shell: one poll of a table or query.
+// One poll of a table or query.
 //
 // A row gets its id or timestamp when it is written, but becomes visible when it is committed, so rows can
 // appear out of order. A poll therefore notes the last position that it can see, waits for the transactions
