@@ -42,7 +42,8 @@ export async function runStreamsDemo(stage: Stage): Promise<StreamsResult> {
   const { cluster, admin, source, screen } = stage;
   const shape = { partitions, replicationFactor: 3, configs: anyEventTime };
   await admin.createTopics([flights, delays].map(({ name }) => ({ name, ...shape })));
-  await admin.createTopics([{ name: airports.name, partitions: 1, replicationFactor: 3 }]);
+  const configs = { "cleanup.policy": "compact" };
+  await admin.createTopics([{ name: airports.name, partitions: 1, replicationFactor: 3, configs }]);
   await using producer = new Producer({ ...cluster.connection, lingerMs: 5 });
   const all = source.map(({ key, value, timestamp }) => ({
     key,
