@@ -194,6 +194,20 @@ export class ClientError extends Error {
  */
 export class SuspectedRefusal extends ClientError {}
 
+/**
+ * A commit that would be wrong however often it is retried. The record is not at fault, so the run ends,
+ * whatever its policy.
+ */
+export class CommitRefusedError extends ClientError {
+  static {
+    shareClass(CommitRefusedError, "CommitRefusedError");
+  }
+
+  constructor(message: string) {
+    super("INVALID_OPTION", message);
+  }
+}
+
 /** The consumer's position is before the start of the log or after its end. */
 export class OffsetOutOfRangeError extends ClientError {
   static {

@@ -5,7 +5,7 @@ import { ErrorCode } from "../../proto/errors.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import type { PartitionReader } from "../consumer/partition-reader.ts";
-import { asError, brokerError, ClientError } from "../errors.ts";
+import { asError, brokerError, ClientError, CommitRefusedError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { Sleeper } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../topic-partition.ts";
@@ -178,7 +178,7 @@ export class OffsetCommitter {
     const { assigned, settings, identity, groupId, isMember } = this.#deps;
     if (settings.autoCommit) {
       const text = "sendOffsets: autoCommit is true; it should be false if transactions commit the offsets";
-      throw new ClientError("INVALID_OPTION", text);
+      throw new CommitRefusedError(text);
     }
     const [cutOff] = this.positions.takeCutOff();
     if (cutOff !== undefined) {

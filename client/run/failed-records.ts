@@ -6,7 +6,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import {
   asError,
-  ClientError,
+  CommitRefusedError,
   causeIn,
   HandlerError,
   hasBrokerCode,
@@ -36,16 +36,6 @@ type FailureOutcome =
   /** The partition was given up meanwhile: its next owner reads the records again. */
   | { readonly kind: "abandoned" }
   | { readonly kind: "stop"; readonly error: HandlerError };
-
-/**
- * A commit that would be wrong however often it is retried. The record is not at fault, so the run ends,
- * whatever its policy.
- */
-export class CommitRefusedError extends ClientError {
-  constructor(message: string) {
-    super("INVALID_OPTION", message);
-  }
-}
 
 /** Records of one batch that are written to another topic at the same time. */
 const parallelWritesMax = 500;

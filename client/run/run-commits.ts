@@ -3,7 +3,7 @@
 // there, and a transaction is refused, because its results would be written again.
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { PartitionReader } from "../consumer/partition-reader.ts";
-import { ClientError } from "../errors.ts";
+import { ClientError, CommitRefusedError } from "../errors.ts";
 import type { OffsetCommitter } from "../group/committer.ts";
 import type { CommitEntry, GroupOffsets, OffsetCommit, TransactionOffsets } from "../group/offset-commit.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
@@ -14,7 +14,6 @@ import {
   type OffsetClaims,
   runOfOffsets,
 } from "./current-call.ts";
-import { CommitRefusedError } from "./failed-records.ts";
 import type { HandlerCall } from "./handler-calls.ts";
 import type { HandledPartition } from "./jobs.ts";
 import type { Runner } from "./runner.ts";

@@ -58,6 +58,18 @@ describe("a transaction in a handler", () => {
     expect(await shop.read("results")).toEqual([]);
   });
 
+  it("is refused with autoCommit, and no record is skipped for it", async () => {
+    const shop = await Shop.open(letters);
+    await shop.run(
+      (consumer) => ({ eachRecord: (record) => copy(shop, consumer, [record]), onError: skip() }),
+      {
+        autoCommit: true,
+      },
+    );
+    expect(shop.errors[0]?.message).toContain("autoCommit is true");
+    expect((await shop.committed()) ?? 0).toBe(0);
+  });
+
   it("that one record aborts is repeated for the rest of the batch", async () => {
     const shop = await Shop.open(letters);
     await shop.run((consumer) => ({
