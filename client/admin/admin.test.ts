@@ -49,6 +49,21 @@ describe("an admin", () => {
     await expect(createTopicIfMissing(refusing, { name: "b" })).rejects.toBe(refusal);
   });
 
+  it.each([
+    { config: { "cleanup.policy": "compact" } },
+    { configEntries: [{ name: "cleanup.policy", value: "compact" }] },
+    { "cleanup.policy": "compact" },
+  ])("creates no topic without the settings in %o, but ignores other fields", async (settings) => {
+    const { admin, world } = setUp();
+    const refused = await world.run(admin.createTopics([{ name: "a", ...settings }]).catch((error) => error));
+    expect(refused.message).toContain(
+      `there is no option "${Object.keys(settings)}"; pass settings as configs`,
+    );
+    const harmless = { name: "b", configEntries: [], owner: "billing" };
+    await world.run(admin.createTopics([harmless]));
+    expect(await world.run(admin.listTopics())).toMatchObject([{ name: "b" }]);
+  });
+
   it("rejects with the topic that the cluster refused", async () => {
     const { cluster, admin, world } = setUp();
     cluster.addTopic("a");

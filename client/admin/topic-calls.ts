@@ -142,11 +142,29 @@ async function changeTopics<Item extends { readonly name: string }, Row extends 
   });
 }
 
+/**
+ * Other fields are ignored, so that a topic's definition can be passed. But without its settings, a topic that
+ * should be compacted would lose records to retention. Other clients call them `config` or `configEntries`.
+ */
+function refuseMisplacedSettings(topic: NewTopic): void {
+  if (topic.configs !== undefined) return;
+  for (const [field, value] of Object.entries(topic)) {
+    const hasSettings = /^config(Entries)?$/.test(field) && Object.keys(value ?? {}).length > 0;
+    if (!hasSettings && !field.includes(".")) continue;
+    const remedy = 'pass settings as configs, such as { configs: { "cleanup.policy": "compact" } }';
+    throw new ClientError(
+      "INVALID_OPTION",
+      `create topic ${topic.name}: there is no option "${field}"; ${remedy}`,
+    );
+  }
+}
+
 export async function createTopics(
   calls: AdminCalls,
   topics: readonly NewTopic[],
   options: { readonly validateOnly?: boolean },
 ): Promise<CreatedTopic[]> {
+  for (const topic of topics) refuseMisplacedSettings(topic);
   const usesDefaults = topics.some(
     ({ partitions = -1, replicationFactor = -1, replicaAssignments }) =>
       replicaAssignments === undefined && (partitions === -1 || replicationFactor === -1),
