@@ -1,7 +1,8 @@
 // test: the packed package is complete, and its types resolve.
 import { spawnSync } from "node:child_process";
-import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { mkdirSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { readTree } from "../support/tidy/source-tree.ts";
 import { must, type PackageFolder, pack, root } from "./installed-project.ts";
 
@@ -26,6 +27,15 @@ it.each([
     },
   );
   expect(status, `${stdout}${stderr}`).toBe(0);
+});
+
+it("runs its command from a folder whose name is special in a URL", () => {
+  const folder = join(dirname(packed.tarball), `C# a%20b ${process.pid}`);
+  mkdirSync(folder);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  must("tar", ["-xzf", packed.tarball], folder);
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  expect(must(process.execPath, ["package/bin/ottla.mjs", "--version"], folder)).toMatch(/^\d+\.\d+/);
 });
 
 it("has the changelog, and every source file that is started by its path instead of imported", () => {
