@@ -29,7 +29,7 @@ const untilCtrlC: readonly (readonly [command: RegExp, works: RegExp])[] = [
   [/ottla demo traffic(?!.*--remove)/, /the flights are from/],
   [/^curl -sN/, /event: /],
 ];
-const patience = { timeout: 90_000, interval: 200 };
+const polling = { timeout: 90_000, interval: 200 };
 
 const npx = `#!/bin/sh
 case "$1" in node | ottla) exec "$@" ;; esac
@@ -113,7 +113,7 @@ export class PageRunner implements AsyncDisposable {
     const command = this.#start(`node ${file}`, isBackground ? "background" : "program");
     if (isBackground) return;
     const hint = `${file} must end by itself, or be marked as "background"`;
-    await this.#expect.poll(() => command.isClosed, { ...patience, message: hint }).toBe(true);
+    await this.#expect.poll(() => command.isClosed, { ...polling, message: hint }).toBe(true);
     this.#expect(command.child.exitCode, `${file}: ${command.output}`).toBe(0);
   }
 
@@ -176,7 +176,7 @@ export class PageRunner implements AsyncDisposable {
     const dev = this.#start(`${line.replace(/ +#.*/, "")} --port ${ports.get(9092)}`, "background");
     // Waiting for the port would not do: if another cluster took it first, the page would run against that.
     await this.#expect
-      .poll(() => dev.isClosed || dev.stdout.includes("ready bootstrap="), patience)
+      .poll(() => dev.isClosed || dev.stdout.includes("ready bootstrap="), polling)
       .toBe(true);
     this.#expect(dev.child.exitCode, dev.output).toBeNull();
   }
@@ -186,7 +186,7 @@ export class PageRunner implements AsyncDisposable {
     const command = this.#start(line);
     const state = (): string =>
       command.isClosed || works.test(command.output) ? "" : `${line} is not ready`;
-    await this.#expect.poll(state, patience).toBe("");
+    await this.#expect.poll(state, polling).toBe("");
     this.#expect(command.isClosed, `${line}: ${command.output}`).toBe(false);
     return command;
   }
@@ -218,7 +218,7 @@ export class PageRunner implements AsyncDisposable {
         const expected = Number(/# exits with (\d)$/.exec(line)?.[1] ?? (line.endsWith("# denied") ? 1 : 0));
         return command.child.exitCode === expected ? null : `${line}: ${command.output}`;
       };
-      return await this.#expect.poll(succeeds, patience).toBeNull();
+      return await this.#expect.poll(succeeds, polling).toBeNull();
     }
     if (line.includes("connect run") && !line.includes("--listen")) {
       // The reader ends the page's earlier worker with Ctrl-C.
@@ -230,7 +230,7 @@ export class PageRunner implements AsyncDisposable {
     if (!line.includes("connect run")) return;
     const ready = /\.(json|properties)\b/.test(line.replace(/--worker \S+/, "")) ? "is running" : "is ready";
     await this.#expect
-      .poll(() => command.output.includes(ready) || command.child.exitCode !== null, patience)
+      .poll(() => command.output.includes(ready) || command.child.exitCode !== null, polling)
       .toBe(true);
     this.#expect(command.child.exitCode, command.output).toBeNull();
   }
@@ -258,7 +258,7 @@ export class PageRunner implements AsyncDisposable {
       }
       return command.output;
     };
-    await this.#expect.poll(output, patience).toMatch(pattern);
+    await this.#expect.poll(output, polling).toMatch(pattern);
   }
 
   async #end({ child, closed }: Command, signal: NodeJS.Signals): Promise<void> {
