@@ -95,11 +95,14 @@ function pidsFromFiles(data: string, ids: readonly number[]): Map<number, number
   return new Map(pids.filter(([, pid]) => existsSync(`/proc/${pid}`)));
 }
 
-/** Finds a base port: node N listens on base + N, and its controller ten ports below that. */
+/**
+ * Finds a base port: node N listens on base + N, and its controller ten ports below that. They are below the
+ * range for outgoing connections, or a client that polls a starting node could take the port from it.
+ */
 async function freeAnchorPort(brokers: number): Promise<number> {
-  for (let port = 41_100; port < 60_000; port += 100) {
+  for (let port = 21_100; port < 32_000; port += 100) {
     const wanted = Array.from({ length: brokers }, (_, i) => [port + 1 + i, port - 9 + i]).flat();
     if ((await portsInUse("127.0.0.1", wanted)).length === 0) return port;
   }
-  throw new Error("no free ports for Kafka between 41100 and 60000");
+  throw new Error("no free ports for Kafka between 21100 and 32000");
 }
