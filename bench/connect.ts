@@ -207,6 +207,8 @@ async function takeover(cluster: BenchCluster, folder: string, shape: ConnectSha
     async () => (await hasRecords(topic)) && (await hasRecords(`${topic}-b`)),
     "records of both tasks",
   );
+  // A worker that dies before the others have ever reached its port is noticed only by the session timeout.
+  await pause(2_000);
   const killedMs = Date.now();
   await second.stop();
   await pause(5_000);
