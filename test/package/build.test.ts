@@ -17,7 +17,7 @@ afterAll(() => packed?.remove());
 it.each([
   ["publint", ["--strict"]],
   // attw does not know "module-sync", and so believes that `require` gets CommonJS with the types of ESM.
-  ["attw", ["--profile", "esm-only", "--ignore-rules", "false-esm"]],
+  ["attw", ["--ignore-rules", "false-esm"]],
 ])("%s finds no problem", { timeout: 300_000 }, (tool, args) => {
   const { status, stdout, stderr } = spawnSync(
     join(root, "node_modules/.bin", tool),
