@@ -164,6 +164,8 @@ const topicSettingList = [
   withoutEffect("leader.replication.throttled.replicas", list, "", throttle),
   withoutEffect("follower.replication.throttled.replicas", list, "", throttle),
   withoutEffect("remote.storage.enable", boolean, "false", later),
+  withoutEffect("remote.log.copy.disable", boolean, "false", later),
+  withoutEffect("remote.log.delete.on.disable", boolean, "false", later),
   withoutEffect("local.retention.ms", long(-2), "-2", later),
   withoutEffect("local.retention.bytes", long(-2), "-2", later),
 ] as const;
