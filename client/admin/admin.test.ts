@@ -53,13 +53,12 @@ describe("an admin", () => {
     { config: { "cleanup.policy": "compact" } },
     { configEntries: [{ name: "cleanup.policy", value: "compact" }] },
     { "cleanup.policy": "compact" },
+    { configs: new Map([["cleanup.policy", "compact"]]) as never },
   ])("creates no topic without the settings in %o, but ignores other fields", async (settings) => {
     const { admin, world } = setUp();
     const refused = await world.run(admin.createTopics([{ name: "a", ...settings }]).catch((error) => error));
-    expect(refused.message).toContain(
-      `there is no option "${Object.keys(settings)}"; pass settings as configs`,
-    );
-    const harmless = { name: "b", configEntries: [], owner: "billing" };
+    expect(refused.message).toMatch(new RegExp(`${Object.keys(settings)}.*; pass settings as an object`));
+    const harmless = { name: "b", configEntries: [], config: { groupId: "billing" } };
     await world.run(admin.createTopics([harmless]));
     expect(await world.run(admin.listTopics())).toMatchObject([{ name: "b" }]);
   });

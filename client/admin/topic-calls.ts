@@ -147,15 +147,16 @@ async function changeTopics<Item extends { readonly name: string }, Row extends 
  * should be compacted would lose records to retention. Other clients call them `config` or `configEntries`.
  */
 function refuseMisplacedSettings(topic: NewTopic): void {
-  if (topic.configs !== undefined) return;
+  const refuse = (problem: string): never => {
+    const remedy = 'pass settings as an object, such as { configs: { "cleanup.policy": "compact" } }';
+    throw new ClientError("INVALID_OPTION", `create topic ${topic.name}: ${problem}; ${remedy}`);
+  };
+  if (topic.configs instanceof Map && topic.configs.size > 0) refuse("configs is a Map");
+  if (Object.keys(topic.configs ?? {}).length > 0) return;
   for (const [field, value] of Object.entries(topic)) {
-    const hasSettings = /^config(Entries)?$/.test(field) && Object.keys(value ?? {}).length > 0;
-    if (!hasSettings && !field.includes(".")) continue;
-    const remedy = 'pass settings as configs, such as { configs: { "cleanup.policy": "compact" } }';
-    throw new ClientError(
-      "INVALID_OPTION",
-      `create topic ${topic.name}: there is no option "${field}"; ${remedy}`,
-    );
+    const names = field === "config" ? Object.keys(value ?? {}) : [field];
+    const hasEntries = field === "configEntries" && value?.length > 0;
+    if (hasEntries || names.some((name) => name.includes("."))) refuse(`there is no option "${field}"`);
   }
 }
 
