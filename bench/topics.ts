@@ -1,5 +1,6 @@
 // Topics for measurements. Each is created, has leaders and in-sync replicas before the clock
 // starts, and is deleted afterwards.
+import { randomInt } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { Admin } from "../client/index.ts";
 import { createTopic as createInSync, type TopicShape, topicConfigs } from "../operations/canary/failover.ts";
@@ -8,7 +9,8 @@ import { interruption, toBeRemoved, until } from "./interruption.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 
 const goneMs = 30_000;
-let topicCount = 0;
+/** Starts anywhere, because containers share pids, and a topic of the same name would be deleted. */
+let topicCount = randomInt(1e9);
 
 export interface BenchTopic extends TopicShape {
   flush: string;

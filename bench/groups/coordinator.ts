@@ -199,6 +199,7 @@ export async function measureLoading(
   };
   const filled = new Set<SystemName>();
   return await compareRows(bench, clusters, heads, async (cluster) => {
+    if (cluster.dataFolder === null) throw new Error("this case restarts a broker; use --kafka for it");
     if (!filled.has(cluster.name)) {
       await using admin = new Admin(cluster.connection);
       await createTopic(admin, cluster.name, topic, { partitions, replicas: 1, flush });

@@ -116,7 +116,9 @@ export function runningCluster(connection: BenchConnection): BenchCluster {
 function pidsByPort(bootstrap: string): Map<number, number> {
   const found = new Map<number, number>();
   for (const [index, address] of bootstrap.split(",").entries()) {
-    const pid = listeningProcess(Number(address.slice(address.lastIndexOf(":") + 1)));
+    const colon = address.lastIndexOf(":");
+    const isLocal = loopback.has(address.slice(0, colon).replace(/^\[|\]$/g, ""));
+    const pid = isLocal ? listeningProcess(Number(address.slice(colon + 1))) : null;
     if (pid !== null) found.set(index + 1, pid);
   }
   return found;
