@@ -53,6 +53,9 @@ describe("an admin", () => {
     { config: { "cleanup.policy": "compact" } },
     { configEntries: [{ name: "cleanup.policy", value: "compact" }] },
     { "cleanup.policy": "compact" },
+    { config: [{ name: "cleanup.policy", value: "compact" }] },
+    { config: new Map([["cleanup.policy", "compact"]]) },
+    { configEntries: { "cleanup.policy": "compact" } },
     { configs: new Map([["cleanup.policy", "compact"]]) as never },
   ])("creates no topic without the settings in %o, but ignores other fields", async (settings) => {
     const { admin, world } = setUp();

@@ -154,10 +154,15 @@ function refuseMisplacedSettings(topic: NewTopic): void {
   if (topic.configs instanceof Map && topic.configs.size > 0) refuse("configs is a Map");
   if (Object.keys(topic.configs ?? {}).length > 0) return;
   for (const [field, value] of Object.entries(topic)) {
-    const names = field === "config" ? Object.keys(value ?? {}) : [field];
-    const hasEntries = field === "configEntries" && value?.length > 0;
-    if (hasEntries || names.some((name) => name.includes("."))) refuse(`there is no option "${field}"`);
+    const names = /^config(Entries)?$/.test(field) ? namesIn(value) : [field];
+    if (names.some((name) => String(name).includes("."))) refuse(`there is no option "${field}"`);
   }
+}
+
+/** The names in a list of `{ name, value }`, or the keys of a map or an object. */
+function namesIn(settings: unknown): unknown[] {
+  if (Array.isArray(settings)) return settings.map((entry) => entry?.name);
+  return settings instanceof Map ? [...settings.keys()] : Object.keys(settings ?? {});
 }
 
 export async function createTopics(
