@@ -53,6 +53,7 @@ describe("an admin", () => {
     { config: { "cleanup.policy": "compact" } },
     { configEntries: [{ name: "cleanup.policy", value: "compact" }] },
     { "cleanup.policy": "compact" },
+    { configEntries: [["cleanup.policy", "compact"]] },
     { config: [{ name: "cleanup.policy", value: "compact" }] },
     { config: new Map([["cleanup.policy", "compact"]]) },
     { configEntries: { "cleanup.policy": "compact" } },

@@ -155,7 +155,10 @@ function refuseMisplacedSettings(topic: NewTopic): void {
   if (Object.keys(topic.configs ?? {}).length > 0) return;
   for (const [field, value] of Object.entries(topic)) {
     const names = /^config(Entries)?$/.test(field) ? namesIn(value) : [field];
-    if (names.some((name) => String(name).includes("."))) refuse(`there is no option "${field}"`);
+    // An application's own `config` has no names of Kafka's kind.
+    const isSetting = (name: unknown): boolean =>
+      field === "configEntries" || (typeof name === "string" && name.includes("."));
+    if (names.some(isSetting)) refuse(`there is no option "${field}"`);
   }
 }
 
