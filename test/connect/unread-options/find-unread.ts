@@ -13,7 +13,7 @@ const root = resolve(import.meta.dirname, "../../..");
 /** These get the code that reads the options as an argument. */
 const definers = /^(source|sink|transform|predicate|forParts|converterType|registryConverter)$/;
 /** The options are read by the function that contains such a call. */
-const readers = /^(readOptions|needOptions)$/;
+const readers = /^(readOptions|requireOptions)$/;
 
 export interface OptionOwner {
   /** The file, and the name of the top-level declaration that contains the call. */
