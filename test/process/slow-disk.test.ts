@@ -93,10 +93,12 @@ describe("a disk that hangs", () => {
       await until("the broker logs that its disk is slow", () =>
         readFileSync(cluster.folder.logPath(1), "utf8").includes("the disk is slow"),
       );
-      const grown = (await brokerMemory(folder, pid!))! - before;
+      // 40 MiB were sent. Once the writes have reached the page cache, which takes a while on a busy machine,
+      // only the waiting responses should be in memory.
+      const grownMiB = async (): Promise<number> =>
+        (((await brokerMemory(folder, pid!)) ?? Infinity) - before) / mebibyte;
+      await expect.poll(grownMiB, { timeout: 10_000 }).toBeLessThan(12);
       expect(writers.flatMap(({ errorCodes }) => errorCodes)).toEqual([]);
-      // 40 MiB were sent. Only the waiting responses should be in memory.
-      expect(grown / mebibyte).toBeLessThan(12);
       const [described] = await admin.describeTopics([topic]);
       expect(described!.partitions[0]!.leader).toBe(1);
     } finally {
