@@ -143,8 +143,8 @@ async function changeTopics<Item extends { readonly name: string }, Row extends 
 }
 
 /**
- * Other fields are ignored, so that a topic's definition can be passed. But without its settings, a topic that
- * should be compacted would lose records to retention. Other clients call them `config` or `configEntries`.
+ * Other fields are ignored, so that a topic's definition can be passed. But without its settings, a topic
+ * that should be compacted would lose records to retention. Other clients say `config` or `configEntries`.
  */
 function refuseMisplacedSettings(topic: NewTopic): void {
   const refuse = (problem: string): never => {
