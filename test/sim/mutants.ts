@@ -18,10 +18,10 @@ const copied = [
   "cluster",
   "services",
   "client",
-  "operations",
   "streams",
   "connect",
   "test/sim",
+  "test/support",
   "package.json",
 ];
 /**
