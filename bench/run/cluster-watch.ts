@@ -13,7 +13,7 @@ import { type HeldReading, longestHeldMs, readHeld, readProcessMetrics } from ".
 import type { BrokerLoad, BrokerSample, Steadiness } from "./run-types.ts";
 
 const brokersEveryMs = 250;
-/** Each reading covers the last minute, so a missed one does no harm. */
+/** Each reading covers the last minute, so a missed one loses nothing. */
 const heldEveryMs = 15_000;
 
 interface Timeline {

@@ -1,4 +1,4 @@
-// Tells the pages what this console may do, and how to spell commands for its cluster.
+// Reports to the pages what this console may do, and how to spell commands for its cluster.
 import { Hono } from "hono";
 import { peek } from "./cluster/peek.ts";
 import { Workers } from "./connect/workers.ts";

@@ -1,4 +1,4 @@
-// The worker's plugins and their options, which tell the console what is secret.
+// The worker's plugins and their options, which show the console what is secret.
 import type { OptionTypes } from "../../../connect/config/masking.ts";
 import type { Config } from "../../../connect/options.ts";
 import type { BuiltIns } from "../options.ts";
