@@ -13,6 +13,7 @@ import { BrokerError } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { DiskFullError } from "./directories/directory-health.ts";
 import { type ReserveUser, reserveUserOf } from "./directories/disk-reserve.ts";
+import { LateAppends } from "./durability/late-appends.ts";
 import { LogTail, type TailPoint } from "./durability/log-tail.ts";
 import { Unsynced } from "./durability/unsynced.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
@@ -67,8 +68,9 @@ export class PartitionLog implements ReplicaLog {
   #durableEnd: number;
   /** Records below this offset will never be truncated. */
   #committedEnd = 0;
-  /** Appends that are not in the page cache yet, and later ones. */
-  readonly #lateAppends: { baseOffset: number; isWritten: boolean }[] = [];
+  readonly #lateAppends = new LateAppends(() => {
+    if (!this.isClosed) this.#listener?.();
+  });
   readonly #unsynced: Unsynced;
   #unsyncedBytes = 0;
   /** Size of the active segment at the last producer snapshot. */
@@ -119,7 +121,7 @@ export class PartitionLog implements ReplicaLog {
   }
 
   get writtenEnd(): number {
-    return Math.min(this.end, this.#lateAppends[0]?.baseOffset ?? this.end);
+    return Math.min(this.end, this.#lateAppends.firstOffset);
   }
 
   get durableEnd(): number {
@@ -181,7 +183,7 @@ export class PartitionLog implements ReplicaLog {
       }),
     );
     const written = this.whenWritten();
-    if (written !== null) this.#addLateAppend(baseOffset, written);
+    if (written !== null) this.#lateAppends.add(baseOffset, written);
     this.#directory.room.took(batches.length);
     this.#unsynced.add(this.#active);
     this.#unsyncedBytes += batches.length;
@@ -213,23 +215,6 @@ export class PartitionLog implements ReplicaLog {
 
   whenWritten(): Promise<void> | null {
     return this.#active.file.written();
-  }
-
-  #addLateAppend(baseOffset: number, written: Promise<void>): void {
-    const append = { baseOffset, isWritten: false };
-    this.#lateAppends.push(append);
-    const onWritten = (): void => {
-      append.isWritten = true;
-      while (this.#lateAppends[0]?.isWritten === true) this.#lateAppends.shift();
-      if (!this.isClosed) this.#listener?.();
-    };
-    // An error is reported by the next sync.
-    written.then(onWritten, () => {});
-  }
-
-  /** After a truncation, new appends from `offset` on count as unwritten until the late ones are written. */
-  #truncateLateAppends(offset: number): void {
-    for (const append of this.#lateAppends) append.baseOffset = Math.min(append.baseOffset, offset);
   }
 
   hasRoom(bytes: number, user: ReserveUser | false = this.#config.usesReserve ?? false): boolean {
@@ -375,7 +360,7 @@ export class PartitionLog implements ReplicaLog {
       this.#snapshotSize = Math.min(this.#snapshotSize, active.size);
       this.folder.reloadProducers(this.#segments);
     });
-    this.#truncateLateAppends(this.end);
+    this.#lateAppends.truncate(this.end);
     this.#committedEnd = Math.min(this.#committedEnd, this.end);
     if (this.folder.lowerCheckpoints(this.end)) this.#unsynced.hasNewStart = true;
     this.#durableEnd = Math.min(this.#durableEnd, this.end);
@@ -409,7 +394,7 @@ export class PartitionLog implements ReplicaLog {
     this.#unsynced.hasNewEpochs = true;
     this.#unsynced.hasNewStart = true;
     this.#start = offset;
-    this.#truncateLateAppends(offset);
+    this.#lateAppends.truncate(offset);
     this.#durableEnd = Math.min(this.#durableEnd, offset);
     this.#committedEnd = Math.min(this.#committedEnd, offset);
     this.folder.lowerCheckpoints(offset);
