@@ -1,5 +1,5 @@
 // core: encodes and decodes all messages between brokers, for gRPC and for the simulated network. An encoder
-// returns a new buffer. A decoder throws ProtocolError, and its byte strings are views into the input.
+// copies all byte strings. A decoder throws ProtocolError, and its byte strings are views into the input.
 import * as tables from "./generated/messages.ts";
 import type { PeerCaller } from "./peer-api.ts";
 import { decodePullData, decodePullPositions, encodePullData, encodePullPositions } from "./pull-codec.ts";

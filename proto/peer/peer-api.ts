@@ -83,6 +83,7 @@ type UnaryCalls = {
 export interface PeerCaller extends UnaryCalls {
   openSession(): PeerStream<SessionBeat, SessionAnswer>;
   openRaft(): PeerStream<RaftMessage, RaftMessage>;
+  /** The `records` of a message are valid only until `onMessage` returns; their buffer is then reused. */
   openPull(): PeerStream<PullPositions, PullData>;
   openCalls(): PeerStream<CallRequests, CallResponses>;
   /** Closes all streams. Pending calls reject. */

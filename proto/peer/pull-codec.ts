@@ -9,6 +9,7 @@ import { varintSize, WireReader, writeUnsignedVarint, zigzag } from "./wire.ts";
 // strings and messages. All are below 128, so they take one byte.
 
 const emptyBytes = Buffer.alloc(0);
+const newBuffer = (length: number): Buffer => Buffer.allocUnsafe(length);
 
 function unsignedSize(value: number): number {
   return value === 0 ? 0 : 1 + varintSize(value);
@@ -87,7 +88,7 @@ function writePosition(bytes: Buffer, from: number, position: PullPosition): num
 }
 
 /** The message starts after `headroom` bytes, which the caller must fill. */
-export function encodePullPositions(message: PullPositions, headroom = 0): Buffer {
+export function encodePullPositions(message: PullPositions, headroom = 0, allocate = newBuffer): Buffer {
   let size =
     headroom +
     unsignedSize(message.nodeId) +
@@ -98,7 +99,7 @@ export function encodePullPositions(message: PullPositions, headroom = 0): Buffe
     size += 1 + varintSize(bytes) + bytes;
     return bytes;
   });
-  const bytes = Buffer.allocUnsafe(size);
+  const bytes = allocate(size);
   let at = writeUnsigned(bytes, headroom, 0x08, message.nodeId);
   at = writeSigned(bytes, at, 0x10, message.brokerEpoch);
   at = writeSigned(bytes, at, 0x18, message.receivedBytes);
@@ -194,14 +195,14 @@ function writePart(bytes: Buffer, from: number, part: PullPart): number {
 }
 
 /** The message starts after `headroom` bytes, which the caller must fill. */
-export function encodePullData(message: PullData, headroom = 0): Buffer {
+export function encodePullData(message: PullData, headroom = 0, allocate = newBuffer): Buffer {
   let size = headroom;
   const sizes = message.parts.map((part) => {
     const bytes = partSize(part);
     size += 1 + varintSize(bytes) + bytes;
     return bytes;
   });
-  const bytes = Buffer.allocUnsafe(size);
+  const bytes = allocate(size);
   let at = headroom;
   for (let index = 0; index < sizes.length; index++) {
     bytes[at] = 0x0a;

@@ -10,6 +10,7 @@ import {
 } from "@grpc/grpc-js";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
+import { kept } from "../../test/support/replication/kept-message.ts";
 import { methodOf, peerDefinitions } from "./definitions.ts";
 import { unreadStreamOf } from "./direct-path.ts";
 import { clientStream, followerCodecs, leaderCodecs, type StreamCodecs, serverStream } from "./stream.ts";
@@ -27,7 +28,7 @@ interface End<Out, In> {
 function started<Out, In>(stream: PeerStream<Out, In>, call: NodeJS.EventEmitter): End<Out, In> {
   const end: End<Out, In> = { stream, messages: [], closed: [], throughCall: 0 };
   stream.start({
-    onMessage: (message) => void end.messages.push(message),
+    onMessage: (message) => void end.messages.push(kept(message)),
     onClose: (error) => void end.closed.push(error),
   });
   call.on("data", () => end.throughCall++);

@@ -5,6 +5,7 @@
 // grpc-js does not expose the HTTP/2 stream. If a version keeps it elsewhere, the messages go through the
 // call as usual, and the bytes on the wire are the same.
 import { Duplex, type Writable } from "node:stream";
+import { messageBuffers } from "./message-buffers.ts";
 import { prefixBytes, writePrefix } from "./message-splitter.ts";
 
 /** The properties that lead from a call of grpc-js to its HTTP/2 stream. */
@@ -44,7 +45,10 @@ export class DirectPath {
     for (const { frame, onWritten } of held) this.write(frame, onWritten);
   }
 
-  /** `frame` is a message after `prefixBytes` unused bytes. */
+  /**
+   * `frame` is a message after `prefixBytes` unused bytes. It comes from `messageBuffers`, and belongs to the
+   * path from here on. One that goes through the call is not reused: grpc-js may keep it after `onWritten`.
+   */
   write(frame: Buffer, onWritten: () => void): void {
     const stream = this.#stream;
     if (this.#held !== null) this.#held.push({ frame, onWritten });
@@ -52,7 +56,11 @@ export class DirectPath {
     // Otherwise the call is over, and grpc-js is about to report why.
     else if (stream.writable) {
       writePrefix(frame);
-      stream.write(frame, onWritten);
+      stream.write(frame, (error) => {
+        // A destroyed stream cancels its writes, although the socket may still be sending part of a frame.
+        if (!error && !stream.destroyed) messageBuffers.give(frame);
+        onWritten();
+      });
     }
   }
 }

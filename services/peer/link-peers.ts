@@ -77,6 +77,7 @@ class LinkCaller {
       into,
       sent: (value) => tap?.({ from: name, to, service, value }),
       onOver: () => void this.#active.delete(breakOff),
+      overwrites: tap !== undefined && service === "pull",
     });
     const breakOff = (): void => stream.breakOff(new Error(`the connection to ${to} was closed here`));
     this.#active.add(breakOff);
@@ -114,6 +115,11 @@ interface LinkStreamOptions<Out, In> {
   readonly into: MessageCodec<In>;
   sent(value: Out): void;
   onOver(): void;
+  /**
+   * Overwrites each message after `onMessage`. A pull stream over gRPC reuses its buffers, so the simulation
+   * must notice a follower that keeps one.
+   */
+  readonly overwrites?: boolean;
 }
 
 class LinkStream<Out, In> implements PeerStream<Out, In> {
@@ -132,6 +138,7 @@ class LinkStream<Out, In> implements PeerStream<Out, In> {
     this.#link.start({
       onMessage: (bytes) => {
         if (!this.#isOver) events.onMessage(this.#options.into.decode(bytes));
+        if (this.#options.overwrites === true) bytes.fill(0xdb);
       },
       onClose: (error) => this.#over(error),
     });

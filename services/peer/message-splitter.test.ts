@@ -9,6 +9,12 @@ function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
+/** Overwrites a buffer as soon as it is given back. */
+const buffers = {
+  take: (length: number) => Buffer.alloc(length),
+  give: (buffer: Buffer) => buffer.fill(0xdb),
+};
+
 describe("a message splitter", () => {
   it("passes on each message with its last byte", () => {
     const messages = fc.array(fc.uint8Array({ maxLength: 300, size: "max" }), { maxLength: 6 });
@@ -20,7 +26,11 @@ describe("a message splitter", () => {
         let end = 0;
         const ends = frames.map(({ length }) => (end += length));
         const received: Buffer[] = [];
-        const splitter = new MessageSplitter(300, (message) => void received.push(message));
+        const splitter = new MessageSplitter(
+          300,
+          buffers,
+          (message) => void received.push(Buffer.from(message)),
+        );
         let at = 0;
         for (const length of [...lengths, bytes.length]) {
           expect(splitter.push(bytes.subarray(at, (at += length)))).toBe(null);
@@ -34,7 +44,7 @@ describe("a message splitter", () => {
 
   it.each([11, 2 ** 31, 2 ** 32 - 1])("refuses %i bytes over a limit of 10 at their prefix", (length) => {
     const received: number[] = [];
-    const splitter = new MessageSplitter(10, (message) => void received.push(message.length));
+    const splitter = new MessageSplitter(10, buffers, (message) => void received.push(message.length));
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(length, 1);
     const error = splitter.push(Buffer.concat([framed(Buffer.alloc(10)), prefix]));
@@ -44,7 +54,7 @@ describe("a message splitter", () => {
   });
 
   it("refuses a compressed message", () => {
-    const splitter = new MessageSplitter(10, () => expect.unreachable());
+    const splitter = new MessageSplitter(10, buffers, () => expect.unreachable());
     expect(splitter.push(Buffer.of(1, 0, 0, 0, 1, 7))?.message).toContain("compressed");
   });
 });

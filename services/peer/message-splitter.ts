@@ -14,8 +14,14 @@ export function writePrefix(frame: Buffer): void {
 
 export class MessageTooLargeError extends ProtocolError {}
 
+export interface BufferSource {
+  take(length: number): Buffer;
+  give(buffer: Buffer): void;
+}
+
 export class MessageSplitter {
   readonly #messageBytesMax: number;
+  readonly #buffers: BufferSource;
   readonly #onMessage: (message: Buffer) => void;
   #prefixRead = 0;
   #length = 0;
@@ -23,8 +29,10 @@ export class MessageSplitter {
   #pieces: Buffer[] = [];
   #piecesBytes = 0;
 
-  constructor(messageBytesMax: number, onMessage: (message: Buffer) => void) {
+  /** A message is valid only until `onMessage` returns. */
+  constructor(messageBytesMax: number, buffers: BufferSource, onMessage: (message: Buffer) => void) {
     this.#messageBytesMax = messageBytesMax;
+    this.#buffers = buffers;
     this.#onMessage = onMessage;
   }
 
@@ -58,15 +66,24 @@ export class MessageSplitter {
   }
 
   #complete(lastPiece: Buffer): void {
-    let message = lastPiece;
-    if (this.#piecesBytes > 0) {
-      this.#pieces.push(lastPiece);
-      message = Buffer.concat(this.#pieces, this.#length);
-      this.#pieces = [];
-      this.#piecesBytes = 0;
-    }
+    const joined = this.#piecesBytes > 0 ? this.#join(lastPiece) : null;
     this.#prefixRead = 0;
     this.#length = 0;
-    this.#onMessage(message);
+    this.#onMessage(joined ?? lastPiece);
+    if (joined !== null) this.#buffers.give(joined);
+  }
+
+  /** Only a complete message takes a buffer, so a stream that stalls or ends midway holds none. */
+  #join(lastPiece: Buffer): Buffer {
+    const message = this.#buffers.take(this.#length);
+    let at = 0;
+    for (const piece of this.#pieces) {
+      message.set(piece, at);
+      at += piece.length;
+    }
+    message.set(lastPiece, at);
+    this.#pieces = [];
+    this.#piecesBytes = 0;
+    return message;
   }
 }

@@ -9,6 +9,7 @@ import { realClock } from "../../base/real/clock.ts";
 import { isRefusal } from "../../proto/errors.ts";
 import type { PeerApi, PeerCaller, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { bareRegistration } from "../../test/support/controller/registration.ts";
+import { kept } from "../../test/support/replication/kept-message.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import { serveCalls, withCallStreams } from "./call-stream.ts";
 import { grpcPeers } from "./caller.ts";
@@ -21,7 +22,7 @@ type Received<Out, In> = { stream: PeerStream<Out, In>; messages: In[]; closed: 
 function receive<Out, In>(stream: PeerStream<Out, In>): Received<Out, In> {
   const received: Received<Out, In> = { stream, messages: [], closed: [] };
   stream.start({
-    onMessage: (message) => void received.messages.push(message),
+    onMessage: (message) => void received.messages.push(kept(message)),
     onClose: (error) => void received.closed.push(error),
   });
   return received;

@@ -13,6 +13,7 @@ import { clearTimeout, setImmediate, setTimeout } from "../../base/timers.ts";
 import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
 import type { PeerStream, PeerStreamEvents, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { type CallSide, DirectPath, unreadStreamOf } from "./direct-path.ts";
+import { messageBuffers } from "./message-buffers.ts";
 import { MessageSplitter, MessageTooLargeError, prefixBytes } from "./message-splitter.ts";
 
 type AnyCall = ClientDuplexStream<Uint8Array, Uint8Array> | ServerDuplexStream<Uint8Array, Uint8Array>;
@@ -22,7 +23,7 @@ export interface StreamCodecs<Out, In> {
   readonly in: MessageCodec<In>;
   /** For a stream on the direct path, where grpc-js neither frames the messages nor checks their size. */
   readonly direct?: {
-    encode(message: Out, headroom: number): Buffer;
+    encode(message: Out, headroom: number, allocate: (length: number) => Buffer): Buffer;
     readonly outBytesMax: number;
     readonly inBytesMax: number;
   };
@@ -57,6 +58,8 @@ interface StreamEnd {
 
 /** How long to wait for the other end's half of the stream to end, before it is cancelled. */
 const closeGraceMs = 1000;
+
+const takeBuffer = (length: number): Buffer => messageBuffers.take(length);
 
 /** For a stream that this end opened. */
 export function clientStream<Out, In>(
@@ -115,7 +118,8 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
 
   private choosePath(): void {
     if (this.isOver) return;
-    const splitter = new MessageSplitter(this.codecs.direct!.inBytesMax, (bytes) => this.onData(bytes));
+    const { inBytesMax } = this.codecs.direct!;
+    const splitter = new MessageSplitter(inBytesMax, messageBuffers, (bytes) => this.onData(bytes));
     this.path!.choose(unreadStreamOf(this.call, this.end.side), (chunk) => {
       if (this.isOver) return;
       const error = splitter.push(chunk);
@@ -130,7 +134,8 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
   send(message: Out): void {
     if (this.isOver || this.isClosing) return;
     const { direct, out } = this.codecs;
-    const bytes = direct === undefined ? out.encode(message) : direct.encode(message, prefixBytes);
+    const bytes =
+      direct === undefined ? out.encode(message) : direct.encode(message, prefixBytes, takeBuffer);
     if (direct !== undefined && bytes.length - prefixBytes > direct.outBytesMax) {
       const length = bytes.length - prefixBytes;
       const text = `cannot send a message of ${length} bytes; the limit is ${direct.outBytesMax}`;
