@@ -30,6 +30,8 @@ export interface Bench {
   missing: { row: string; reason: string }[];
   /** How each system was warmed up before its first run. */
   warmUps: WarmUp[];
+  /** Called with each figure of each run, by the key of its row. */
+  onFigure?: (key: string, side: string, measured: Measurement) => void;
 }
 
 /**
@@ -64,12 +66,12 @@ type Heads<Key extends string> = Readonly<Record<Key, RowHead>>;
 type Measured<Key extends string> = Record<Key, Measurement>;
 
 /** Runs the sides and shows their figures, until all runs are done or one has failed. */
-export function runSides<Key extends string, Side extends { name: SideName }>(
-  bench: Pick<Bench, "pairs" | "progress">,
+export function runSides<Key extends string, Side extends { name: string }>(
+  bench: Pick<Bench, "pairs" | "progress" | "onFigure">,
   sides: readonly Side[],
   heads: Heads<Key>,
   measure: (side: Side) => Promise<Measured<NoInfer<Key>>>,
-): Promise<SideRuns<Measured<Key>, SideName>[]> {
+): Promise<SideRuns<Measured<Key>, Side["name"]>[]> {
   const run = async (side: Side): Promise<Measured<Key>> => {
     const measured = await measure(side);
     for (const key of Object.keys(heads) as Key[]) {
@@ -77,6 +79,7 @@ export function runSides<Key extends string, Side extends { name: SideName }>(
       const more = Object.entries(also).map(([name, figure]) => `, ${name} ${figure.toPrecision(3)}`);
       const figures = `${value.toPrecision(4)} ${heads[key].unit}${more.join("")}`;
       bench.progress(`  ${titleOf(heads[key])}: ${side.name} ${figures}`);
+      bench.onFigure?.(key, side.name, measured[key]);
     }
     return measured;
   };

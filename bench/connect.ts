@@ -7,15 +7,16 @@ import { freePort } from "../base/real/free-ports.ts";
 import { pause } from "../base/real/pause.ts";
 import { Admin, Consumer } from "../client/index.ts";
 import { Child, scratchFolder } from "./child.ts";
-import { type Bench, compare, compareRows, inSequence } from "./compare.ts";
+import { type Bench, compareRows, inSequence } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
 import { kafkaLibs } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
+import type { WarmUpWith } from "./warm-up.ts";
 
 export interface ConnectShape {
   readonly lines: number;
-  /** Number of warm-up passes in both directions. */
-  readonly warmPasses: number;
+  /** Each of its passes copies the lines in both directions. */
+  readonly warmUp: WarmUpWith;
   /** Path of the `ottla` executable. */
   readonly command: string;
   /** Runs the built package instead of the sources. */
@@ -42,8 +43,9 @@ class Worker extends Child {
   readonly #url: string;
 
   constructor([command, ...args]: readonly string[], port: number, isBuilt: boolean) {
-    const env = { ...process.env, ...(isBuilt && { OTTLA_BUILT: "1" }), OTTLA_CHILD: "1" };
-    super("the worker", spawn(command!, args, { stdio: "ignore", env }));
+    // With this mark, Ottla's worker ends when the IPC channel closes, even if the benchmark was killed.
+    const env = { ...process.env, ...(isBuilt && { OTTLA_BUILT: "1" }), OTTLA_CHILD: "command" };
+    super("the worker", spawn(command!, args, { stdio: ["ignore", "ignore", "ignore", "ipc"], env }));
     this.#url = `http://127.0.0.1:${port}/connectors`;
   }
 
@@ -239,11 +241,12 @@ export async function measureConnect(
   writeLines(input, shape.lines);
   const sides = await inSequence(clusters, async (cluster) => {
     const worker = stack.use(await startWorker(cluster, folder, shape));
-    for (let done = 1; done <= shape.warmPasses; done++) {
+    await shape.warmUp(cluster.name, async () => {
       const { read, write } = await pass(worker, cluster, input, shape.lines);
       const rates = `source ${Math.round(read.value / 1_000)}, sink ${Math.round(write.value / 1_000)}`;
       bench.warming(`${cluster.name} warms up: ${rates} thousand lines/s`);
-    }
+      return [read.value, write.value];
+    });
     return { name: cluster.name, cluster, worker };
   });
   // Both systems run with their default flush policy, and the row names Ottla's.
@@ -258,7 +261,9 @@ export async function measureConnect(
     ...(await pass(worker, cluster, input, shape.lines)),
     ...(await memory(cluster, folder, shape)),
   }));
-  const head = { name: "takeover of a killed worker's task", unit: "ms" };
-  const last = await compare(bench, [clusters[0]!], head, (ottla) => takeover(ottla, folder, shape));
+  const alone = { takeover: { name: "takeover of a killed worker's task", unit: "ms" } };
+  const last = await compareRows(bench, [clusters[0]!], alone, async (ottla) => ({
+    takeover: await takeover(ottla, folder, shape),
+  }));
   return [...rows, ...last];
 }

@@ -76,7 +76,8 @@ export function measureMany(
   );
 }
 
-async function createdAndLed(
+/** Resolves with the time in ms until every broker knows all leaders of the new topic. */
+export async function createdAndLed(
   { connection, name: system }: BenchCluster,
   name: string,
   shape: BenchTopic,

@@ -10,13 +10,14 @@ import { type Bench, compareRows, inSequence } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
 import { kafkaLibs } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
+import type { WarmUpWith } from "./warm-up.ts";
 
 export interface StreamsShape {
   readonly records: number;
   readonly keys: number;
   readonly partitions: number;
-  /** Number of warm-up passes of both cases. */
-  readonly warmPasses: number;
+  /** Each of its passes runs both cases. */
+  readonly warmUp: WarmUpWith;
   /** Runs the built package instead of the sources. */
   readonly isBuilt: boolean;
 }
@@ -51,7 +52,7 @@ export async function measureStreams(
   clusters: readonly BenchCluster[],
   shape: StreamsShape,
 ): Promise<BenchRow[]> {
-  const { records, keys, warmPasses } = shape;
+  const { records, keys, warmUp } = shape;
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(scratchFolder(clusters[0]!.dataFolder ?? "/tmp", "streams-")).path;
   const sides = await inSequence(clusters, async (cluster) => {
@@ -67,11 +68,12 @@ export async function measureStreams(
       map: await passes.run("map", records),
       count: await passes.run("count", records),
     });
-    for (let pass = 1; pass <= warmPasses; pass++) {
+    await warmUp(name, async () => {
       const { map, count } = await runBoth();
       const rates = `map ${Math.round(map.value / 1_000)}, count ${Math.round(count.value / 1_000)}`;
       bench.warming(`${name} warms up: ${rates} thousand records/s`);
-    }
+      return [map.value, count.value];
+    });
     return { name, runBoth, firstResult: () => measureStart(cluster, () => start(`${name}-start`)) };
   });
   // Both systems run with their default flush policy, and the row names Ottla's.

@@ -71,16 +71,25 @@ const settledShare = 0.05;
 /** A window that was cut short by the limit does not count. */
 export function warmUpVerdict(windows: readonly RateWindow[], limitSeconds: number): WarmUpVerdict {
   const whole = windows.filter(({ seconds }) => seconds >= windowSeconds);
-  if (whole.length >= 2 * comparedWindows) {
-    const before = fastestOf(whole.slice(-2 * comparedWindows, -comparedWindows));
-    const last = fastestOf(whole.slice(-comparedWindows));
-    if (last > 0 && last < before * (1 + settledShare)) return "settled";
-  }
+  if (hasSettled(whole.map(({ megabytesPerSecond }) => megabytesPerSecond))) return "settled";
   return secondsOf(windows) >= limitSeconds ? "limit" : "continue";
 }
 
-function fastestOf(windows: readonly RateWindow[]): number {
-  return Math.max(...windows.map(({ megabytesPerSecond }) => megabytesPerSecond));
+/** Whether the rates of consecutive windows or passes have stopped rising. */
+export function hasSettled(rates: readonly number[]): boolean {
+  if (rates.length < 2 * comparedWindows) return false;
+  const before = Math.max(...rates.slice(-2 * comparedWindows, -comparedWindows));
+  const last = Math.max(...rates.slice(-comparedWindows));
+  return last > 0 && last < before * (1 + settledShare);
+}
+
+/** Warms a system up by calling `pass`, which runs each load once and resolves with their rates. */
+export type WarmUpWith = (system: string, pass: () => Promise<number[]>) => Promise<void>;
+
+export function fixedPasses(passes: number): WarmUpWith {
+  return async (_, pass) => {
+    for (let done = 0; done < passes; done++) await pass();
+  };
 }
 
 /** Length of the next window, which may be shorter because of the limit. */

@@ -110,7 +110,8 @@ export async function withOutage<Result>(
   return result;
 }
 
-function oneRound(cluster: BenchCluster, kind: FailoverCase): Promise<number> {
+/** Resolves with the longest gap in ms, once the broker is back and in sync. */
+export function oneRound(cluster: BenchCluster, kind: FailoverCase): Promise<number> {
   const { role, isGraceful } = failures[kind];
   return withWriter(cluster, role, (broker, gapWhile) =>
     withOutage(cluster, { broker, isGraceful }, gapWhile),

@@ -3,9 +3,16 @@
 import type { SystemName } from "../systems/bench-cluster.ts";
 
 /**
- * A system, a bare program that shows the limit of the machine, another client, or Ottla without a feature.
+ * A system, a bare program that shows the limit of the machine, another library, or Ottla without a feature.
  */
-export type SideName = SystemName | "bare TCP" | "bare gRPC" | "kafkajs" | "no authorizer" | "one broker";
+export type SideName =
+  | SystemName
+  | "bare TCP"
+  | "bare gRPC"
+  | "kafkajs"
+  | "zlib.crc32"
+  | "no authorizer"
+  | "one broker";
 
 export interface SideRuns<Result, Name extends string = string> {
   name: Name;

@@ -27,6 +27,7 @@ const names = [
   "transactions",
   "import",
   "testing",
+  "checksum",
 ];
 
 export function addAllCommand(bench: Command): void {

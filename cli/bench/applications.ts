@@ -1,6 +1,7 @@
-// The benchmarks of what runs beside the brokers: Streams, Connect, the console and the npm package.
+// The benchmarks of what runs beside the brokers: Streams, Connect, the console and the npm packages.
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
+import { measureChecksum } from "../../bench/checksum.ts";
 import { type Bench, inSequence } from "../../bench/compare.ts";
 import { measureConnect } from "../../bench/connect.ts";
 import { measureConsole } from "../../bench/console.ts";
@@ -8,6 +9,7 @@ import type { BenchRow } from "../../bench/measure/row.ts";
 import { measureImport, measureTestCluster, type PackageEntries } from "../../bench/package-costs.ts";
 import { measureStreams } from "../../bench/streams.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
+import { fixedPasses } from "../../bench/warm-up.ts";
 import { launcher } from "../launch/broker-process.ts";
 import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
@@ -31,7 +33,7 @@ export function addApplicationCommands(bench: Command): void {
     .option("--passes <n>", "warm-up passes (6; with --quick 1)", count)
     .action((options: Options<{ lines?: number; passes?: number }>, command: Command) => {
       const { quick, lines = quick ? 100_000 : 2_000_000, passes = quick ? 1 : 6, built = false } = options;
-      const shape = { lines, warmPasses: passes, command: launcher, isBuilt: built };
+      const shape = { lines, warmUp: fixedPasses(passes), command: launcher, isBuilt: built };
       return onOneBroker(options, command, (one, clusters) => measureConnect(one, clusters, shape));
     });
   withBench(bench.command("console"))
@@ -58,6 +60,11 @@ export function addApplicationCommands(bench: Command): void {
     .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) =>
       runBench(options, command, measureTestCluster, false),
     );
+  withBench(bench.command("checksum"))
+    .description("speed of the CRC-32C library that verifies every batch, beside Node's zlib.crc32")
+    .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) =>
+      runBench(options, command, measureChecksum, false),
+    );
 }
 
 function benchStreams(
@@ -65,7 +72,7 @@ function benchStreams(
   command: Command,
 ): Promise<void> {
   const { quick, keys, partitions, records = quick ? 200_000 : 2_000_000, passes = quick ? 1 : 12 } = options;
-  const shape = { records, keys, partitions, warmPasses: passes, isBuilt: options.built ?? false };
+  const shape = { records, keys, partitions, warmUp: fixedPasses(passes), isBuilt: options.built ?? false };
   // Both systems delete old results while new ones are written, so that the disk does not fill.
   const settings = { "log.retention.check.interval.ms": "1000" };
   return onOneBroker(options, command, (bench, clusters) => measureStreams(bench, clusters, shape), settings);

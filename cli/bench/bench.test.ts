@@ -65,6 +65,7 @@ describe("the load flags that benchmarks inherit", () => {
       start: all,
       import: all,
       testing: all,
+      checksum: all,
       failover: flags.filter((flag) => flag !== "--warmup"),
       memory: ["--kafka-warmup", "--ottla-warmup"],
       cores: ["--kafka-warmup", "--ottla-warmup"],

@@ -218,7 +218,12 @@ ${classes}`;
 
 /** The chart as a file of its own. */
 export function chartFile(chart: Chart): string {
-  const root =
-    '<svg xmlns="http://www.w3.org/2000/svg" width="720" height="480" style="background:var(--card)" ';
-  return `${chartSvg(chart).replace("<svg ", root).replace("\n", `\n<style>${chartStyle}</style>\n`)}\n`;
+  return svgFile(chartSvg(chart), { width: 720, height: 480 });
+}
+
+/** Adds the size and the style that an embedded chart gets from its page. */
+export function svgFile(svg: string, { width, height }: typeof chartSize): string {
+  const size = `width="${width}" height="${height}"`;
+  const root = `<svg xmlns="http://www.w3.org/2000/svg" ${size} style="background:var(--card)" `;
+  return `${svg.replace("<svg ", root).replace("\n", `\n<style>${chartStyle}</style>\n`)}\n`;
 }

@@ -13,6 +13,7 @@ const refused: Readonly<Record<string, readonly string[]>> = {
   console: [...load, "--against-config"],
   import: [...load, "--against-config"],
   testing: [...load, "--against-config"],
+  checksum: [...load, "--against-config"],
   connect: load,
   streams: load,
   start: load,

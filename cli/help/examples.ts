@@ -180,6 +180,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "bench stuck": ["ottla bench stuck --quick"],
   "bench import": ["ottla bench import --quick"],
   "bench testing": ["ottla bench testing --quick"],
+  "bench checksum": ["ottla bench checksum"],
   "bench groups": ["ottla bench groups --quick --cases join,leave"],
   "bench cores": ["ottla bench cores --quick", "ottla bench cores --brokers 8 --connections 48"],
   "bench security": ["ottla bench security --quick --cases acls", "ottla bench security --cases tls --kafka"],

@@ -1,0 +1,54 @@
+// The results of the published run. They are stored as JSON, and the page and the charts are made from them.
+import type { Machine } from "../../../bench/systems/bench-cluster.ts";
+
+/** In the order in which they run. */
+export const sections = [
+  "checksum",
+  "start",
+  "produce-1",
+  "fetch",
+  "streams",
+  "connect",
+  "produce-3",
+  "latency",
+  "partitions",
+  "failover",
+] as const;
+export type Section = (typeof sections)[number];
+
+/** `ottla` and `kafka` have their default flush policy, and the other two that of the other system. */
+export type Variant = "ottla" | "ottla os" | "kafka" | "kafka flush";
+
+export interface WarmUpResult {
+  name: string;
+  seconds: number;
+  ended: "settled" | "limit";
+  /** Of each pass: the geometric mean of the rates of its loads. */
+  rates: number[];
+}
+
+export interface Results {
+  date: string;
+  /** Only some sections have run, or the runs were too short to mean anything. */
+  isPartial: boolean;
+  machine: Machine;
+  /** Read-ahead of the data disk; null if unknown. */
+  readAheadKiB: number | null;
+  versions: Record<"ottla" | "kafka" | "java" | "checksum", string>;
+  /** How long each section took, including the start and the warm-up of its clusters. */
+  seconds: Partial<Record<Section, number>>;
+  /** The error of each section that did not finish. */
+  failed: Partial<Record<Section, string>>;
+  /** The errors of runs that were then repeated. */
+  repeated: string[];
+  warmUps: WarmUpResult[];
+  /** The value of each run, by `SECTION ROW` and by side. */
+  figures: Record<string, Record<string, number[]>>;
+}
+
+/** Why the results must not be published; null if they may. */
+export function objectionTo({ isPartial, failed }: Results): string | null {
+  if (isPartial) return "the run was partial, quick or interrupted";
+  const failures = Object.entries(failed).map(([section, reason]) => `${section} failed: ${reason}`);
+  return failures.length === 0 ? null : failures.join("; ");
+}
