@@ -132,7 +132,7 @@ export class LeaderEpochFile {
    * Writes run one at a time. Each stores the epochs as of its start, and resolves once they are on stable
    * storage.
    */
-  write(epochs: () => LeaderEpochCache): Promise<void> {
+  write(epochs: () => LeaderEpochCache, isGone: () => boolean): Promise<void> {
     const written = this.#lastWrite.then(async () => {
       this.isBehind = false;
       const text = epochs().toText();
@@ -141,7 +141,7 @@ export class LeaderEpochFile {
       try {
         const { disk, codecs } = this.#env;
         const bytes = withChecksum(text, (part) => codecs.crc32c(part));
-        await replaceFile(disk, this.#path, epochFileName, bytes);
+        await replaceFile(disk, this.#path, epochFileName, bytes, isGone);
         this.#durableText = text;
       } catch (error) {
         this.isBehind = true;

@@ -16,6 +16,7 @@ import { DelayedDeletion, type FileDeletion, settleDeletedSegments } from "./dir
 import type { OffsetCheckpoints } from "./directories/offset-checkpoints.ts";
 import type { SetAside } from "./directories/set-aside.ts";
 import type { DiskBacklog } from "./durability/disk-backlog.ts";
+import type { LazySyncs } from "./durability/lazy-syncs.ts";
 import type { SyncJournal } from "./durability/sync-journal.ts";
 import type { Syncable, SyncRounds } from "./durability/sync-rounds.ts";
 import { LeaderEpochCache, LeaderEpochFile } from "./leader-epoch-cache.ts";
@@ -36,6 +37,7 @@ export interface ParentDirectory {
   readonly env: LogEnv;
   readonly rounds: SyncRounds;
   readonly journal: SyncJournal;
+  readonly lazySyncs: LazySyncs;
   readonly backlog: DiskBacklog<Syncable>;
   readonly idleFiles: IdleFiles;
   readonly appendCache: AppendCache;
@@ -54,8 +56,8 @@ export interface ParentDirectory {
   syncLater(log: Syncable): void;
   /** Creates a folder with the file that holds its topic id. Throws DiskFullError. */
   createFolder(folder: { readonly path: string; readonly topicId: Uuid }): void;
-  /** When this resolves, the folders that were created are on stable storage. */
-  syncNewFolders(): Promise<void>;
+  /** When this resolves, that folder is on stable storage. */
+  syncNewFolder(path: string): Promise<void>;
   /** A read found damage in this log. */
   damageRead(folder: LogFolder, what: string): void;
   /** When this resolves, the offsets that were set are on stable storage. */
@@ -341,7 +343,7 @@ export class LogFolder {
 
   /** When this resolves, the folder's name and all names in it are on stable storage. */
   async syncNames(): Promise<void> {
-    await Promise.all([this.directory.syncNewFolders(), this.env.disk.syncDirectory(this.path)]);
+    await Promise.all([this.directory.syncNewFolder(this.path), this.env.disk.syncDirectory(this.path)]);
   }
 
   // ---- Deletion ----
@@ -413,7 +415,10 @@ export class LogFolder {
 
   async writeEpochs(): Promise<void> {
     this.create();
-    await this.#epochFile.write(() => this.epochs);
+    await this.#epochFile.write(
+      () => this.epochs,
+      () => this.#isReleased,
+    );
   }
 
   // ---- Producers ----

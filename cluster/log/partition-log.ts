@@ -17,6 +17,7 @@ import { LateAppends } from "./durability/late-appends.ts";
 import { LogTail, type TailPoint } from "./durability/log-tail.ts";
 import { Unsynced } from "./durability/unsynced.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
+import { snapshotIntervalBytes } from "./producer-snapshots.ts";
 import type { Purges } from "./purges.ts";
 import type {
   AppendedRange,
@@ -44,14 +45,6 @@ import {
 } from "./segments/segment-list.ts";
 import type { AbortedRange } from "./segments/transaction-index.ts";
 
-/**
- * A truncation rereads all batches since the last producer snapshot in a single turn, so snapshots are also
- * taken within a segment: at most this many besides the one at its end, and at least `snapshotBytesMin`
- * apart.
- */
-const snapshotsPerSegment = 16;
-const snapshotBytesMin = 8 * 1024 * 1024;
-
 export class PartitionLog implements ReplicaLog {
   /** Counts truncations. Work that started before a truncation must not be applied after it. */
   truncations = 0;
@@ -66,6 +59,7 @@ export class PartitionLog implements ReplicaLog {
   #segments: Segment[];
   #start: number;
   #durableEnd: number;
+  #hasDurableFiles: boolean;
   /** Records below this offset will never be truncated. */
   #committedEnd = 0;
   readonly #lateAppends = new LateAppends(() => {
@@ -95,8 +89,10 @@ export class PartitionLog implements ReplicaLog {
     this.#durableEnd = folder.isClean
       ? this.end
       : Math.min(this.end, Math.max(folder.checkpointedStart, folder.recoveryPoint));
+    this.#hasDurableFiles = folder.isCreated;
     this.#active.pin();
     this.#unsynced = new Unsynced(folder);
+    if (!folder.isCreated && this.#directory.journal.admitNew(this)) this.#cancelledTruncations = 0;
   }
 
   get config(): LogConfig {
@@ -130,10 +126,10 @@ export class PartitionLog implements ReplicaLog {
 
   /**
    * Everything below this offset is on stable storage and will never be truncated, so a broken batch there is
-   * damage.
+   * damage. Zero while only the journal has the log: see journal-replay.ts.
    */
   get recoveryPoint(): number {
-    return Math.min(this.#durableEnd, this.#committedEnd);
+    return this.#hasDurableFiles ? Math.min(this.#durableEnd, this.#committedEnd) : 0;
   }
 
   get lastEpoch(): number {
@@ -199,11 +195,7 @@ export class PartitionLog implements ReplicaLog {
       next = batch.nextOffset(batches, at);
       this.tail.appended(this.#active, batches, at);
     }
-    const { segmentBytes } = this.#config;
-    if (
-      this.#active.size - this.#snapshotSize >
-      Math.max(snapshotBytesMin, segmentBytes / snapshotsPerSegment)
-    )
+    if (this.#active.size - this.#snapshotSize > snapshotIntervalBytes(this.#config.segmentBytes))
       this.#writeProducerSnapshot();
     return { baseOffset, end: this.end };
   }
@@ -464,13 +456,29 @@ export class PartitionLog implements ReplicaLog {
   }
 
   requestSync(): void {
+    const { backlog, lazySyncs } = this.#directory;
+    // Metadata changes with every new topic, and can bear a slow sync.
+    if (this.#unsyncedBytes > 0 && this.#config.usesReserve !== "metadata") backlog.noteAwaited();
+    lazySyncs.forget(this);
+    this.enqueueSync();
+  }
+
+  requestLazySync(): void {
+    this.#directory.lazySyncs.add(this);
+  }
+
+  hurrySync(): void {
+    if (this.#directory.lazySyncs.forget(this)) this.requestSync();
+  }
+
+  enqueueSync(): void {
     if (this.#config.usesJournal === true) this.#directory.journal.request(this);
     else this.#directory.rounds.request(this);
   }
 
   journaled(to: TailPoint): void {
     if (this.tail.madeDurable(to)) this.#raiseDurableEnd(to.end);
-    else if (!this.isClosed) this.requestSync();
+    else if (!this.isClosed) this.enqueueSync();
   }
 
   #raiseDurableEnd(end: number): void {
@@ -489,6 +497,7 @@ export class PartitionLog implements ReplicaLog {
     const { journal } = this.#directory;
     const { blocks } = journal;
     const point = this.tail.point();
+    const { isCreated } = this.folder;
     const hasRolled = this.#hasRolled;
     this.#hasRolled = false;
     const bytes = this.#unsyncedBytes;
@@ -502,6 +511,7 @@ export class PartitionLog implements ReplicaLog {
     // This applies on a full disk too: appends are then refused, and should not wait for the backlog as well.
     settle();
     if (isSynced && !this.isClosed) {
+      this.#hasDurableFiles ||= isCreated;
       journal.filesSynced(this, blocks);
       if (this.#cancelledTruncations !== truncations && journal.has(this))
         isSynced = await journal.cancel(this);
@@ -553,6 +563,7 @@ export class PartitionLog implements ReplicaLog {
     }
     this.isClosedCleanly = await this.#sync();
     if (this.isClosedCleanly) this.#durableEnd = this.end;
+    this.#hasDurableFiles ||= this.isClosedCleanly;
     this.abandon();
   }
 

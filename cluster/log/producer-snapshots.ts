@@ -156,6 +156,18 @@ function readEnded(bytes: Uint8Array, from: number): EndedRange[] | null {
 const snapshotsMax = 3;
 
 /**
+ * A truncation rereads all batches since the last producer snapshot in a single turn, so snapshots are also
+ * taken within a segment: at most this many besides the one at its end, and at least `snapshotBytesMin`
+ * apart.
+ */
+const snapshotsPerSegment = 16;
+const snapshotBytesMin = 8 * 1024 * 1024;
+
+export function snapshotIntervalBytes(segmentBytes: number): number {
+  return Math.max(snapshotBytesMin, segmentBytes / snapshotsPerSegment);
+}
+
+/**
  * Files that hold the producer state up to an offset. If one is missing or damaged, more batches are read
  * instead.
  */

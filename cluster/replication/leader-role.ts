@@ -152,7 +152,7 @@ export class LeaderRole {
       }
     }
     const range = this.log.appendAsLeader(batch, { leaderEpoch: this.leaderEpoch });
-    if (config.flushPolicy === "durable") this.log.requestSync();
+    if (config.flushPolicy === "durable") this.#requestSync(options.acks);
     const { topicName } = this.#host.id;
     context.metrics.bytesProduced.add(topicName, batch.length);
     context.metrics.recordsProduced.add(topicName, range.end - range.baseOffset);
@@ -163,6 +163,15 @@ export class LeaderRole {
     this.#host.scheduleLagCheck();
     this.advanceHighWatermark();
     return this.#appendResult(range.baseOffset, range.end, header.maxTimestamp(batch, 0), false);
+  }
+
+  /** The high watermark waits for the sync, but with acks=1 or 0 only a consumer waits for that. */
+  #requestSync(acks: AppendOptions["acks"]): void {
+    const { hasWatchers, config } = this.#host;
+    // The leader does not see the fetches that wait at its followers.
+    const mayBeAwaited = hasWatchers || (config.servesFromFollowers === true && this.#senders.size > 0);
+    if (acks === -1 || mayBeAwaited) this.log.requestSync();
+    else this.log.requestLazySync();
   }
 
   /** `isConfirmed` is true if the coordinator has confirmed that the previous transaction is over. */
@@ -261,6 +270,7 @@ export class LeaderRole {
     // As after a timeout, the producer retries, and the records may be committed.
     if (purgatory.isFull) return Promise.reject(this.#commitError(ErrorCode.REQUEST_TIMED_OUT, end));
     const startMs = this.#nowMs();
+    this.log.hurrySync();
     return new Promise((resolve, reject) => {
       const complete = (errorCode: number): void => {
         purgatory.completed();

@@ -48,6 +48,47 @@ const settledError = (promise: Promise<unknown>): Promise<string> =>
     (error: BrokerError) => error.errorName,
   );
 
+describe("durable writes with acks=1", () => {
+  /** A leader without followers, whose second write has just been appended. */
+  async function afterTwoWrites(before: (partition: Partition) => void = () => {}) {
+    const cluster = await startCluster({ nodes: 1, min: 1 });
+    const { partition } = leaderOf(cluster);
+    const write = () => partition.append({ batch: clientBatch(-1, -1, 1), acks: 1 });
+    write();
+    await cluster.world.runFor(20);
+    expect(partition.highWatermark).toBe(1);
+    before(partition);
+    return { partition, world: cluster.world, second: write() };
+  }
+
+  it("are synced at once after a pause, and then every 50 ms", async () => {
+    const { partition, world } = await afterTwoWrites();
+    await world.runFor(25);
+    expect(partition.log.durableEnd).toBe(1);
+    await world.runFor(25);
+    expect(partition.highWatermark).toBe(2);
+  });
+
+  it("are synced at once for a fetch that is waiting already", async () => {
+    const { partition, world } = await afterTwoWrites((partition) => void partition.watch(() => {}));
+    await world.runFor(20);
+    expect(partition.highWatermark).toBe(2);
+  });
+
+  const isolation = "readUncommitted";
+  it.each<[string, (partition: Partition, write: { end: number; leaderEpoch: number }) => unknown]>([
+    ["a fetch", (partition) => partition.read({ offset: 1, maxBytes: 1e6, minOneBatch: true, isolation })],
+    ["a fetch that begins to wait", (partition) => partition.watch(() => {})],
+    ["a request for the latest offset", (partition) => partition.latestOffset({ isolation })],
+    ["a retry with acks=all", (partition, write) => partition.awaitCommitted({ ...write, timeoutMs: 1_000 })],
+  ])("are synced as soon as %s needs them", async (_, need) => {
+    const { partition, world, second } = await afterTwoWrites();
+    need(partition, second);
+    await world.runFor(20);
+    expect(partition.highWatermark).toBe(2);
+  });
+});
+
 describe("writing", () => {
   it("sends a producer to another leader if this one has missed the end of its transaction", async () => {
     const { partition } = leaderOf(await startCluster());

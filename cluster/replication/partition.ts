@@ -138,6 +138,10 @@ export class Partition implements RoleHost {
     return this.#owner.context;
   }
 
+  get hasWatchers(): boolean {
+    return this.#watchers.size > 0;
+  }
+
   get leaderRole(): LeaderRole | null {
     return this.#leader;
   }
@@ -216,6 +220,7 @@ export class Partition implements RoleHost {
     const result = this.#withStorage(() => reads.readPartition(replica, options));
     if (result.records.length > 0)
       this.context.metrics.bytesFetched.add(this.id.topicName, result.records.length);
+    else this.log.hurrySync();
     return result;
   }
 
@@ -225,6 +230,7 @@ export class Partition implements RoleHost {
    */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
+    this.#log?.hurrySync();
     return () => void this.#watchers.delete(watcher);
   }
 
@@ -233,7 +239,9 @@ export class Partition implements RoleHost {
    * leader does not know it.
    */
   latestOffset(options: { isolation: reads.Isolation; currentLeaderEpoch?: number }): reads.OffsetResult {
-    return reads.latestOffset(this.#leaderIn(options.currentLeaderEpoch), options.isolation);
+    const leader = this.#leaderIn(options.currentLeaderEpoch);
+    leader.log.hurrySync();
+    return reads.latestOffset(leader, options.isolation);
   }
 
   earliestOffset(options: { currentLeaderEpoch?: number }): reads.OffsetResult {

@@ -40,6 +40,8 @@ export interface RoleHost {
   readonly directoryId: Uuid | null;
   /** The records below this offset are from before this process started. */
   recoveredEnd: number;
+  /** True while a fetch or a coordinator waits for the high watermark. */
+  readonly hasWatchers: boolean;
   /** The high watermark, the low watermark or the role changed. */
   changed(): void;
   /** Calls `checkLag` periodically until the leader state is quiet. */

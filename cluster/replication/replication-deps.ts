@@ -30,6 +30,8 @@ export interface PartitionConfig {
   readonly timestampAfterMaxMs: number;
   /** ottla.produce.validation. With "header" a correct CRC is enough, and records are not checked. */
   readonly validation: "full" | "header";
+  /** replica.selector.class lets consumers fetch from followers. */
+  readonly servesFromFollowers?: boolean;
 }
 
 export interface OpenedLog {

@@ -19,6 +19,7 @@ import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/
 import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
 import { isRegistryTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
+import { rackAwareSelector } from "./broker-settings.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, plainText, string, type ValueType, valueProblem } from "./setting-types.ts";
 import {
@@ -148,6 +149,7 @@ export class TopicConfigs {
       timestampBeforeMaxMs: this.value(topicName, "message.timestamp.before.max.ms"),
       timestampAfterMaxMs: this.value(topicName, "message.timestamp.after.max.ms"),
       validation,
+      servesFromFollowers: this.#config.values.get("replica.selector.class") === rackAwareSelector,
     };
   }
 

@@ -12,7 +12,8 @@ import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import { AppendCache } from "../append-cache.ts";
 import { DiskBacklog } from "../durability/disk-backlog.ts";
-import { removeJournal, replayJournal } from "../durability/journal-replay.ts";
+import { beginReplay, removeJournal } from "../durability/journal-replay.ts";
+import { LazySyncs } from "../durability/lazy-syncs.ts";
 import { SyncJournal } from "../durability/sync-journal.ts";
 import { type Syncable, SyncRounds } from "../durability/sync-rounds.ts";
 import { folderName } from "../file-names.ts";
@@ -38,7 +39,7 @@ import {
   type LockedDirectory,
   lockDirectory,
 } from "./directory-identity.ts";
-import { type DirectoryHistory, DirectoryIntegrity } from "./directory-integrity.ts";
+import { type DirectoryHistory, DirectoryIntegrity, readShutdownMark } from "./directory-integrity.ts";
 import { FileDeletion } from "./file-deletion.ts";
 import { OffsetCheckpoints } from "./offset-checkpoints.ts";
 import { OpenLogs } from "./open-logs.ts";
@@ -88,6 +89,7 @@ export class LogDirectory implements ParentDirectory {
   readonly offsets: OffsetCheckpoints;
   readonly rounds: SyncRounds;
   readonly journal: SyncJournal;
+  readonly lazySyncs: LazySyncs;
   readonly backlog: DiskBacklog<Syncable>;
   readonly room: DiskRoom;
   readonly deletion: FileDeletion;
@@ -107,7 +109,11 @@ export class LogDirectory implements ParentDirectory {
   #timer: Timer | null = null;
   #isClosed = false;
 
-  private constructor(options: DirectoryOptions, { lock, identity }: LockedDirectory) {
+  private constructor(
+    options: DirectoryOptions,
+    { lock, identity }: LockedDirectory,
+    offsets: OffsetCheckpoints,
+  ) {
     const { env, path } = options;
     const { log, metrics, clock, disk } = env;
     const nowMs = (): number => clock.monotonicMs();
@@ -135,7 +141,9 @@ export class LogDirectory implements ParentDirectory {
       onSyncOfAll: () => this.journal.rotate(),
       nowMs,
       after: (delayMs, run) => clock.after(delayMs, run),
+      memoryBytes: env.host.memoryBytes,
     });
+    this.lazySyncs = new LazySyncs(clock, this.backlog);
     const roundMs = metrics.histogram(
       "kafka_log_logflushstats_logflushrateandtimems",
       "Time of one fsync round, ms",
@@ -150,6 +158,7 @@ export class LogDirectory implements ParentDirectory {
         roundMs.observe(round.ms);
         this.backlog.roundEnded(round);
       },
+      graceMs: () => 2 * this.backlog.burstMs,
     });
     this.journal = new SyncJournal({
       env,
@@ -172,8 +181,8 @@ export class LogDirectory implements ParentDirectory {
     this.deletion = new FileDeletion(env, onDiskFailed);
     this.idleFiles = new IdleFiles(options.segmentFilesOpenMax ?? limits.segmentFilesOpenMax);
     this.#newFolders = new NewFolders(disk, path);
-    this.offsets = new OffsetCheckpoints(env, path);
-    const { offsets, deletion } = this;
+    this.offsets = offsets;
+    const { deletion } = this;
     const folders = findFolders(disk, path, (name) => offsets.topicIdOf(name));
     deletion.resume(folders.deleted);
     this.found = folders.logs;
@@ -198,16 +207,13 @@ export class LogDirectory implements ParentDirectory {
     const lock = options.lock ?? lockDirectory(env.disk, path);
     try {
       const identity = await claimDirectory(env, path, options);
-      const directory = new LogDirectory(options, { lock, identity });
-      const { found: logs, wasClean, offsets } = directory;
-      await replayJournal({
-        env,
-        path,
-        logs,
-        wasClean,
-        recoveryPointOf: (name) => offsets.get("recovery", name),
-        startOffsetOf: (name) => offsets.get("start", name),
-      });
+      const offsets = new OffsetCheckpoints(env, path);
+      const replay = await beginReplay(
+        { env, path, offsets },
+        readShutdownMark(env, path)?.state === "clean",
+      );
+      const directory = new LogDirectory(options, { lock, identity }, offsets);
+      await replay(directory.found);
       await directory.integrity.begin(options.incarnationId ?? null);
       directory.deletion.start();
       directory.checkpointSoon();
@@ -356,8 +362,8 @@ export class LogDirectory implements ParentDirectory {
     if (!this.#newFolders.create(path, topicId)) throw this.full(`no room for ${path}`);
   }
 
-  syncNewFolders(): Promise<void> {
-    return this.#newFolders.sync();
+  syncNewFolder(path: string): Promise<void> {
+    return this.#newFolders.sync(path);
   }
 
   /** On macOS and Windows, topics whose names differ by case alone would share a folder. */
@@ -381,6 +387,7 @@ export class LogDirectory implements ParentDirectory {
     this.#forget(name);
     if (mayReturn || this.damaged.isSalvaging(name)) this.#depart(name, null);
     else this.deletion.delete(`${this.path}/${name}`);
+    this.#newFolders.forget(`${this.path}/${name}`);
   }
 
   /** Closes the log and keeps its folder under another name. Another log can then be created in its place. */
@@ -394,11 +401,13 @@ export class LogDirectory implements ParentDirectory {
     if (log !== undefined) {
       log.abandon();
       this.rounds.forget(log);
+      this.lazySyncs.forget(log);
       this.#logs.remove(name);
     }
     this.offsets.forget(name);
     this.damaged.forget(name);
     if (log !== undefined) this.journal.forget(log);
+    if (this.journal.hasDeletedNewLogs) this.checkpointSoon();
   }
 
   #depart(name: string, keptBecause: string | null): void {
@@ -473,7 +482,7 @@ export class LogDirectory implements ParentDirectory {
   async #writeOffsets(): Promise<void> {
     this.checkUsable();
     await this.#logs.raiseRecoveryPoints(this.offsets);
-    await this.#departing.around(() => this.offsets.write());
+    await this.#departing.around(() => this.journal.cancelDeletedAfter(() => this.offsets.write()));
   }
 
   #scheduleCheckpoint(): void {
@@ -516,6 +525,7 @@ export class LogDirectory implements ParentDirectory {
   #stopUse(reason: string, onFailed: (reason: string) => void): void {
     this.rounds.fail();
     this.journal.end();
+    this.lazySyncs.clear();
     this.backlog.giveUp();
     this.deletion.stop();
     this.#timer?.cancel();
@@ -533,6 +543,8 @@ export class LogDirectory implements ParentDirectory {
     this.#isClosed = true;
     this.deletion.stop();
     this.journal.stop();
+    this.lazySyncs.clear();
+    this.backlog.giveUp();
     if (this.damaged.marks.size > 0) await this.damaged.close();
     await this.journal.idle();
     await this.rounds.idle();
@@ -556,7 +568,7 @@ export class LogDirectory implements ParentDirectory {
   async #closeCleanly(): Promise<void> {
     try {
       const isSynced = await this.#logs.close();
-      await this.syncNewFolders();
+      await this.#newFolders.syncAll();
       await this.writeCheckpoints();
       if (!isSynced) return;
       await removeJournal(this.env, this.path);

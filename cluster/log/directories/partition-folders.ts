@@ -2,9 +2,10 @@
 // ones.
 import { DiskError } from "../../../base/disk-error.ts";
 import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
+import { SharedRounds } from "../../../base/shared-rounds.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError } from "../../../proto/errors.ts";
-import { readWholeFile, writeNewFile } from "../durability/atomic-file.ts";
+import { readWholeFile, writeNewFile, writeSyncedFile } from "../durability/atomic-file.ts";
 import { baseOffsetsOf, damagedSuffix, deletedSuffix, reasonFile, setAsideSuffix } from "../file-names.ts";
 
 const metadataName = "partition.metadata";
@@ -77,32 +78,45 @@ export function hasSegments(disk: Disk, folder: string): boolean {
   return baseOffsetsOf(disk.list(folder)).length > 0;
 }
 
+function metadataOf(topicId: Uuid): Uint8Array {
+  return Buffer.from(`version: 0\ntopic_id: ${topicId}\n`);
+}
+
 /**
- * Folders that this process has created. They are synced together: one sync covers all names in the
- * directory.
+ * Creates or completes a folder that was never synced, unless it belongs to another topic. The caller syncs
+ * the names in it, and its own.
  */
+export async function restoreFolder(disk: Disk, path: string, topicId: Uuid): Promise<void> {
+  disk.makeDirectory(path);
+  const found = readTopicId(disk, path);
+  if (found !== null && found !== topicId && !differInOnePlace(found, topicId)) return;
+  await writeSyncedFile(disk, `${path}/${metadataName}`, metadataOf(topicId));
+}
+
+/** Folders that this process has created. One sync of the directory covers the names of all of them. */
 export class NewFolders {
   readonly #disk: Disk;
-  readonly #directory: string;
-  /** Their metadata files, which are not synced yet. */
-  #files: DiskFile[] = [];
-  #synced: Promise<unknown> = Promise.resolve();
+  readonly #names: SharedRounds<void>;
+  /** By the folder's path: its metadata file until a sync begins, and then that sync until it succeeds. */
+  readonly #unsynced = new Map<string, DiskFile | Promise<unknown>>();
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
-    this.#directory = directory;
+    this.#names = new SharedRounds(() => disk.syncDirectory(directory));
   }
 
   /** Creates a folder, or completes one that a crash has left incomplete. False if the disk is full. */
   create(path: string, topicId: Uuid): boolean {
     this.#makeDirectory(path);
     const name = `${path}/${metadataName}`;
-    const content = Buffer.from(`version: 0\ntopic_id: ${topicId}\n`);
+    const content = metadataOf(topicId);
     const exists = this.#disk.exists(name);
     const file = exists ? this.#disk.open(name, { create: false }) : writeNewFile(this.#disk, name, content);
     if (file === null) return false;
     if (exists) file.writeAt([content], 0);
-    this.#files.push(file);
+    const earlier = this.#unsynced.get(path);
+    if (earlier !== undefined && !(earlier instanceof Promise)) earlier.close();
+    this.#unsynced.set(path, file);
     return true;
   }
 
@@ -117,14 +131,24 @@ export class NewFolders {
     }
   }
 
-  /** When this resolves, all folders that were created before the call are on stable storage. */
-  async sync(): Promise<void> {
-    if (this.#files.length > 0) {
-      const files = this.#files;
-      this.#files = [];
-      const metadata = files.map((file) => file.sync().finally(() => file.close()));
-      this.#synced = Promise.all([this.#synced, this.#disk.syncDirectory(this.#directory), ...metadata]);
-    }
-    await this.#synced;
+  /** When this resolves, the folder's name and its metadata file are on stable storage. */
+  async sync(path: string): Promise<void> {
+    const file = this.#unsynced.get(path);
+    if (file === undefined || file instanceof Promise) return void (await file);
+    const synced = Promise.all([this.#names.join(), file.sync().finally(() => file.close())]);
+    this.#unsynced.set(path, synced);
+    await synced;
+    if (this.#unsynced.get(path) === synced) this.#unsynced.delete(path);
+  }
+
+  async syncAll(): Promise<void> {
+    await Promise.all([...this.#unsynced.keys()].map((path) => this.sync(path)));
+  }
+
+  /** The folder is being deleted. */
+  forget(path: string): void {
+    const file = this.#unsynced.get(path);
+    this.#unsynced.delete(path);
+    if (file !== undefined && !(file instanceof Promise)) file.close();
   }
 }

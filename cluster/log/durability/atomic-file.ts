@@ -7,15 +7,21 @@ import { sleep } from "../../../base/with-timeout.ts";
 
 const retryDelayMs = 100;
 
-/** The new content is on stable storage when this resolves. Must not be called concurrently for one file. */
+/**
+ * The new content is on stable storage when this resolves. Must not be called concurrently for one file.
+ * `isGone` returns true once the folder is deleted. Nothing is replaced then, since another may have its name.
+ */
 export async function replaceFile(
   disk: Disk,
   folder: string,
   name: string,
   content: Uint8Array,
+  isGone: () => boolean = () => false,
 ): Promise<void> {
   const temporary = `${folder}/${name}.tmp`;
+  if (isGone()) return;
   await writeSyncedFile(disk, temporary, content);
+  if (isGone()) return;
   await disk.replace(temporary, `${folder}/${name}`);
   await disk.syncDirectory(folder);
 }

@@ -10,14 +10,15 @@
 //
 // A file ends at the first block that is broken, or whose generation or salt differs from the first block's.
 // The salt is random, so that records left over from an earlier generation cannot pose as a block.
-// An entry without batches cancels the earlier entries of its log.
+// An entry without batches cancels the earlier entries of its log. Since version 2, an entry can begin at
+// position 0 of segment 0: it has the first batches of a new log, whose folder may not be durable yet.
 import { asBuffer } from "../../../base/as-buffer.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 
 export const journalFileNames: readonly string[] = ["sync-journal.0", "sync-journal.1"];
 export const blockHeaderBytes = 21;
 export const saltBytes = 8;
-const version = 1;
+const version = 2;
 /** An entry without its label and its batches. */
 const entryHeaderBytes = 46;
 
@@ -31,6 +32,16 @@ export interface SegmentPoint {
   readonly epoch: number;
   readonly crc: number;
 }
+
+/** Where a new log begins. No other point has position 0. */
+export const logOrigin: SegmentPoint = {
+  baseOffset: 0,
+  position: 0,
+  batchPosition: 0,
+  end: 0,
+  epoch: 0,
+  crc: 0,
+};
 
 export interface EntryToWrite {
   readonly label: Uint8Array;
@@ -50,9 +61,14 @@ export function labelOf(log: { readonly name: string; readonly topicId: string }
   return `${log.name} ${log.topicId}`;
 }
 
+/** The inverse of `labelOf`. */
+export function logOfLabel(label: string): { name: string; topicId: string } {
+  const [name = "", topicId = ""] = label.split(" ");
+  return { name, topicId };
+}
+
 export function cancelEntry(label: Uint8Array): EntryToWrite {
-  const from = { baseOffset: 0, position: 0, batchPosition: 0, end: 0, epoch: 0, crc: 0 };
-  return { label, from, length: 0, read: () => {} };
+  return { label, from: logOrigin, length: 0, read: () => {} };
 }
 
 export function entryBytes({ label, length }: EntryToWrite): number {
@@ -104,7 +120,7 @@ export function* readBlocks(
     const block = bytes.subarray(at, at + length);
     if (block.readUInt32BE(0) !== codecs.crc32c(block.subarray(4))) return;
     if (at > 0 && block.compare(bytes, 8, blockHeaderBytes, 8, blockHeaderBytes) !== 0) return;
-    yield { version: block[8]!, entries: block[8] === version ? readEntries(block) : null };
+    yield { version: block[8]!, entries: block[8]! <= version ? readEntries(block) : null };
     at += length;
   }
 }

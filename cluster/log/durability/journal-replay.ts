@@ -5,14 +5,17 @@
 // The journal can be older than the segment, because a truncation reaches it late. So a replay never replaces
 // a valid batch. It only continues a segment where the segment ends or is torn, and only after the very batch
 // that the entries followed. At worst it undoes a truncation that was not durable yet, as a power cut can.
-
+//
+// A run can also begin a new log. Its folder and first segment are then created if they are missing, unless
+// the log has a recovery point: it gets one only after a sync of its own files, so these were lost otherwise.
 import { isDiskFull } from "../../../base/disk-error.ts";
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../../proto/batch/header.ts";
 import { ForeignDirectoryError } from "../directories/directory-identity.ts";
 import { undoSegmentDeletions } from "../directories/file-deletion.ts";
-import type { FoundLog } from "../directories/partition-folders.ts";
+import type { OffsetCheckpoints } from "../directories/offset-checkpoints.ts";
+import { type FoundLog, restoreFolder } from "../directories/partition-folders.ts";
 import { baseOffsetsOf, folderName, paddedOffset } from "../file-names.ts";
 import type { LogEnv } from "../log-folder.ts";
 import { findHeaderProblem } from "../segments/batch-check.ts";
@@ -23,6 +26,7 @@ import {
   generationOf,
   journalFileNames,
   labelOf,
+  logOfLabel,
   readBlocks,
   type SegmentPoint,
 } from "./journal-format.ts";
@@ -39,33 +43,54 @@ interface Run {
 interface ReplayOptions {
   readonly env: LogEnv;
   readonly path: string;
-  readonly logs: readonly FoundLog[];
-  /** After a clean shutdown the segments are complete, and any journal is left over from an earlier crash. */
-  readonly wasClean: boolean;
-  recoveryPointOf(name: string): number;
-  startOffsetOf(name: string): number;
+  readonly offsets: OffsetCheckpoints;
 }
 
-export async function replayJournal(options: ReplayOptions): Promise<void> {
-  const { env, path, logs, wasClean } = options;
-  if (!wasClean) {
-    const runs = await readRuns(env, path);
-    const restored = { logs: 0, bytes: 0 };
-    await forEachAtOnce(logs, logsAtOnce, async (log) => {
-      const name = folderName(log);
-      const run = runs.get(labelOf({ name, topicId: log.topicId }));
-      if (run === undefined) return;
-      const target = { folder: `${path}/${name}`, recoveryPoint: options.recoveryPointOf(name) };
-      // If left to recovery, this could join restored records to segments from after a truncation.
-      undoSegmentDeletions(env.disk, target.folder, options.startOffsetOf(name));
-      const bytes = await waitForSpace(env, target.folder, () => replayLog(env, target, run));
-      restored.bytes += bytes;
-      if (bytes > 0) restored.logs++;
-    });
-    if (restored.logs > 0)
-      env.log.info({ directory: path, ...restored }, "restored records from the sync journal");
-  }
-  await removeJournal(env, path);
+/**
+ * Restores the folders of new logs. Resolves with the rest of the replay, for the logs that are then found.
+ * After a clean shutdown the segments are complete, and any journal is left over from an earlier crash.
+ */
+export async function beginReplay(
+  options: ReplayOptions,
+  wasClean: boolean,
+): Promise<(logs: readonly FoundLog[]) => Promise<void>> {
+  const runs = wasClean ? new Map<string, Run>() : await readRuns(options.env, options.path);
+  await restoreFolders(options, runs);
+  return async (logs) => {
+    await replayRuns(options, runs, logs);
+    await removeJournal(options.env, options.path);
+  };
+}
+
+async function restoreFolders({ env, path, offsets }: ReplayOptions, runs: Map<string, Run>): Promise<void> {
+  const newLogs = [...runs].filter(([, { from }]) => from.position === 0).map(([label]) => logOfLabel(label));
+  await forEachAtOnce(newLogs, logsAtOnce, async ({ name, topicId }) => {
+    if (offsets.topicIdOf(name) === topicId && offsets.get("recovery", name) > 0) return;
+    await waitForSpace(env, `${path}/${name}`, () => restoreFolder(env.disk, `${path}/${name}`, topicId));
+  });
+  if (newLogs.length > 0) await waitForSpace(env, path, () => env.disk.syncDirectory(path));
+}
+
+async function replayRuns(
+  { env, path, offsets }: ReplayOptions,
+  runs: Map<string, Run>,
+  logs: readonly FoundLog[],
+): Promise<void> {
+  const restored = { logs: 0, bytes: 0 };
+  await forEachAtOnce(logs, logsAtOnce, async (log) => {
+    const name = folderName(log);
+    const run = runs.get(labelOf({ name, topicId: log.topicId }));
+    if (run === undefined) return;
+    const folder = `${path}/${name}`;
+    // If left to recovery, this could join restored records to segments from after a truncation.
+    const startOffset = undoSegmentDeletions(env.disk, folder, offsets.get("start", name));
+    const target = { folder, recoveryPoint: offsets.get("recovery", name), startOffset };
+    const bytes = await waitForSpace(env, folder, () => replayLog(env, target, run));
+    restored.bytes += bytes;
+    if (bytes > 0) restored.logs++;
+  });
+  if (restored.logs > 0)
+    env.log.info({ directory: path, ...restored }, "restored records from the sync journal");
 }
 
 /** Returns from which offset on the journal holds a log's last records; undefined if it holds none. */
@@ -147,14 +172,18 @@ function waitForSpace<T>({ clock, log }: LogEnv, folder: string, write: () => Pr
 /** Resolves with the number of bytes that the log lacked. */
 async function replayLog(
   env: LogEnv,
-  { folder, recoveryPoint }: { folder: string; recoveryPoint: number },
+  { folder, recoveryPoint, startOffset }: { folder: string; recoveryPoint: number; startOffset: number },
   run: Run,
 ): Promise<number> {
   const { disk } = env;
-  const names = disk.list(folder);
   const live = `${paddedOffset(run.from.baseOffset)}.log`;
-  const later = baseOffsetsOf(names).filter((base) => base > run.from.baseOffset);
   const all = Buffer.concat(run.parts);
+  const bases = baseOffsetsOf(disk.list(folder));
+  const isNew = run.from.position === 0 && recoveryPoint === 0;
+  if (isNew && bases.every((base) => base > startOffset) && batchesBelow(all, run.from).end > startOffset)
+    disk.open(`${folder}/${live}`, { create: true }).close();
+  const names = disk.list(folder);
+  const later = bases.filter((base) => base > run.from.baseOffset);
   let restored = 0;
   // A deleted segment can still get its name back until the new log start offset is durable.
   for (const name of names.filter(
@@ -204,6 +233,7 @@ function batchesBelow(
 
 /** Logs that have the same offset in the same leader epoch agree up to there. */
 function hasBatchBefore(file: DiskFile, point: SegmentPoint): boolean {
+  if (point.position === 0) return true;
   const header = new Uint8Array(batchHeaderBytes);
   if (file.size() < point.position || file.readAt(header, point.batchPosition) < header.length) return false;
   return (

@@ -6,7 +6,7 @@
 import { DiskError } from "../../../base/disk-error.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import type { Segment } from "../segments/segment.ts";
-import { type EntryToWrite, labelOf, type SegmentPoint } from "./journal-format.ts";
+import { type EntryToWrite, labelOf, logOrigin, type SegmentPoint } from "./journal-format.ts";
 
 /** Writing more than this a second time costs more than the sync that it saves. */
 const journaledBytesMax = 48 * 1024;
@@ -34,6 +34,11 @@ export class LogTail {
   constructor(log: { readonly name: string; readonly topicId: string }) {
     this.name = log.name;
     this.label = Buffer.from(labelOf(log));
+  }
+
+  /** The log is new. A replay can create it from nothing, so its first appends need no sync of its files. */
+  beginAtOrigin(): void {
+    this.#durable = { ...logOrigin, resets: this.#resets };
   }
 
   /** The batch at `at` of `batches` is now the last one of `segment`. */

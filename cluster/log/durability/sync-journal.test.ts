@@ -15,7 +15,7 @@ import type { LogConfig } from "../replica-log.ts";
 const segment = "/data/flights-0/00000000000000000000.log";
 const journal = "/data/sync-journal.0";
 
-/** Two logs that each have the record "a" in their own files. */
+/** Two logs that each have the record "a": in their own files, unless they are created lazily. */
 async function fixture(config: Partial<LogConfig> = {}) {
   const world = createVirtualWorld({ seed: 1 });
   const node = world.addNode("n1");
@@ -55,9 +55,9 @@ async function fixture(config: Partial<LogConfig> = {}) {
     }
   };
   await write("a");
-  syncs.length = 0;
+  const firstSyncs = syncs.splice(0);
   const cutPower = (): void => node.crash({ kind: "power", cutMode: "lost" });
-  return { world, node, env, directory, logs, syncs, failures, append, write, open, cutPower };
+  return { world, node, env, directory, logs, syncs, firstSyncs, failures, append, write, open, cutPower };
 }
 
 /** Truncates the first log, as if its own files were synced and the journal had yet to cancel its entries. */
@@ -159,6 +159,62 @@ describe("the sync journal", () => {
     await write("b");
     expect(failures).toEqual([expect.stringMatching(/fsync failed: .*sync-journal/)]);
     expect(logs.map((log) => log.durableEnd)).toEqual([1, 1]);
+  });
+});
+
+describe("a new log", () => {
+  const lazily = { isCreatedLazily: true };
+  const key = { topicName: "flights", partition: 0 };
+
+  it("needs no sync of its own files, because a replay creates them", async () => {
+    const { logs, firstSyncs, write, open, cutPower, node } = await fixture(lazily);
+    await write("b");
+    expect([firstSyncs, logs.map((log) => log.durableEnd)]).toEqual([[journal], [2, 2]]);
+    cutPower();
+    expect(node.disk.lastingBytes(segment) ?? []).toHaveLength(0);
+    const { values, directory } = await open();
+    expect(directory.found.map((log) => log.topicId)).toEqual([topicId, topicId]);
+    expect([values(0), values(1)]).toEqual(["ab", "ab"]);
+  });
+
+  it("gets its recovery point soon, and is not created again if its folder is lost later", async () => {
+    const { logs, directory, world, env, node, open } = await fixture(lazily);
+    directory.setHighWatermark(key, 1);
+    expect(logs[0].recoveryPoint).toBe(0);
+    await world.runFor(1_100);
+    expect(logs[0].recoveryPoint).toBe(1);
+    await world.run(directory.writeCheckpoints(), { withinMs: 1_000 });
+    env.disk.removeTree("/data/flights-0");
+    node.crash({ kind: "process" });
+    const reopened = (await open()).directory;
+    expect(reopened.found.map(({ partition }) => partition)).toEqual([1]);
+    expect([...reopened.offsets.withRecords()]).toEqual([{ ...key, topicId }]);
+  });
+
+  it("stays deleted", async () => {
+    const { directory, world, open, cutPower } = await fixture(lazily);
+    directory.deleteLog(key);
+    await world.runFor(100);
+    cutPower();
+    expect((await open()).directory.found.map(({ partition }) => partition)).toEqual([1]);
+  });
+
+  it("keeps what the journal takes during the first sync of its own files", async () => {
+    const { directory, logs, append, world, open, cutPower } = await fixture(lazily);
+    // As if the disk were slow to sync the folder.
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const { folder } = logs[0];
+    const syncNames = folder.syncNames.bind(folder);
+    folder.syncNames = () => promise.then(syncNames);
+    directory.rounds.request(logs[0]);
+    await world.runFor(50);
+    append(logs[0], "b");
+    await world.runFor(50);
+    expect(logs[0].durableEnd).toBe(2);
+    resolve();
+    await world.runFor(100);
+    cutPower();
+    expect((await open()).values()).toBe("ab");
   });
 });
 
@@ -299,11 +355,11 @@ describe("a replay of the sync journal", () => {
     const { write, env, node, open } = await fixture();
     await write("b");
     const block = Buffer.from(node.disk.lastingBytes(journal)!);
-    block[8] = 2;
+    block[8] = 3;
     block.writeUInt32BE(env.codecs.crc32c(block.subarray(4)), 0);
     env.disk.open(journal, { create: false }).writeAt([block], 0);
     node.crash({ kind: "process" });
-    await expect(open()).rejects.toThrow(/sync-journal\.0 has format version 2.*start the newer Ottla/);
+    await expect(open()).rejects.toThrow(/sync-journal\.0 has format version 3.*start the newer Ottla/);
   });
 
   it("keeps every durable record under random faults", { timeout: 120_000 }, async () => {

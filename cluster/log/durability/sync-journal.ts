@@ -35,6 +35,11 @@ const fileBytesMax = 64 * MiB;
 const rotationBytes = fileBytesMax - 8 * MiB;
 /** The journal of a quiet directory is retired after this long. */
 const rotationMs = 10_000;
+/**
+ * Or this long after its last new log. Until such a log has synced its own files it has no recovery point,
+ * which is what shows that a journal was lost.
+ */
+const newLogsRotationMs = 1_000;
 /** A block is built and written in one turn of the event loop. */
 const blockBytesMax = 2 * MiB;
 const retryMs = 200;
@@ -65,6 +70,8 @@ class Generation {
   readonly names = new Set<string>();
   /** The logs whose own files may lack their entries, each with the number of its last block. */
   readonly unsynced = new Map<JournaledLog, number>();
+  /** The labels of the logs whose first batches are here. */
+  readonly newLogs = new Set<Uint8Array>();
   hasDeletedLogs = false;
   /** The disk was full. */
   refusesRecords = false;
@@ -86,6 +93,10 @@ export class SyncJournal {
   readonly #bytes: Counter;
   readonly #waiting = new Set<JournaledLog>();
   #cancellations: Cancellation[] = [];
+  /** The labels of deleted logs that a replay would create again. */
+  #deletedNewLogs: Uint8Array[] = [];
+  /** False if the directory may have lost a folder since its last sync. */
+  #areNamesSynced = false;
   #current = new Generation(0);
   #previous: Generation | null = null;
   #salt: Uint8Array | null = null;
@@ -131,9 +142,24 @@ export class SyncJournal {
     this.#retire();
   }
 
+  /**
+   * Lets a log that has no folder yet use the journal from its first append on. Returns false if the journal
+   * still has entries of an earlier log with its name, because their cancellation would hit the new ones.
+   */
+  admitNew(log: JournaledLog): boolean {
+    if (this.has(log)) return false;
+    // A power cut must not bring back the folder of an earlier log once records of this one are durable.
+    this.#areNamesSynced = false;
+    log.tail.beginAtOrigin();
+    return true;
+  }
+
   /** The log was deleted, and has been removed from the checkpoints in memory. */
   forget(log: JournaledLog): void {
     this.#waiting.delete(log);
+    const { label } = log.tail;
+    if (this.#current.newLogs.has(label) || this.#previous?.newLogs.has(label) === true)
+      this.#deletedNewLogs.push(label);
     for (const generation of [this.#current, this.#previous])
       if (generation?.unsynced.delete(log) === true) generation.hasDeletedLogs = true;
     this.#retire();
@@ -148,10 +174,28 @@ export class SyncJournal {
    * Makes sure that no replay brings back what a truncation has removed from this log. Its own files must
    * have been synced since. Resolves with false if the disk is full or has failed.
    */
-  async cancel({ tail }: JournaledLog): Promise<boolean> {
+  cancel({ tail }: JournaledLog): Promise<boolean> {
+    return this.#cancel(tail.label);
+  }
+
+  async #cancel(label: Uint8Array): Promise<boolean> {
     if (this.#state === "ended") return false;
     this.#schedule();
-    return new Promise((resolve) => this.#cancellations.push({ entry: cancelEntry(tail.label), resolve }));
+    return new Promise((resolve) => this.#cancellations.push({ entry: cancelEntry(label), resolve }));
+  }
+
+  get hasDeletedNewLogs(): boolean {
+    return this.#deletedNewLogs.length > 0;
+  }
+
+  /**
+   * Runs `writeCheckpoints`, and then cancels the new logs that it has forgotten. Until then, or if the disk
+   * is full, a crash undoes their deletion.
+   */
+  async cancelDeletedAfter(writeCheckpoints: () => Promise<void>): Promise<void> {
+    const count = this.#deletedNewLogs.length;
+    await writeCheckpoints();
+    await Promise.all(this.#deletedNewLogs.splice(0, count).map((label) => this.#cancel(label)));
   }
 
   // ---- Writing ----
@@ -223,7 +267,7 @@ export class SyncJournal {
 
   /** Resolves with false if the disk is full. The next block then overwrites whatever was written. */
   async #write(entries: readonly EntryToWrite[], logs: Iterable<JournaledLog>): Promise<boolean> {
-    const { env, backlog, room, path, onSynced } = this.#options;
+    const { env, backlog, room, onSynced } = this.#options;
     const generation = this.#current;
     const { position } = generation;
     const block = this.#build(entries);
@@ -232,7 +276,12 @@ export class SyncJournal {
       generation.names.add(log.tail.name);
       generation.unsynced.set(log, this.#blocks);
     }
-    this.#timer ??= env.clock.after(rotationMs, () => this.#onTimer());
+    const newLogs = entries.filter(({ from, length }) => from.position === 0 && length > 0);
+    for (const { label } of newLogs) generation.newLogs.add(label);
+    if (newLogs.length > 0) {
+      this.#timer?.cancel();
+      this.#timer = env.clock.after(newLogsRotationMs, () => this.#onTimer());
+    } else this.#timer ??= env.clock.after(rotationMs, () => this.#onTimer());
     const beganMs = env.clock.monotonicMs();
     this.#slowSyncs.began(entries.length);
     try {
@@ -246,7 +295,7 @@ export class SyncJournal {
       room.took(Math.max(0, position + block.length - slot.size));
       slot.size = Math.max(slot.size, position + block.length);
       await (slot.file.syncData?.() ?? slot.file.sync());
-      if (!slot.isNamed) await env.disk.syncDirectory(path);
+      if (!slot.isNamed || (newLogs.length > 0 && !this.#areNamesSynced)) await this.#syncNames();
       slot.isNamed = true;
       generation.position += block.length;
       this.#bytes.add(block.length);
@@ -259,6 +308,16 @@ export class SyncJournal {
       return false;
     } finally {
       this.#slowSyncs.ended(env.clock.monotonicMs() - beganMs);
+    }
+  }
+
+  async #syncNames(): Promise<void> {
+    this.#areNamesSynced = true;
+    try {
+      await this.#options.env.disk.syncDirectory(this.#options.path);
+    } catch (error) {
+      this.#areNamesSynced = false;
+      throw error;
     }
   }
 

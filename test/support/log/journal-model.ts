@@ -31,6 +31,7 @@ class ModelLog {
   /** What was in the page cache when the process crashed. */
   cached = 0;
   epoch = 1;
+  topicId = topicId;
 
   constructor(partition: number) {
     this.key = { topicName: "flights", partition };
@@ -54,6 +55,7 @@ class JournalModelRun {
   #env!: Env;
   #hasFailed = false;
   #count = 0;
+  #stepsLeft = 0;
 
   constructor(seed: number) {
     this.#seed = seed;
@@ -75,13 +77,20 @@ class JournalModelRun {
     };
     this.#directory = (await openDirectory(this.#world, this.#node, onFailed, { env: this.#env })).directory;
     for (const one of this.#logs) {
+      // As the broker does with a log whose deletion a crash has undone.
+      const found = this.#directory.found.find(({ partition }) => partition === one.key.partition);
+      if (found !== undefined && found.topicId !== one.topicId) this.#directory.deleteLog(one.key);
       this.#open(one);
       this.#check(one);
     }
     const failsSyncs = random.chance(0.15);
-    for (let left = 20 + random.below(150); left > 0 && !this.#hasFailed; left--) {
+    for (
+      this.#stepsLeft = 20 + random.below(150);
+      this.#stepsLeft > 0 && !this.#hasFailed;
+      this.#stepsLeft--
+    ) {
       // A failed sync loses written pages. The simulated disk would let it lose a truncation, too.
-      if (failsSyncs && left <= 20 && this.#logs.every(({ older }) => older.length === 0))
+      if (failsSyncs && this.#stepsLeft <= 20 && this.#logs.every(({ older }) => older.length === 0))
         this.#node.disk.faults.syncErrorRate = 0.2;
       await this.#step(random.pick(this.#logs));
     }
@@ -100,7 +109,8 @@ class JournalModelRun {
 
   #open(one: ModelLog): void {
     const segmentBytes = this.#seed % 2 === 0 ? 3_000 : 1e6;
-    const log = this.#directory.openLog(one.key, topicId, { ...logConfig, segmentBytes, usesJournal: true });
+    const config = { ...logConfig, segmentBytes, usesJournal: true, isCreatedLazily: this.#seed % 3 !== 0 };
+    const log = this.#directory.openLog(one.key, one.topicId, config);
     one.log = log;
     log.setDurableListener(() => {
       one.durable = log.durableEnd;
@@ -124,6 +134,7 @@ class JournalModelRun {
     } else if (kind === 24) one.log.raiseStart(random.below(one.committed + 1));
     else if (kind === 25) this.#directory.backlog.requestSyncOfAll();
     else if (kind === 26 && random.chance(0.1)) await this.#recreate(one);
+    else if (kind === 28 && random.chance(0.2)) await this.#replaceTopic();
     else if (kind === 27 && random.chance(0.1)) await this.#world.runFor(random.below(12_000));
     else await this.#world.runFor(random.below(8));
   }
@@ -175,6 +186,22 @@ class JournalModelRun {
     Object.assign(one, { now: [], older: [], durable: 0, committed: 0 });
     this.#open(one);
     await this.#world.runFor(50);
+  }
+
+  /** The topic is deleted and created again at once, sometimes after the journal has forgotten it. */
+  async #replaceTopic(): Promise<void> {
+    const { random } = this.#world;
+    if (this.#node.disk.faults.syncErrorRate > 0) return;
+    this.#node.disk.faults.capacityBytes = 2 ** 40;
+    if (random.chance(0.7)) await this.#world.runFor(22_000);
+    const topicId = Buffer.from(random.bytes(16)).toString("base64url");
+    for (const one of this.#logs) {
+      this.#directory.deleteLog(one.key);
+      Object.assign(one, { now: [], older: [], durable: 0, committed: 0, topicId });
+      this.#open(one);
+      this.#append(one);
+    }
+    if (random.chance(0.5)) this.#stepsLeft = Math.min(this.#stepsLeft, 1 + random.below(20));
   }
 
   async #end(failsSyncs: boolean): Promise<void> {
