@@ -195,7 +195,8 @@ function chartsOf(results: Results): Record<string, string> {
     const look = { colour: side === "kafka" ? 1 : 0, dash: side === "ottla os" ? 1 : 0 };
     return { name: name.replaceAll("`", ""), ...look, points, hasDots: true };
   });
-  const ticks = byPartitions.map(([at]) => ({ at, label: figure(at) }));
+  // With a thousands separator, the last label would be cut off.
+  const ticks = byPartitions.map(([at]) => ({ at, label: String(at) }));
   return {
     "bench/ratios.svg": ratioChart("Ottla's throughput divided by Kafka's", groups),
     "bench/partitions.svg": chartFile({

@@ -30,7 +30,7 @@ const withOs: readonly Variant[] = [...defaults, "ottla os"];
 function warmSides(run: Run, names: readonly Variant[], brokers: number): Promise<Side[]> {
   return inSequence(names, (name) =>
     run.side(name, brokers, async (side) => {
-      if (brokers === 3) {
+      if (brokers === 3 && defaults.includes(name)) {
         await sleep(run.isQuick ? 0 : 10_000);
         const mebibytes = [...side.cluster.pids().values()].map(residentMiBOf);
         run.record("idle MiB", name, Math.max(...mebibytes), "start");
@@ -43,9 +43,9 @@ function warmSides(run: Run, names: readonly Variant[], brokers: number): Promis
 function warmProducing(run: Run, { name, cluster }: Side, replicas: number): Promise<void> {
   const isKafka = cluster.name === "kafka";
   // On two cores Kafka's rate rises so slowly that it can look settled too early.
-  const leastSeconds = replicas === 1 ? 90 : 240;
-  const kafkaTimes = { leastSeconds, limitSeconds: leastSeconds + 60 };
-  const times = { ...run.bench, warmupMs: 0, measureMs: isKafka && !run.isQuick ? 3_000 : 1_500 };
+  const leastSeconds = replicas === 1 ? 75 : 240;
+  const kafkaTimes = { leastSeconds, limitSeconds: leastSeconds + 45 };
+  const times = { ...run.bench, warmupMs: 0, measureMs: run.isQuick ? 200 : isKafka ? 3_000 : 1_200 };
   const write = (flush: string, batches: readonly BatchName[]): Promise<number[]> =>
     withTopic(cluster, { partitions, replicas, flush }, (topic) =>
       inSequence(batches, async (batch) =>
@@ -54,7 +54,7 @@ function warmProducing(run: Run, { name, cluster }: Side, replicas: number): Pro
     );
   let passes = 0;
   const title = `${name}, ${replicas === 1 ? "one broker" : "three brokers"}`;
-  return run.warmUp(title, isKafka ? kafkaTimes : { limitSeconds: 75 }, async () => {
+  return run.warmUp(title, isKafka ? kafkaTimes : { limitSeconds: 65 }, async () => {
     // flush.messages=1 adds little code, and waiting for the disk would slow the rest of the warm-up.
     if (isKafka && replicas === 3 && passes++ % 4 === 0) await write("durable", ["single"]);
     return await write("os", batchNames);
@@ -123,7 +123,7 @@ async function latency(run: Run): Promise<void> {
   const load = { kind: "end-to-end", acks: -1, valueBytes: 1_024, recordsPerSecond: latencyRate } as const;
   // The brokers have served followers so far, but no consumer. A fixed rate has nothing that could settle.
   for (const { cluster, flush } of run.isQuick ? [] : sides) {
-    const times = { warmupMs: 0, measureMs: cluster.name === "kafka" ? 15_000 : 4_000 };
+    const times = { warmupMs: 0, measureMs: cluster.name === "kafka" ? 10_000 : 3_000 };
     await withTopic(cluster, { ...shape, flush }, (topic) =>
       runLoad({ ...load, ...targetOf(times, cluster, topic), recordsPerSecond: 4 * latencyRate }),
     );
@@ -148,12 +148,13 @@ async function manyPartitions(run: Run): Promise<void> {
   const sides = await warmSides(run, withOs, 3);
   const { bench } = run;
   const shape = { batch: "16", replicas: 3 } as const;
+  const many = run.isQuick ? 100 : 1_000;
   await run.alternate(sides, { 96: "MB/s" }, async ({ cluster, flush }) => ({
     96: megabytesPerSecond(await produceOnce(bench, cluster, { ...shape, partitions: 96, flush })),
   }));
   await run.alternate(sides, { 1000: "MB/s", created: "ms", written: "ms" }, ({ cluster, flush }) =>
     withDeleted(cluster, async (topic) => {
-      const created = await createdAndLed(cluster, topic, { ...shape, partitions: 1_000, flush });
+      const created = await createdAndLed(cluster, topic, { ...shape, partitions: many, flush });
       const first = await produceTo(
         bench,
         cluster,
@@ -161,7 +162,9 @@ async function manyPartitions(run: Run): Promise<void> {
         { ...shape, batch: "single" },
         { isEachOnce: true },
       );
-      const rate = megabytesPerSecond(await produceTo(bench, cluster, topic, shape));
+      // The brokers are still busy with the new partitions for a moment.
+      const times = { ...bench, warmupMs: 3 * bench.warmupMs };
+      const rate = megabytesPerSecond(await produceTo(times, cluster, topic, shape));
       return { 1000: rate, created, written: first.seconds * 1_000 };
     }),
   );
@@ -175,7 +178,7 @@ async function failover(run: Run): Promise<void> {
   const sides = await warmSides(run, defaults, 3);
   for (const kind of ["leader", "controller"] as const) {
     for (const side of sides) {
-      const rounds = side.name === "ottla" ? 7 : kind === "leader" ? 3 : 2;
+      const rounds = side.name === "ottla" ? 5 : 2;
       const round = async () => ({ [kind]: await oneRound(side.cluster, kind) });
       await run.alternate([side], { [kind]: "ms" }, round, run.isQuick ? 1 : rounds);
     }
