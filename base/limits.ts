@@ -13,6 +13,8 @@ export const limits = {
   /** Buffers for the records of responses: their size, and how many are kept. */
   responseBufferBytes: 1 * MiB,
   responseBuffersKept: 8,
+  /** Room before and after those records for the rest of the response. One page keeps them aligned. */
+  responseMarginBytes: 4 * KiB,
   /** Unanswered requests on one connection. At this limit the broker stops reading from it. */
   requestsInFlightPerConnectionMax: 64,
   /** The same limit in bytes. */

@@ -89,6 +89,11 @@ export interface ResponseBuffers {
   /** A buffer whose content is kept until the response was sent, or until `giveAllBack`. */
   lend(): Uint8Array;
   giveAllBack(): void;
+  /**
+   * Calls `onFree` once the response was sent or dropped. Until then the response may use `own`, a buffer of
+   * the handler whose records begin after `limits.responseMarginBytes`, and overwrite the rest of it.
+   */
+  hold(own: Uint8Array | null, onFree: () => void): void;
 }
 
 export interface CancelSignal {

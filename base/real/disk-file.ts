@@ -63,18 +63,17 @@ export class RealFile implements DiskFile {
     });
   }
 
-  async prefetch(position: number, length: number): Promise<void> {
-    for (let at = 0; at < length; at += prefetchStepBytes) {
-      if ((await this.readAndDiscard(position + at, Math.min(prefetchStepBytes, length - at))) === 0) return;
-    }
+  readInBackground(into: Uint8Array, position: number): Promise<number> {
+    return this.withSlot("read", () =>
+      this.withDescriptor((descriptor, done) => read(descriptor, into, 0, into.length, position, done)),
+    );
   }
 
-  private readAndDiscard(position: number, length: number): Promise<number> {
+  async prefetch(position: number, length: number): Promise<void> {
     discarded ??= Buffer.allocUnsafeSlow(prefetchStepBytes);
-    const into = discarded;
-    return this.withSlot("read", () =>
-      this.withDescriptor((descriptor, done) => read(descriptor, into, 0, length, position, done)),
-    );
+    for (let at = 0; at < length; at += prefetchStepBytes) {
+      if ((await this.readInBackground(discarded.subarray(0, length - at), position + at)) === 0) return;
+    }
   }
 
   truncate(size: number): void {

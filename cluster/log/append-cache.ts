@@ -92,6 +92,12 @@ export class SegmentAppends {
     return result;
   }
 
+  /** True if an append began at `position`, and is still in the ring. */
+  has(position: number): boolean {
+    const append = this.#appendAt(position);
+    return append >= 0 && this.#cache.has(this.#addresses[append % appendsPerSegment]!);
+  }
+
   #appendAt(position: number): number {
     const oldest = Math.max(0, this.#count - appendsPerSegment);
     for (let append = this.#count - 1; append >= oldest; append--) {

@@ -25,6 +25,8 @@ import type {
   LogConfig,
   MarkerCheck,
   ProducerStatus,
+  ReadAheadRange,
+  ReadAheadResult,
   ReadRange,
   ReplicaLog,
   RetentionLimits,
@@ -284,10 +286,8 @@ export class PartitionLog implements ReplicaLog {
   read(options: ReadRange): Uint8Array {
     const { from, upTo } = options;
     if (from < this.#start || from > this.end) {
-      throw new BrokerError(
-        "OFFSET_OUT_OF_RANGE",
-        this.#describe(`offset ${from} is outside [${this.#start}, ${this.end})`),
-      );
+      const text = `offset ${from} is outside [${this.#start}, ${this.end})`;
+      throw new BrokerError("OFFSET_OUT_OF_RANGE", this.#describe(text));
     }
     if (from >= Math.min(upTo, this.end)) return new Uint8Array(0);
     return this.#guard(() => readSegments(this.#segments, options));
@@ -296,6 +296,10 @@ export class PartitionLog implements ReplicaLog {
   preload({ from, maxBytes }: Pick<ReadRange, "from" | "maxBytes">): Promise<void> | null {
     if (from < this.#start || from >= this.end) return null;
     return this.#guard(() => segmentHolding(this.#segments, from).preload(from, maxBytes));
+  }
+
+  readAhead(range: ReadAheadRange): ReadAheadResult {
+    return segmentHolding(this.#segments, range.from).readAhead(range, this.#active);
   }
 
   findTimestamp(timestamp: number, { upTo }: { upTo: number }): TimestampHit | null {

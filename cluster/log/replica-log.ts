@@ -110,7 +110,31 @@ export interface ReadRange {
    * cached appends.
    */
   isKept?: boolean;
+  /** Used instead of the file if it is still valid and covers the range. The result is then a view of it. */
+  ahead?: BatchesAhead | undefined;
 }
+
+export interface ReadAheadRange {
+  readonly from: number;
+  readonly maxBytes: number;
+  /** Read on the thread pool. The result may be a promise, and the buffer is in use until it settles. */
+  readonly inBackground: boolean;
+  /** Returns a buffer of at least this size, or null if there is no memory. Called at most once. */
+  allocate(bytes: number): Uint8Array | null;
+}
+
+/** Whole, verified batches that were read before their reader asked for them. Only the log looks inside. */
+export interface BatchesAhead {
+  /** Identifies the segment and its content. */
+  readonly version: symbol;
+  readonly from: number;
+  readonly position: number;
+  /** How many bytes were examined, including a last batch that did not fit. */
+  readonly span: number;
+  readonly bytes: Uint8Array;
+}
+
+export type ReadAheadResult = BatchesAhead | null | Promise<BatchesAhead | null>;
 
 export interface ReplicaLog {
   readonly startOffset: number;
@@ -167,6 +191,12 @@ export interface ReplicaLog {
    * cache. Otherwise it resolves once the range is there, or could not be read.
    */
   preload(range: Pick<ReadRange, "from" | "maxBytes">): Promise<void> | null;
+  /**
+   * Reads and verifies the batches that follow a recent read, for the `ahead` of the next one. It never waits
+   * for the disk: a cold range is only loaded into the page cache. Null if nothing was read. Unlike other
+   * methods, it throws damage and disk errors without failing the directory: that is left to `read`.
+   */
+  readAhead?(range: ReadAheadRange): ReadAheadResult;
   /** First record with timestamp >= `timestamp` below `upTo`; null when there is none. */
   findTimestamp(timestamp: number, options: { upTo: number }): TimestampHit | null;
   /** The record with the largest timestamp below `upTo`. */

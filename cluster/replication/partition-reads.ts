@@ -5,7 +5,7 @@
 // (reads from followers), KIP-595 (diverging epoch in a fetch); Kafka, RackAwareReplicaSelector
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import type { AbortedTransaction, EpochEnd, ReplicaLog } from "../log/replica-log.ts";
+import type { AbortedTransaction, BatchesAhead, EpochEnd, ReplicaLog } from "../log/replica-log.ts";
 import type { LeaderState } from "./leader-state.ts";
 
 export type Isolation = "readUncommitted" | "readCommitted";
@@ -24,6 +24,8 @@ export interface PartitionReadOptions {
   mayReadFollower?: boolean;
   /** Room for the records in a buffer of the reader. */
   room?: RecordsRoom;
+  /** What was read ahead for this reader. It changes nothing in the result. */
+  ahead?: BatchesAhead | undefined;
   /**
    * If the read would wait for the disk, it returns no records and calls this. `loaded` resolves when the
    * reader should try again.
@@ -38,7 +40,7 @@ interface RecordsRoom {
 }
 
 export interface PartitionRead {
-  /** Whole batches, owned by the caller or in its `room`. The first may begin before `offset`. */
+  /** Whole batches, owned by the caller, or in its `room` or `ahead`. The first may begin before `offset`. */
   records: Uint8Array;
   highWatermark: number;
   lastStableOffset: number;
@@ -113,6 +115,7 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
     skipsEmptyBatches: true,
     into: room?.free,
     isKept: true,
+    ahead: options.ahead,
   });
   room?.take(records);
   const abortedTransactions =

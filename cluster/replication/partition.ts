@@ -9,7 +9,13 @@ import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { DiskFullError } from "../log/directories/directory-health.ts";
-import type { EpochEnd, ProducerStatus, ReplicaLog } from "../log/replica-log.ts";
+import type {
+  EpochEnd,
+  ProducerStatus,
+  ReadAheadRange,
+  ReadAheadResult,
+  ReplicaLog,
+} from "../log/replica-log.ts";
 import type { PartitionImage } from "../metadata/image.ts";
 import { FollowerRole } from "./follower-role.ts";
 import { type AppendOptions, type AppendResult, LeaderRole } from "./leader-role.ts";
@@ -222,6 +228,10 @@ export class Partition implements RoleHost {
       this.context.metrics.bytesFetched.add(this.id.topicName, result.records.length);
     else this.log.hurrySync();
     return result;
+  }
+
+  readAhead(range: ReadAheadRange): ReadAheadResult {
+    return (this.#leader ?? this.#follower)?.log.readAhead?.(range) ?? null;
   }
 
   /**

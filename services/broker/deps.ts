@@ -42,6 +42,7 @@ export type ClientPartition = Pick<
   | "awaitCommitted"
   | "whenWritten"
   | "read"
+  | "readAhead"
   | "isLeader"
   | "role"
   | "leaderEpoch"

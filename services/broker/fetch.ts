@@ -16,6 +16,7 @@ import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import { rackAwareSelector } from "../config/broker-settings.ts";
 import type { BrokerDeps, ClientPartition } from "./deps.ts";
+import { type PartitionProgress, ReadAhead } from "./fetch-read-ahead.ts";
 import { FetchSessions, sessionErrorResponse } from "./fetch-sessions.ts";
 import {
   brokerAddress,
@@ -32,6 +33,7 @@ type FetchResponse = ResponseOf<"Fetch">;
 export class FetchHandler {
   readonly #deps: BrokerDeps;
   readonly #sessions: FetchSessions;
+  readonly #readAhead: ReadAhead;
   /** Requests that wait for data. */
   #waiting = 0;
 
@@ -39,6 +41,7 @@ export class FetchHandler {
     this.#deps = deps;
     const slots = deps.config.values.need("max.incremental.fetch.session.cache.slots");
     this.#sessions = new FetchSessions({ slots, random: deps.random });
+    this.#readAhead = new ReadAhead(deps.clock);
   }
 
   async handle(received: FetchRequest, context: RequestContext): Promise<FetchResponse> {
@@ -50,8 +53,9 @@ export class FetchHandler {
     const request = scope.topics === received.topics ? received : { ...received, topics: scope.topics };
     const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
     const room = new ResponseSpace(context.responseBuffers);
+    const readAhead = this.#readAhead;
     const read = (skipsUncached: boolean, unconfirmed?: ReadonlySet<ClientPartition>): FetchedPartitions =>
-      readPartitions(this.#deps, request, context, { room, skipsUncached, unconfirmed });
+      readPartitions(this.#deps, request, context, { room, readAhead, skipsUncached, unconfirmed });
     let fetched = read(true);
     while (!fetched.isEnough && !context.signal.cancelled) {
       if (fetched.loading.length > 0) {
@@ -77,6 +81,8 @@ export class FetchHandler {
       const sessionId = received.sessionEpoch > 0 ? received.sessionId : 0;
       return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses: [], nodeEndpoints: [] };
     }
+    // Nothing may be awaited between the last read and this call: the records can be in its buffers.
+    readAhead.served(fetched.progress, context);
     const { sessionId, responses } = scope.respond(fetched.responses, clock.monotonicMs());
     const { endpoints: nodeEndpoints } = fetched.hints;
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses, nodeEndpoints };
@@ -151,10 +157,13 @@ interface FetchedPartitions {
   readonly hints: LeaderHints;
   /** Loads of records from the disk into memory. Until they end, their partitions seem to have no records. */
   readonly loading: readonly Promise<void>[];
+  /** The partitions whose reader is behind, or was until this read. */
+  readonly progress: readonly PartitionProgress[];
 }
 
 interface ReadingOptions {
   readonly room: ResponseSpace;
+  readonly readAhead: ReadAhead;
   /**
    * Records that are not in memory are left out, and their load is started. Otherwise the read waits for the
    * disk, and blocks the thread.
@@ -180,16 +189,17 @@ function readPartitions(
 ): FetchedPartitions {
   const reader = new Reader(deps, request, context, options);
   const responses = request.topics.map((topic) => reader.topic(topic));
-  const { replicas, hints, loading } = reader;
+  const { replicas, hints, loading, progress } = reader;
   // A request without partitions has nothing to wait for.
   const isEnough = (reader.isEnough && !reader.looksLikeGap) || replicas.length === 0;
-  return { responses, isEnough, replicas, hints, loading };
+  return { responses, isEnough, replicas, hints, loading, progress };
 }
 
 class Reader {
   readonly replicas: ClientPartition[] = [];
   readonly hints: LeaderHints;
   readonly loading: Promise<void>[] = [];
+  readonly progress: PartitionProgress[] = [];
   readonly #deps: BrokerDeps;
   readonly #request: FetchRequest;
   readonly #options: ReadingOptions;
@@ -199,6 +209,7 @@ class Reader {
   readonly #listenerName: string;
   readonly #rights: Rights | undefined;
   readonly #bytesWanted: number;
+  readonly #bytesMax: number;
   #bytesLeft: number;
   /** The bytes of batches with records. Batches without any are sent only when time is up. */
   #bytes = 0;
@@ -217,7 +228,8 @@ class Reader {
     this.#listenerName = context.listenerName;
     this.#rights = context.rights;
     const quotaBytes = context.quota?.fetchBytesMax ?? request.maxBytes;
-    this.#bytesLeft = Math.max(0, Math.min(request.maxBytes, deps.config.fetchBytesMax, quotaBytes));
+    this.#bytesMax = Math.max(0, Math.min(request.maxBytes, deps.config.fetchBytesMax, quotaBytes));
+    this.#bytesLeft = this.#bytesMax;
     this.#bytesWanted = Math.min(request.minBytes, this.#bytesLeft);
     this.hints = new LeaderHints(deps.metadata.image, context.listenerName);
   }
@@ -279,7 +291,8 @@ class Reader {
     const preferred = this.#rack === "" ? null : this.#preferredReplica(replica, requested);
     const maxBytes =
       preferred === null ? Math.max(0, Math.min(requested.partitionMaxBytes, this.#bytesLeft)) : 0;
-    const { room, skipsUncached } = this.#options;
+    const { room, readAhead, skipsUncached } = this.#options;
+    const expected = readAhead.expected(replica, requested.fetchOffset);
     const loadingBefore = this.loading.length;
     const result = replica.read({
       offset: requested.fetchOffset,
@@ -292,6 +305,7 @@ class Reader {
       lastFetchedEpoch: requested.lastFetchedEpoch,
       mayReadFollower: this.#knowsFollowers,
       room,
+      ahead: expected?.batches,
       onCold: skipsUncached ? (loading) => void this.loading.push(loading) : undefined,
     });
     const isUncached = this.loading.length > loadingBefore;
@@ -300,9 +314,14 @@ class Reader {
     const bytes = holdsRecords(records) ? records.length : 0;
     this.#bytes += bytes;
     this.#bytesCounted += bytes;
+    const next = endOfBatches(records, requested.fetchOffset);
+    const isBehind = next < result.readableEnd;
     // As in Kafka, a read that ended at its limit counts as `maxBytes`: waiting would not bring more.
-    if (!this.isEnough && !isUncached && endOfBatches(records, requested.fetchOffset) < result.readableEnd)
-      this.#bytesCounted += Math.max(0, maxBytes - bytes);
+    if (!this.isEnough && !isUncached && isBehind) this.#bytesCounted += Math.max(0, maxBytes - bytes);
+    if (records.length > 0 && (isBehind || expected !== undefined)) {
+      const nextBytesMax = Math.min(requested.partitionMaxBytes, this.#bytesMax);
+      this.progress.push({ replica, expected, records, next, isBehind, maxBytes: nextBytesMax });
+    }
     this.#bytesLeft = Math.max(0, this.#bytesLeft - records.length);
     if (diverging !== null || preferred !== null) this.#mustRespond = true;
     return {

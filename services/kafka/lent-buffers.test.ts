@@ -28,6 +28,19 @@ describe("the buffers of a response", () => {
     },
   );
 
+  it("may be the handler's own, which it gets back once", () => {
+    const { lent } = responseOf(0);
+    const own = Buffer.alloc(100 + 2 * limits.responseMarginBytes, 7);
+    const records = own.subarray(limits.responseMarginBytes, -limits.responseMarginBytes);
+    let freed = 0;
+    lent.hold(own, () => freed++);
+    expect(lent.joined([head, records, tail])).toEqual([Buffer.concat([head, records, tail])]);
+    expect(freed).toBe(0);
+    lent.giveAllBack();
+    lent.giveAllBack();
+    expect(freed).toBe(1);
+  });
+
   it("do not change responses that are not in them, too long, or in several parts", () => {
     const { lent, records } = responseOf(10);
     const long = Buffer.alloc(5_000);

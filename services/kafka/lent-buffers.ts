@@ -3,7 +3,7 @@
 //     [ margin: 4 KiB ][ records: 1 MiB, lent to the handler ][ margin: 4 KiB ]
 //
 // The margins take the bytes before and after the records: writing one buffer to a socket takes a tenth less
-// time than writing three.
+// time than writing three. The handler's own buffers, which hold what it has read ahead, have margins too.
 //
 // Invariants: a buffer returns to the pool once, after its last reader. A buffer that is never given back is
 // garbage collected.
@@ -11,8 +11,7 @@ import { limits } from "../../base/limits.ts";
 import type { ResponseBuffers } from "../../proto/broker-api.ts";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
 
-/** One page, so that records begin at a page boundary. */
-const marginBytes = 4096;
+const marginBytes = limits.responseMarginBytes;
 
 export function responseBufferPool(): FrameBuffers {
   return new FrameBuffers({
@@ -24,13 +23,14 @@ export function responseBufferPool(): FrameBuffers {
 export class LentBuffers implements ResponseBuffers {
   readonly #pool: FrameBuffers;
   #lent: Buffer[] | null = null;
+  #held: { own: Uint8Array | null; onFree: () => void }[] | null = null;
 
   constructor(pool: FrameBuffers) {
     this.#pool = pool;
   }
 
   get isUsed(): boolean {
-    return this.#lent !== null;
+    return this.#lent !== null || this.#held !== null;
   }
 
   lend(): Uint8Array {
@@ -43,12 +43,20 @@ export class LentBuffers implements ResponseBuffers {
   giveAllBack(): void {
     for (const buffer of this.#lent ?? []) this.#pool.give(buffer);
     this.#lent = null;
+    const held = this.#held;
+    this.#held = null;
+    for (const { onFree } of held ?? []) onFree();
+  }
+
+  hold(own: Uint8Array | null, onFree: () => void): void {
+    this.#held ??= [];
+    this.#held.push({ own, onFree });
   }
 
   /** The response as one chunk, if it is one run of records in a lent buffer with little around it. */
   joined(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
     const [head, records, tail] = chunks;
-    const buffer = this.#lent?.at(-1);
+    const buffer = this.#held?.[0]?.own ?? this.#lent?.at(-1);
     if (buffer === undefined || records === undefined || chunks.length > 3) return chunks;
     const isInFront =
       records.buffer === buffer.buffer && records.byteOffset === buffer.byteOffset + marginBytes;

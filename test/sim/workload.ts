@@ -132,7 +132,14 @@ export class Workload {
       const options = { bootstrap, clientId: `reads ${topic}`, requestTimeoutMs: 2_000, maxWaitMs: 200 };
       // With a rack, it reads from a follower in that rack, which must have the same records.
       const rack = random.pick(["", "rack-0", "rack-1"]);
-      const consumer = new ConsumerClient(consumerEnv, { ...options, rack, apiTimeoutMs: 5_000 });
+      // Small fetches make the brokers read ahead.
+      const partitionBytes = random.pick([500, 2_000, 1_048_576]);
+      const consumer = new ConsumerClient(consumerEnv, {
+        ...options,
+        rack,
+        partitionBytes,
+        apiTimeoutMs: 5_000,
+      });
       this.#consumers.push(consumer);
       try {
         await this.#assign(consumer, topic, next);
@@ -210,7 +217,9 @@ export class Workload {
     const { bootstrap, consumerEnv } = this.#options;
     // Only retention and DeleteRecords may delete records ahead of a reader.
     const offsetReset = topic === safeTopic || topic === looseTopic ? "error" : "earliest";
-    const consumer = new ConsumerClient(consumerEnv, { bootstrap, clientId: "verify", offsetReset });
+    // With several fetches for each segment, most records are read ahead.
+    const options = { bootstrap, clientId: "verify", partitionBytes: 4_000 };
+    const consumer = new ConsumerClient(consumerEnv, { ...options, offsetReset });
     await consumer.assign([{ topic, from: "earliest" }]);
     const found: ReadRecord[] = [];
     for await (const record of consumer.readToEnd()) found.push(readRecordOf(record));

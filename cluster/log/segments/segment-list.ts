@@ -30,7 +30,7 @@ export function numberHolding(segments: readonly Segment[], offset: number): num
 /** Batches of one segment, from the one that holds `from` on. */
 export function readSegments(segments: readonly Segment[], range: ReadRange): Uint8Array {
   const segment = segmentHolding(segments, range.from);
-  const bytes = segment.readBatches(segment.positionOf(range.from), range);
+  const bytes = segment.readBatches(segment.positionOf(range.from, range.ahead), range);
   if (range.skipsEmptyBatches !== true || bytes.length === 0 || batch.recordCount(bytes, 0) > 0) return bytes;
   const found = findBatchWithRecords(segments, range);
   return found === null ? bytes : found.segment.readBatches(found.position, range);

@@ -17,7 +17,7 @@ import {
   type OpenTransactions,
   type TransactionMarker,
 } from "../open-transactions.ts";
-import type { ReadRange } from "../replica-log.ts";
+import type { BatchesAhead, ReadAheadRange, ReadAheadResult, ReadRange } from "../replica-log.ts";
 import { BrokenBatchError, batchesWithValidCrc, findHeaderProblem } from "./batch-check.ts";
 import {
   type IndexedSegment,
@@ -34,6 +34,8 @@ import { RecentPositions, SegmentIndex, timeEntryBytes } from "./segment-index.t
 import { noTransactions, type TransactionBounds, TransactionIndex } from "./transaction-index.ts";
 
 const scanBytes = 256 * 1024;
+/** For finding one batch, which is usually within a few KiB of its index entry. */
+const lookupBytes = 16 * 1024;
 /** Shared by all segments without transactions. */
 const emptyTransactionIndex = new TransactionIndex();
 
@@ -99,6 +101,8 @@ export class Segment implements Closable {
   /** Null before the first append of a leader. */
   #recentAppends: SegmentAppends | null = null;
   readonly #cached: CachedRanges;
+  /** Replaced when bytes below `size` change, which invalidates everything that was read ahead. */
+  #version = Symbol();
 
   constructor(options: SegmentOptions) {
     this.#options = options;
@@ -278,6 +282,7 @@ export class Segment implements Closable {
     this.#recentPositions.clear();
     this.#recentAppends = null;
     this.#cached.clear();
+    this.#version = Symbol();
     this.file.truncate(position);
     this.#hasFailedAppend = false;
     this.size = position;
@@ -293,10 +298,11 @@ export class Segment implements Closable {
   /**
    * Position of the batch that contains `offset`, or of the first one after it; `size` when there is none.
    */
-  positionOf(offset: number): number {
+  positionOf(offset: number, ahead?: BatchesAhead): number {
+    if (ahead?.version === this.#version && ahead.from === offset) return ahead.position;
     const known = this.#recentPositions.get(offset);
     if (known >= 0) return known;
-    for (const { position, bytes, at } of this.headers(this.index.floor(offset))) {
+    for (const { position, bytes, at } of this.headers(this.index.floor(offset), lookupBytes)) {
       if (batch.nextOffset(bytes, at) > offset) return position;
     }
     return this.size;
@@ -338,9 +344,9 @@ export class Segment implements Closable {
    * The batches from `position` on, by their headers. `bytes` may end within the batch, and the next one may
    * overwrite them. Throws BrokenBatchError where a valid header is missing.
    */
-  *headers(position: number): Generator<BatchPosition> {
+  *headers(position: number, chunkBytes: number = scanBytes): Generator<BatchPosition> {
     const until = this.size;
-    const chunk = new Uint8Array(Math.min(scanBytes, Math.max(0, until - position)));
+    const chunk = new Uint8Array(Math.min(chunkBytes, Math.max(0, until - position)));
     let chunkPosition = position;
     let bytes = chunk.subarray(0, 0);
     let next = this.baseOffset;
@@ -398,15 +404,47 @@ export class Segment implements Closable {
     return bytes;
   }
 
-  /** `next`: the offset after the batches. */
+  /** Only continues a recent read, because opening the file or using the index could wait for the disk. */
+  readAhead(range: ReadAheadRange, active: Segment): ReadAheadResult {
+    const { from, maxBytes } = range;
+    const position = this.#recentPositions.get(from);
+    const span = Math.min(maxBytes, this.size - position);
+    if (position < 0 || this.#file === null || span < batchHeaderBytes) return null;
+    // The next append would make a short range obsolete, and cached appends cost less than the file.
+    if ((this === active && span < maxBytes) || this.#recentAppends?.has(position) === true) return null;
+    const bytes = this.preload(from, span) === null ? range.allocate(span)?.subarray(0, span) : undefined;
+    if (bytes === undefined) return null;
+    const ahead = { version: this.#version, from, position, span, bytes };
+    if (!range.inBackground) return this.#verified(ahead, this.file.readAt(bytes, position));
+    return this.file.readInBackground(bytes, position).then((count) => this.#verified(ahead, count));
+  }
+
+  /** Null unless the read was complete and all its whole batches are intact. */
+  #verified(ahead: BatchesAhead, count: number): BatchesAhead | null {
+    const { version, position, span } = ahead;
+    if (count < span || version !== this.#version) return null;
+    const { bytes } = this.#wholeBatches(position, {
+      upTo: Number.POSITIVE_INFINITY,
+      maxBytes: span,
+      minOneBatch: false,
+      ahead,
+    });
+    const isIntact = batchesWithValidCrc(bytes, this.#options.codecs).length === bytes.length;
+    return isIntact && bytes.length > 0 ? { ...ahead, bytes } : null;
+  }
+
+  /** `next`: the offset after the batches. `isFromMemory`: they need no CRC check. */
   #wholeBatches(
     begin: number,
-    { upTo, maxBytes, minOneBatch, into, isKept = false }: Omit<ReadRange, "from">,
+    { upTo, maxBytes, minOneBatch, into, isKept = false, ahead }: Omit<ReadRange, "from">,
   ): { bytes: Uint8Array; next: number; isFromMemory: boolean } {
     const room = this.size - begin;
     // One read usually brings all that is returned. The headers are then checked in memory.
     const firstRead = Math.min(room, Math.max(maxBytes, batchHeaderBytes));
-    let fromMemory = this.#recentAppends?.read(begin, firstRead, into, isKept) ?? null;
+    const isAhead = ahead?.version === this.#version && ahead.position === begin && ahead.span >= firstRead;
+    let fromMemory = isAhead
+      ? ahead.bytes
+      : (this.#recentAppends?.read(begin, firstRead, into, isKept) ?? null);
     let bytes = fromMemory ?? this.read(begin, firstRead, into);
     let length = 0;
     let next = this.baseOffset;
