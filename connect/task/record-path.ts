@@ -109,6 +109,8 @@ export class RecordPath {
   readonly #topic: string | null;
   /** Whether `read` applies the schema headers of the default converters. */
   readonly #restoresTypes: boolean;
+  /** Consecutive records usually share their partition, and with it the start of their ids. */
+  #last = { topic: "", partition: -1, idPrefix: "" };
 
   constructor(steps: Steps, topic: string | null, restoresTypes = false) {
     this.#steps = steps;
@@ -236,6 +238,8 @@ export class RecordPath {
       if (!isSchemaHeader(name))
         headers.push({ key: name, bytes, ...read(header, "HEADER_CONVERTER", bytes, record) });
     }
+    if (topic !== this.#last.topic || partition !== this.#last.partition)
+      this.#last = { topic, partition, idPrefix: `${topic}-${partition}-` };
     return {
       topic,
       partition,
@@ -246,7 +250,7 @@ export class RecordPath {
       value: valueData.value,
       valueSchema: valueData.schema,
       headers,
-      id: `${topic}-${partition}-${offset}`,
+      id: this.#last.idPrefix + offset,
       origin: { topic, partition, offset },
     };
   }

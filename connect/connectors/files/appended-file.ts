@@ -20,7 +20,7 @@ export interface LineFormat {
   /** What an empty file starts with. */
   readonly header: string;
   /** The lines to append. `head` reads the start of the file. */
-  lines(head: () => Promise<string>): Promise<string>;
+  lines(head: () => Promise<string>): Promise<Buffer>;
 }
 
 async function withLock(path: string, run: () => Promise<void>): Promise<void> {
@@ -114,7 +114,7 @@ export class AppendedFile {
     }
     this.#isChecked = true;
     this.#boundary = size;
-    const bytes = Buffer.from(await format.lines(() => this.#head()));
+    const bytes = await format.lines(() => this.#head());
     await this.#write(bytes, size);
     if ((await this.#size()) === size + bytes.length) this.#boundary = size + bytes.length;
   }
@@ -156,10 +156,12 @@ export class AppendedFile {
    */
   async #isTorn(from: number, size: number, format: LineFormat): Promise<boolean> {
     if (this.#boundary !== null && (await this.#endsLine(this.#boundary))) return true;
-    const next = from === 0 && format.header !== "" ? format.header : await format.lines(() => this.#head());
-    if (size - from > Buffer.byteLength(next)) return false;
+    const isHeader = from === 0 && format.header !== "";
+    const next = isHeader ? Buffer.from(format.header) : await format.lines(() => this.#head());
+    if (size - from > next.length) return false;
     const rest = await readAt(this.#handle, from, size - from);
-    return Buffer.from(`\n${next}`).includes(Buffer.concat([Buffer.of(lineFeed), rest]));
+    const feed = Buffer.of(lineFeed);
+    return Buffer.concat([feed, next]).includes(Buffer.concat([feed, rest]));
   }
 
   async #lastLineEnd(size: number, hasQuotes: boolean): Promise<number> {

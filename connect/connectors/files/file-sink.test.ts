@@ -38,6 +38,14 @@ async function task(file: string, options = {}, note = "") {
   return { write, rejected, note: () => writer.note!("t", 0) };
 }
 
+test("batches of any size and in any script follow each other unchanged", async () => {
+  const file = newFile();
+  const { write } = await task(file);
+  const batches = [["a", "€".repeat(100), "😀"], [""], ["€".repeat(3_000_000), "b"], ["c"]];
+  for (const batch of batches) await write(...batch);
+  expect(content(file) === `${batches.flat().join("\n")}\n`).toBe(true);
+});
+
 test("values are valid JSON on one line, with exact numbers", async () => {
   const value = { text: "a\nb\u0001", id: 2n ** 63n, price: Decimal.parse("0.10"), at: new Date(0) };
   const json =

@@ -25,6 +25,8 @@ const table = {
 
 type Options = OptionsOf<typeof table>;
 
+const keptBytesMax = 8 * 1024 * 1024;
+
 function lineOf({ value, valueSchema }: SinkRecord, { format }: Options): string {
   if (format === "text") {
     if (typeof value === "string") return value;
@@ -61,7 +63,7 @@ function csvFormat(rows: readonly CsvRow[], name: string, options: Options): Lin
             "all fields in csv.columns.",
         );
       }
-      return rows.map((row) => writer.line(row)).join("");
+      return Buffer.from(rows.map((row) => writer.line(row)).join(""));
     },
   };
 }
@@ -72,8 +74,34 @@ function writeToStandardOutput(text: string): Promise<void> {
   });
 }
 
+/** The lines of one batch. Allocating megabytes for each batch would cost more than encoding them. */
+class LineBuffer {
+  #buffer: Buffer = Buffer.alloc(0);
+  #length = 0;
+
+  /** Valid until `clear`. */
+  get bytes(): Buffer {
+    return this.#buffer.subarray(0, this.#length);
+  }
+
+  clear(): void {
+    if (this.#buffer.length > keptBytesMax) this.#buffer = Buffer.alloc(0);
+    this.#length = 0;
+  }
+
+  add(line: string): void {
+    // A UTF-16 code unit takes at most three bytes.
+    const endMax = this.#length + 3 * line.length + 1;
+    if (endMax > this.#buffer.length)
+      this.#buffer = Buffer.concat([this.bytes], Math.max(endMax, 2 * this.#buffer.length));
+    this.#length += this.#buffer.write(line, this.#length);
+    this.#buffer[this.#length++] = 0x0a;
+  }
+}
+
 class FileWriter implements SinkWriter {
   readonly #context: SinkContext<Options>;
+  readonly #lines = new LineBuffer();
   /** Null for standard output. */
   #file: AppendedFile | null;
   /** The header that was sent to standard output or a pipe. */
@@ -90,15 +118,17 @@ class FileWriter implements SinkWriter {
     await this.tick();
     const file = this.#file;
     if (file?.isRegular === true) {
-      const partitions = new Map(
-        records.map(({ origin }) => [`${origin.topic}-${origin.partition}`, origin]),
-      );
-      for (const { topic, partition } of partitions.values())
-        file.resume(this.#context.noteOf(topic, partition));
+      let last: SinkRecord["origin"] | undefined;
+      for (const { origin } of records) {
+        if (origin.partition !== last?.partition || origin.topic !== last.topic)
+          file.resume(this.#context.noteOf(origin.topic, origin.partition));
+        last = origin;
+      }
       return await file.append(format);
     }
     const header = this.#sentHeader ?? format.header;
-    const text = (this.#sentHeader === null ? header : "") + (await format.lines(async () => header));
+    const lines = await format.lines(async () => header);
+    const text = (this.#sentHeader === null ? header : "") + lines.toString();
     await (file === null ? writeToStandardOutput(text) : file.send(text));
     this.#sentHeader = header;
   }
@@ -123,18 +153,20 @@ class FileWriter implements SinkWriter {
   async #formatted(records: readonly SinkRecord[]): Promise<LineFormat | null> {
     const { options, reject } = this.#context;
     const rows: CsvRow[] = [];
-    let text = "";
+    const lines = this.#lines;
+    lines.clear();
     for (const record of records) {
       try {
         if (options.format === "csv") rows.push(rowOf(record, options));
-        else text += `${lineOf(record, options)}\n`;
+        else lines.add(lineOf(record, options));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
         await reject(record, error.message);
       }
     }
     if (rows.length > 0) return csvFormat(rows, options.file || "standard output", options);
-    return text === "" ? null : { hasQuotes: false, header: "", lines: async () => text };
+    const { bytes } = lines;
+    return bytes.length === 0 ? null : { hasQuotes: false, header: "", lines: async () => bytes };
   }
 }
 
