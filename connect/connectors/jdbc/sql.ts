@@ -32,14 +32,14 @@ const token = /"[^"]*"|`[^`]*`|'[^']*'|[\p{L}_][\p{L}\p{N}_$]*|\$(\d+)/gu;
 export function bindValues(
   sql: string,
   values: readonly unknown[],
-  bind: (value: unknown) => string,
+  bind: (value: unknown, index: number) => string,
 ): string {
   if (values.length === 0) return sql;
   return sql.replace(token, (text, digits: string | undefined) => {
     if (digits === undefined) return text;
     const index = Number(digits) - 1;
     if (!(index in values)) throw new Error(`the statement has no value for ${text}`);
-    return bind(values[index]);
+    return bind(values[index], index);
   });
 }
 

@@ -9,14 +9,21 @@ const batchRows = 1_000;
 /** How long a statement waits for another process's lock. It blocks the thread meanwhile. */
 const busyMs = 5_000;
 const readOnlyCode = 8;
+/** A sink repeats its statements for full batches, and preparing one takes longer than running it. */
+const cachedWritesMax = 4;
+
+interface Prepared {
+  readonly statement: StatementSync;
+  /** For each `?`, the index of its value. */
+  readonly order: readonly number[];
+}
 
 function sqliteValue(value: unknown): SQLInputValue {
+  if (typeof value === "string" || typeof value === "number" || typeof value === "bigint") return value;
   if (typeof value === "boolean") return value ? 1 : 0;
   if (value instanceof Date) return value.toISOString();
-  if (value === undefined) return null;
-  const isPlain =
-    value === null || ["string", "number", "bigint"].includes(typeof value) || value instanceof Uint8Array;
-  return isPlain ? (value as SQLInputValue) : String(value);
+  if (value === undefined || value === null) return null;
+  return value instanceof Uint8Array ? value : String(value);
 }
 
 function readRow(row: object): DatabaseRow {
@@ -34,6 +41,8 @@ export class SqliteDatabase implements Database {
   readonly dialect = "sqlite";
   readonly isTransient = isTransientInSqlite;
   readonly #database: DatabaseSync;
+  /** The most recently used comes first. SQLite prepares a statement again if the schema has changed. */
+  #writes: readonly (Prepared & { readonly sql: string; readonly valueCount: number })[] = [];
 
   private constructor(database: DatabaseSync) {
     this.#database = database;
@@ -45,26 +54,30 @@ export class SqliteDatabase implements Database {
     return new SqliteDatabase(new DatabaseSync(file, { timeout: busyMs }));
   }
 
-  #prepare(sql: string, values: readonly unknown[]) {
-    const given: SQLInputValue[] = [];
-    const prepared = this.#database.prepare(
-      bindValues(sql, values, (value) => {
-        given.push(sqliteValue(value));
+  #prepare(sql: string, values: readonly unknown[]): Prepared {
+    const order: number[] = [];
+    const statement = this.#database.prepare(
+      bindValues(sql, values, (_value, index) => {
+        order.push(index);
         return "?";
       }),
     );
-    prepared.setReadBigInts(true);
-    return { prepared, given };
+    statement.setReadBigInts(true);
+    return { statement, order };
   }
 
   async query(sql: string, values: readonly unknown[] = []): Promise<DatabaseRow[]> {
-    const { prepared, given } = this.#prepare(sql, values);
-    return prepared.all(...given).map(readRow);
+    const { statement, order } = this.#prepare(sql, values);
+    return statement.all(...order.map((index) => sqliteValue(values[index]))).map(readRow);
   }
 
   async execute(sql: string, values: readonly unknown[] = []): Promise<{ readonly rows: number }> {
-    const { prepared, given } = this.#prepare(sql, values);
-    return { rows: Number(prepared.run(...given).changes) };
+    const valueCount = values.length;
+    const cached = this.#writes.find((it) => it.valueCount === valueCount && it.sql === sql);
+    const write = cached ?? { ...this.#prepare(sql, values), sql, valueCount };
+    this.#writes = [write, ...this.#writes.filter((it) => it !== write)].slice(0, cachedWritesMax);
+    const given = write.order.map((index) => sqliteValue(values[index]));
+    return { rows: Number(write.statement.run(...given).changes) };
   }
 
   /** The columns of a query's result. An expression has no declared type. */
@@ -73,9 +86,9 @@ export class SqliteDatabase implements Database {
   }
 
   #raw(sql: string): StatementSync {
-    const { prepared } = this.#prepare(sql, []);
-    prepared.setReturnArrays(true);
-    return prepared;
+    const { statement } = this.#prepare(sql, []);
+    statement.setReturnArrays(true);
+    return statement;
   }
 
   async rawRows(sql: string): Promise<readonly RawRow[]> {

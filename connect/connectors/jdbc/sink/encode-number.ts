@@ -140,8 +140,8 @@ export function encodeFloat(data: Data, { bits, scale }: FloatType, dialect: Dia
 /** An integer or a double, which are all that SQLite has. */
 export function encodeSqliteNumber(data: Data): bigint | number | string {
   const number = numberOf(data);
-  const isWhole = typeof number !== "number" || Number.isSafeInteger(number);
-  const integer = isWhole ? unscaledAt(asDecimal(number), 0) : null;
+  if (Number.isSafeInteger(number)) return BigInt(number as number);
+  const integer = typeof number === "number" ? null : unscaledAt(number, 0);
   if (integer !== null && BigInt.asIntN(64, integer) === integer) return integer;
   return encodeFloat({ value: number, schema: null }, { kind: "float", bits: 64, scale: null }, "sqlite");
 }

@@ -82,12 +82,14 @@ function unwrap(record: SinkRecord, format: string, settings: SinkSettings): Row
 function fieldsOf({ value, schema }: Data): Map<string, Data> | null {
   if (!(isObject(value) || value instanceof Map) || decimalOf(value, schema) !== null) return null;
   const fields = new Map<string, Data>();
-  for (const [name, item] of value instanceof Map ? value : Object.entries(value)) {
-    if (item === undefined) continue;
+  const add = (item: unknown, name: unknown): void => {
+    if (item === undefined) return;
     const expected = schema?.fields?.[fields.size];
     const field = expected?.field === name ? expected : schema?.fields?.find((own) => own.field === name);
     fields.set(String(name), { value: item, schema: field?.schema ?? schema?.values ?? null });
-  }
+  };
+  if (value instanceof Map) value.forEach(add);
+  else for (const name of Object.keys(value)) add(value[name], name);
   return fields;
 }
 

@@ -74,6 +74,22 @@ function shapeOf(row: Row, dialect: Dialect): string {
   return `${operation}\0${row.unavailable === null}\0${namesOf(row.keys)}\0\0${namesOf(row.cells.keys())}`;
 }
 
+/** Most rows have the shape of the one before, which is much cheaper to check than `shapeOf`. */
+function isSameShape(row: Row, other: Row): boolean {
+  const { change, unavailable, keys, cells } = other;
+  if (row.change.operation !== change.operation || row.unavailable !== unavailable) return false;
+  if (row.keys.length !== keys.length || row.cells.size !== cells.size) return false;
+  const columns = cells.keys();
+  for (const column of row.cells.keys()) if (column !== columns.next().value) return false;
+  return row.keys.every((key, at) => key === keys[at]);
+}
+
+/** Even a binary collation may ignore trailing spaces. */
+function looseKeyText({ keys, cells }: Row): string {
+  const textOf = (column: TargetColumn): string => String(cells.get(column)).trimEnd();
+  return keys.length === 1 ? textOf(keys[0]!) : keys.map(textOf).join("\0");
+}
+
 /** Whether the row's effect is independent of rows with other keys, so that it can be reordered with them. */
 function isIndependent({ change, table, keys }: Row): boolean {
   if (change.operation !== "upsert" && change.operation !== "delete") return false;
@@ -92,16 +108,14 @@ export function groupRows(
   const lastOfKey = new Map<string, number>();
   let barrier = 0;
   let previous: Row | undefined;
+  let shape = "";
   for (const row of rows) {
     const { operation } = row.change;
     if (row.table !== previous?.table || row.keys.some((key, at) => key !== previous?.keys[at])) open.clear();
+    if (previous === undefined || !isSameShape(row, previous)) shape = shapeOf(row, dialect);
     previous = row;
-    // Even a binary collation may ignore trailing spaces.
-    const key = isIndependent(row)
-      ? row.keys.map((it) => String(row.cells.get(it)).trimEnd()).join("\0")
-      : null;
+    const key = isIndependent(row) ? looseKeyText(row) : null;
     const earliest = key === null ? groups.length - 1 : Math.max(barrier, lastOfKey.get(key) ?? 0);
-    const shape = shapeOf(row, dialect);
     const bytes = sizeOf(row);
     const width = operation === "insert" ? row.table.columns.length : row.cells.size;
     const rowsMax = Math.min(batchSize, operation === "delete" ? deletesMax : parametersMax / (width + 1));
