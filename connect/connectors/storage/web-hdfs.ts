@@ -1,13 +1,16 @@
 // Stores files in HDFS through the WebHDFS API of a NameNode or of HttpFS. It uses node:http,
 // because a DataNode sends an unsolicited "100 Continue", which fetch treats as an error.
 import { randomUUID } from "node:crypto";
-import * as http from "node:http";
-import * as https from "node:https";
+import type { IncomingMessage } from "node:http";
 import { unescape as unescaped } from "node:querystring";
 import { buffer } from "node:stream/consumers";
 import { ConfigError, fullMessage, isTransient, orElse, RetriableError } from "../../errors.ts";
 import type { OutputFile } from "./file-layout.ts";
 import type { FileStore, StoredFile } from "./storage-writer.ts";
+
+// An import would also load the lazy exports (fetch and WebSockets), which take megabytes in every task.
+const http = process.getBuiltinModule("node:http");
+const https = process.getBuiltinModule("node:https");
 
 export interface HdfsAddress {
   /** The WebHDFS servers, such as http://host:9870. One of them is the active NameNode. */
@@ -236,7 +239,7 @@ export class WebHdfsStore implements FileStore {
   /** Throws unless the response is a success or a 307 redirect, which alone has a `location`. */
   async #send(method: string, url: string, content?: Uint8Array): Promise<Response> {
     const isSecure = url.startsWith("https:");
-    const message = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    const message = await new Promise<IncomingMessage>((resolve, reject) => {
       const request = (isSecure ? https : http).request(url, {
         method,
         agent: isSecure ? this.#agents.https : this.#agents.http,
