@@ -132,7 +132,7 @@ async function trySource(
   } finally {
     stopping.abort();
   }
-  return { records, offset: last, rejected: [] };
+  return { records, offset: copyOffset(last), rejected: [] };
 }
 
 async function trySink(

@@ -198,7 +198,7 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
         for (const record of (Array.isArray(item) ? item : [item]) as readonly SourceRecord<unknown>[]) {
           if (signal.aborted) return;
           if (record.key === undefined && record.value === undefined) continue;
-          const place = record.offset === undefined ? "no offset" : jsonFormText(record.offset);
+          const place = record.offset === undefined ? "no offset" : jsonFormText(copyOffset(record.offset));
           // A wait for the registry has its own limit.
           timer.cancel();
           add(await observe(deps, place, (steps) => sourceLines(deps, steps, record)));

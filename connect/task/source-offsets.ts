@@ -3,11 +3,22 @@
 import { setField } from "../../base/objects.ts";
 
 /**
+ * Stands for an offset that is expensive to compute. Of a list of records, a task usually needs only the last
+ * offset, and the others only if a record fails.
+ */
+export abstract class DeferredOffset {
+  /** Returns the same offset whenever it is called. */
+  abstract compute(): object;
+}
+
+/**
  * Copies plain objects and arrays at every depth. A source may keep changing an offset that it has received
- * or yielded, which would move its `start`, or store an offset ahead of the records.
+ * or yielded, which would move its `start`, or store an offset ahead of the records. A DeferredOffset is
+ * computed.
  */
 export function copyOffset<T>(offset: T): T {
   if (typeof offset !== "object" || offset === null) return offset;
+  if (offset instanceof DeferredOffset) return copyOffset(offset.compute()) as T;
   if (Array.isArray(offset)) return offset.map(copyOffset) as T;
   const prototype = Object.getPrototypeOf(offset);
   if (prototype !== Object.prototype && prototype !== null) return offset;

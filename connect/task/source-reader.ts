@@ -295,7 +295,8 @@ export class SourceReader {
   }
 
   #located(details: StageError["details"]): StageError {
-    return new StageError({ ...details, source: { partition: this.#partition, after: this.#offset } });
+    const source = { partition: this.#partition, after: copyOffset(this.#offset) };
+    return new StageError({ ...details, source });
   }
 
   #add(record: ConvertedRecord | null, offset: SourceOffset | undefined): void {

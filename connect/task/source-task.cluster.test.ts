@@ -1,9 +1,13 @@
 // test: a source task repeats nothing without a crash, treats only bad records as bad, and says why it waits.
 import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { recordsOf, TestWorker, untilAborted, valuesOf } from "../../test/connect/test-worker.ts";
+import { temporaryFolder } from "../../test/support/folders.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Source, source } from "../connector.ts";
+import { fileSource } from "../connectors/files/file-source.ts";
 import { retriable } from "../errors.ts";
 
 let cluster: Cluster;
@@ -101,6 +105,17 @@ describe.each([
     await using task = await run(listSource(values), { ...config, "errors.tolerance": "all" }, {}, name);
     await expect.poll(() => task.offsets(name)).toEqual([{ next: 6 }]);
     expect(await task.values()).toEqual(["a", "b", values[4], "c"]);
+  });
+
+  it("computes a deferred offset if it fails in the middle of a list", async () => {
+    const file = join(temporaryFolder(), "a.log");
+    writeFileSync(file, `a\nb\n${"x".repeat(3_000)}\nc\n`);
+    const limit = "producer.override.max.request.size";
+    await using task = await run(fileSource, { ...config, file, [limit]: 2_000 });
+    await expect.poll(() => task.state(task.name)).toMatch(/^FAILED/);
+    expect(await task.offsets(task.name)).toMatchObject([{ position: 4 }]);
+    await task.configure({ [limit]: 4_000 });
+    await expect.poll(task.values).toEqual(["a", "b", "x".repeat(3_000), "c"]);
   });
 
   it("fails at a record that is too large, and resumes there once the limit is raised", async () => {

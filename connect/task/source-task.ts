@@ -32,6 +32,10 @@ import type { RunningTask, TaskDeps } from "./task.ts";
 
 /** Other tasks cannot read their offsets while the transaction of a dead task is open, so keep it short. */
 const transactionTimeoutMs = 10_000;
+/** Only five batches per partition can be in flight, so their size limits a task that catches up. */
+const batchBytesMax = 256 * 1024;
+/** Such a task keeps its buffer full, and a larger one only adds work for the garbage collector. */
+const bufferBytes = 8 * 1024 * 1024;
 const foreverMs = 2_147_483_647;
 /** The share of the stop timeout after which a connector that ignores its signal is abandoned. */
 const abandonShare = 0.8;
@@ -100,7 +104,9 @@ export class SourceTask implements RunningTask {
     const own = settings.isExactlyOnce
       ? { transactionTimeoutMs, transactionalId: `${groupId}-${connector}-${task}` }
       : { maxBlockMs: foreverMs };
-    return this.#producer({ ...own, ...settings.clients.producer });
+    const given = settings.clients.producer;
+    const batchBytes = Math.min(batchBytesMax, given.maxRequestBytes ?? batchBytesMax);
+    return this.#producer({ batchBytes, bufferBytes, ...own, ...given });
   }
 
   #producer(options: TaskDeps["settings"]["clients"]["producer"]): ProducerClient {

@@ -12,9 +12,10 @@ import { type Source, type SourceContext, type SourceRecord, source } from "../.
 import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
+import { copyOffset, DeferredOffset } from "../../task/source-offsets.ts";
 import { findWriters } from "./file-access.ts";
 import { charset, formatProblem } from "./format-options.ts";
-import { contextBytes, type Line, LineDecoder } from "./line-decoder.ts";
+import { contextBytes, contextOf, type Line, LineDecoder } from "./line-decoder.ts";
 import { FolderChanged, headBytes, LogFile, type LogPosition, rotatedFiles } from "./log-file.ts";
 import {
   filesAfter,
@@ -65,18 +66,41 @@ function encodingFor(name: string, head: Uint8Array, { options }: Context): Enco
   }
 }
 
+/** A checksum for every line would take much of the task's time. */
+class LineOffset extends DeferredOffset {
+  readonly #line: Line;
+  readonly #offsetOf: (line: Line) => LogOffset;
+
+  constructor(line: Line, offsetOf: (line: Line) => LogOffset) {
+    super();
+    this.#line = line;
+    this.#offsetOf = offsetOf;
+  }
+
+  compute(): LogOffset {
+    return this.#offsetOf(this.#line);
+  }
+}
+
+/** Computes the offset of the last record, where the source resumes. */
+function withLastOffset(batch: SourceRecord<LogOffset>[]): SourceRecord<LogOffset>[] {
+  const last = batch.at(-1)!;
+  return last.offset === undefined ? batch : batch.with(-1, { ...last, offset: copyOffset(last.offset) });
+}
+
 /** `offsetOf` is null for standard input, which has no offsets. */
 function* batchesOf(
   lines: readonly Line[],
   name: string,
-  offsetOf: ((position: number, checksum: number) => LogOffset) | null,
+  offsetOf: ((line: Line) => LogOffset) | null,
   { options, warn, reject }: Context,
 ): Generator<SourceRecord<LogOffset>[]> {
   let batch: SourceRecord<LogOffset>[] = [];
-  for (const { text: value, isValid, start, end, context } of lines) {
+  for (const line of lines) {
+    const { text: value, isValid, start } = line;
     const isRejected = !isValid && options["file.invalid.bytes"] === "fail";
     if (batch.length >= options["batch.size"] || (isRejected && batch.length > 0)) {
-      yield batch;
+      yield withLastOffset(batch);
       batch = [];
     }
     if (isRejected) {
@@ -86,11 +110,11 @@ function* batchesOf(
       );
     } else if (!isValid) warn(`${name} has invalid bytes, which are replaced with U+FFFD.`);
     if (offsetOf !== null) {
-      const offset = offsetOf(end, crc32(context));
+      const offset = new LineOffset(line, offsetOf) as unknown as LogOffset;
       batch.push(isRejected ? { offset } : { value, valueSchema, offset });
     } else if (!isRejected) batch.push({ value, valueSchema });
   }
-  if (batch.length > 0) yield batch;
+  if (batch.length > 0) yield withLastOffset(batch);
 }
 
 function checkLength({ pendingBytes }: LineDecoder, name: string): void {
@@ -107,8 +131,9 @@ async function* readLines(
   const start = await file.bytes(0, headBytes);
   const encoding = encodingFor(file.path, start, context);
   const whole = start.length === headBytes ? crc32(start) : null;
-  const offsetOf = (end: number, sum: number): LogOffset => {
-    const at = { position: end, inode: file.inode, checksum: sum };
+  const offsetOf = (line: Line): LogOffset => {
+    const { end } = line;
+    const at = { position: end, inode: file.inode, checksum: crc32(contextOf(line)) };
     const head = end > start.length ? whole : crc32(start.subarray(0, end));
     return offsetAt(head === null ? at : { ...at, head });
   };
@@ -231,8 +256,12 @@ class Poll {
     const { size, isDeleted } = await file.status();
     if (!file.isCompressed && !isDeleted && size <= previous.position) return;
     const isComplete = await isClosed(file);
-    const offsetAt = (at: LogPosition): LogOffset => (this.#offset = { ...this.#offset, previous: at });
-    yield* readLines(file, previous, isComplete, this.#context, offsetAt);
+    const from = this.#offset;
+    const offsetAt = (at: LogPosition): LogOffset => ({ ...from, previous: at });
+    for await (const batch of readLines(file, previous, isComplete, this.#context, offsetAt)) {
+      this.#offset = batch.at(-1)!.offset!;
+      yield batch;
+    }
     // Closing it releases its disk space.
     if (isDeleted && isComplete) delete this.#held.previous;
   }
@@ -268,8 +297,9 @@ class Poll {
   /** Reads from the offset. */
   async *#lines(file: LogFile, isComplete: boolean): Batches {
     const { head: _, ...from } = this.#offset;
-    const offsetAt = (at: LogPosition): LogOffset => (this.#offset = { ...from, ...at });
+    const offsetAt = (at: LogPosition): LogOffset => ({ ...from, ...at });
     for await (const batch of readLines(file, from, isComplete, this.#context, offsetAt)) {
+      this.#offset = batch.at(-1)!.offset!;
       if (this.#left !== null) this.#held.previous = this.#left;
       this.#held.file = file;
       yield batch;

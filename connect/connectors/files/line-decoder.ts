@@ -1,5 +1,6 @@
 // Splits the bytes of a growing file into lines, and knows the byte position after each. The lines of
 // `ottla produce` cannot serve here: they have no positions, and a final CR waits for the next byte.
+import { isAscii } from "node:buffer";
 import type { Encoding } from "../../../base/formats/encoding.ts";
 
 /** How many bytes before a position identify the file that it belongs to. */
@@ -12,8 +13,19 @@ export interface Line {
   readonly start: number;
   /** The position after the line end. */
   readonly end: number;
-  /** Up to `contextBytes` bytes before `end`. */
-  readonly context: Uint8Array;
+  /** The bytes around the line, and the position of the first of them. */
+  readonly block: { readonly bytes: Uint8Array; readonly start: number };
+}
+
+/** Up to `contextBytes` bytes before the line's `end`. */
+export function contextOf({ block, end }: Line): Uint8Array {
+  return block.bytes.subarray(Math.max(0, end - block.start - contextBytes), end - block.start);
+}
+
+/** Returns the length of `text` if there is none. */
+function feedIn(text: string, from: number): number {
+  const at = text.indexOf("\n", from);
+  return at < 0 ? text.length : at;
 }
 
 export class LineDecoder {
@@ -61,17 +73,20 @@ export class LineDecoder {
     const unit = this.#feed.length;
     const lines: Line[] = [];
     let start = this.#firstLineStart(bytes, isLast);
-    let feed = this.#find(bytes, this.#feed, start);
-    let back = this.#find(bytes, this.#return, start);
+    const block = { bytes, start: base };
+    // Positions in ASCII text are those of its bytes, and a string is much cheaper to search and to slice.
+    const ascii = this.#encoding === "utf-8" && isAscii(bytes) ? bytes.toString("latin1") : null;
+    let feed = -1;
+    let back = -1;
     while (start < bytes.length) {
-      if (feed < start) feed = this.#find(bytes, this.#feed, start);
+      if (feed < start) feed = ascii === null ? this.#find(bytes, this.#feed, start) : feedIn(ascii, start);
       if (back < start) back = this.#find(bytes, this.#return, start);
       const stop = Math.min(feed, back);
       if (stop === bytes.length && !isLast) break;
       const end = Math.min(bytes.length, stop + (feed === back + unit ? 2 : 1) * unit);
-      const context = bytes.subarray(Math.max(0, end - contextBytes), end);
-      const { text, isValid } = this.#decode(bytes, start, stop);
-      lines.push({ text, isValid, start: base + start, end: base + end, context });
+      const { text, isValid } =
+        ascii === null ? this.#decode(bytes, start, stop) : { text: ascii.slice(start, stop), isValid: true };
+      lines.push({ text, isValid, start: base + start, end: base + end, block });
       start = end;
     }
     this.#contextLength = Math.min(start, contextBytes);

@@ -21,6 +21,8 @@ export type LogPosition = {
 
 export const headBytes = 1024;
 const blockBytes = 256 * 1024;
+/** The text of a whole block would be a large object to V8, which maps fresh pages for each of those. */
+const chunkBytes = 64 * 1024;
 
 const msOf = (nanoseconds: bigint): number => Number(nanoseconds / 1_000n) / 1_000;
 
@@ -116,7 +118,8 @@ export class LogFile {
         this.caughtUpMs = Date.now();
         return;
       }
-      yield block.subarray(overlap.length);
+      for (let at = overlap.length; at < block.length; at += chunkBytes)
+        yield block.subarray(at, at + chunkBytes);
       position += block.length - overlap.length;
       overlap = block.subarray(-contextBytes);
     }
