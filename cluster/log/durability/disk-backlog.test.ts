@@ -142,6 +142,13 @@ describe("the backlog of a disk", () => {
     expect(logs.backlog.isSlow).toBe(true);
   });
 
+  it("does not take a first round that waited for the CPU for a slow disk", () => {
+    const logs = new Logs({ isNew: true });
+    logs.append(logs.make(), 4 * MiB);
+    logs.round(150);
+    expect(logs.backlog.isSlow).toBe(false);
+  });
+
   it("lets more gather where it is spread over many logs, whose syncs cost as much each", () => {
     const logs = new Logs();
     const many = Array.from({ length: 200 }, () => logs.make());

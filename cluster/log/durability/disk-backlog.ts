@@ -45,6 +45,11 @@ const slowForMs = 1_000;
  */
 const slowBytesPerMs = 48_000;
 /**
+ * Rounds must have taken this long together before the disk counts as slow. A round also waits for the CPU,
+ * and on a busy machine a single one can take 100 ms without any disk.
+ */
+const slowEvidenceMs = 500;
+/**
  * The rate assumed before the first measurement. It is low, so that the first round does not take minutes on
  * a slow disk.
  */
@@ -224,7 +229,7 @@ export class DiskBacklog<Log> {
    * has no reason to block a write.
    */
   get #isMeasuredSlow(): boolean {
-    if (!this.#isMeasured || this.#plainBytesPerMs >= slowBytesPerMs) return false;
+    if (this.#measured.plainMs < slowEvidenceMs || this.#plainBytesPerMs >= slowBytesPerMs) return false;
     return this.#bytes >= smallRoundBytes * 2 || this.nowMs() - this.#measuredAtMs < staleAfterMs;
   }
 
