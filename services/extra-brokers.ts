@@ -2,9 +2,8 @@
 // as a whole: if an extra broker ends, the node stops and fails, so that its supervisor restarts all of it.
 import { type ChildProcess, fork } from "node:child_process";
 import { readdirSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, totalmem } from "node:os";
 import type { Log } from "../base/ports/log.ts";
-import { memoryBytes } from "../base/real/host.ts";
 import { type ExtraBroker, extraBrokersOf } from "./config/extra-brokers.ts";
 import { extraBrokersFolder, type NodeConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/setting-types.ts";
@@ -54,7 +53,7 @@ export class ExtraBrokers {
     this.#planned = extraBrokersOf(config, {
       // Both respect the limits of a container or a systemd unit.
       cores: availableParallelism(),
-      memoryBytes: memoryBytes(),
+      memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
       idsWithReplicas: config.logDirs.flatMap(idsWithReplicas),
     });
   }

@@ -18,8 +18,6 @@ import type { Threads } from "./threads.ts";
 export interface Host {
   /** Changes when the machine restarts, not when the process does. */
   readonly bootId: string;
-  /** The memory of the machine, or the limit of the container. Missing in the simulation. */
-  readonly memoryBytes?: number;
   /**
    * Stops the process at once, after a broken invariant or the loss of the metadata directory. In a
    * simulation it crashes the node.

@@ -1,7 +1,7 @@
 // adapter: the machine and the process: its boot id, its end, and what this thread spends time on.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { totalmem, uptime } from "node:os";
+import { uptime } from "node:os";
 import type { Host } from "../ports/env.ts";
 import { monotonicMs } from "../timers.ts";
 
@@ -16,18 +16,10 @@ export function bootId(): string {
   return known;
 }
 
-/** Respects the limit of a container or a systemd unit. */
-export function memoryBytes(): number {
-  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
-}
-
 export function realHost(beforeExit: (reason: string) => void): Host {
   return {
     get bootId() {
       return bootId();
-    },
-    get memoryBytes() {
-      return memoryBytes();
     },
     halt: (reason) => {
       try {

@@ -141,7 +141,6 @@ export class LogDirectory implements ParentDirectory {
       onSyncOfAll: () => this.journal.rotate(),
       nowMs,
       after: (delayMs, run) => clock.after(delayMs, run),
-      memoryBytes: env.host.memoryBytes,
     });
     this.lazySyncs = new LazySyncs(clock, this.backlog);
     const roundMs = metrics.histogram(
@@ -158,7 +157,6 @@ export class LogDirectory implements ParentDirectory {
         roundMs.observe(round.ms);
         this.backlog.roundEnded(round);
       },
-      graceMs: () => 2 * this.backlog.burstMs,
     });
     this.journal = new SyncJournal({
       env,
@@ -544,7 +542,6 @@ export class LogDirectory implements ParentDirectory {
     this.deletion.stop();
     this.journal.stop();
     this.lazySyncs.clear();
-    this.backlog.giveUp();
     if (this.damaged.marks.size > 0) await this.damaged.close();
     await this.journal.idle();
     await this.rounds.idle();

@@ -9,7 +9,7 @@ const retryDelayMs = 100;
 
 /**
  * The new content is on stable storage when this resolves. Must not be called concurrently for one file.
- * `isGone` returns true once the folder is deleted. Nothing is replaced then, since another may have its name.
+ * `isGone` returns true once the folder is deleted: another one may have its name by then.
  */
 export async function replaceFile(
   disk: Disk,

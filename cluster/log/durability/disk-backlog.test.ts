@@ -22,6 +22,8 @@ class Logs {
 
   /** Unless `isNew`, a first round has shown that the disk is fast. */
   constructor({ isNew = false } = {}) {
+    // As in a directory with consumer groups. backlog-model.test.ts has the other case.
+    this.backlog.noteAwaited();
     if (isNew) return;
     this.append(this.make(), 16 * MiB);
     this.round(8);

@@ -8,10 +8,12 @@
 //     backlog, in rounds of syncs   0 ----------- 2 ----------------------------- 4 -------
 //     the broker takes records        at any rate   at about the rate of the disk   not at all
 //
-// Without the middle range, producers would stall until a round ends, which can take seconds. A burst
-// (bursts.ts) suspends all this, and widens the middle range until the disk has caught up with it.
+// Without the middle range, producers would stall until a round ends, which can take seconds.
+//
+// Few large rounds cost less CPU than many small ones, but any other fsync on the disk waits behind them. So
+// rounds are large only while nobody waits for a sync in this directory. Even then they take a fraction of a
+// second, because a round of gigabytes also blocks the writes to its files, for seconds.
 import type { Timer } from "../../../base/ports/clock.ts";
-import { Bursts } from "./bursts.ts";
 
 const MiB = 1024 * 1024;
 /** Bytes to accumulate per log, so that the fixed cost of its sync is small in comparison. */
@@ -30,6 +32,13 @@ const smallRoundBytes = 4 * MiB;
  * has passed since the last round. That keeps the fixed cost to a tenth of the disk's time.
  */
 const smallRoundIntervalFactor = 10;
+/** A large round is what the disk writes in this time. */
+const largeRoundMs = 150;
+const largeRoundBytesMax = 128 * MiB;
+/** Large rounds are at most this far apart, or the kernel would write the data and distort their rate. */
+const largeRoundIntervalMs = 1_000;
+/** Longer than the interval at which consumers, Streams and Connect commit by default. */
+const awaitedForMs = 120_000;
 /** A round that syncs less than this is too short to show how fast the disk is. */
 const measuredBytesMin = 2 * MiB;
 const gatherMs = 500;
@@ -68,11 +77,6 @@ const throttledBytesMin = 32 * MiB;
 /** The share of the disk's rate that producers get at each end of the throttled range. */
 const firstShare = 1.5;
 const lastShare = 0.3;
-/** After a burst, producers slow down to almost nothing rather than stop, in case its round takes long. */
-const lastShareAfterBurst = 0.02;
-/** A sustained overload always has a backlog, so what counts as left over from a burst must shrink anyway. */
-const burstKeptPerRound = 0.75;
-const lazySyncsForMs = 1_000;
 /** A shorter pause is not worth a timer. */
 const pauseMsMin = 10;
 
@@ -92,8 +96,6 @@ interface DiskBacklogOptions<Log> extends BacklogTime {
   readonly requestSync: (log: Log) => void;
   /** Called after a sync of all logs was requested. */
   readonly onSyncOfAll?: () => void;
-  /** The memory that the page cache can use. Without it there are no bursts. */
-  readonly memoryBytes?: number | undefined;
 }
 
 export class DiskBacklog<Log> {
@@ -106,13 +108,13 @@ export class DiskBacklog<Log> {
   /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs. */
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
   #measuredAtMs = 0;
+  #lastRoundBytes = 0;
+  /** When somebody last waited for a sync; null if that was long ago. */
+  #awaitedMs: number | null = null;
+  #hasLazySyncs = false;
   /** The time of the last request to sync all logs. */
   #syncRequestedMs = 0;
   readonly #throttle: AppendThrottle;
-  readonly #bursts: Bursts;
-  /** The backlog that is left over from a burst, at the end of the last round. */
-  #burstBytes = 0;
-  #lazySyncMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
   /**
    * The backlog at which appends stop altogether. It shrinks only as fast as the backlog does, so that a disk
@@ -126,13 +128,25 @@ export class DiskBacklog<Log> {
   constructor(options: DiskBacklogOptions<Log>) {
     this.#options = options;
     this.#throttle = new AppendThrottle(options, () => this.#update());
-    const { nowMs, after, memoryBytes = 0 } = options;
-    this.#bursts = new Bursts({ nowMs, after, memoryBytes, onTimeout: () => this.#endBurst() });
   }
 
   /** True if the broker should accept no more records until the listener is called. */
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** True if a producer, a consumer or a coordinator has recently waited for a sync in this directory. */
+  get isAwaited(): boolean {
+    return this.#awaitedMs !== null;
+  }
+
+  noteAwaited(): void {
+    this.#awaitedMs = this.nowMs();
+  }
+
+  /** Such records are meant to be durable, so they must not gather for large rounds. */
+  noteLazySync(): void {
+    this.#hasLazySyncs = true;
   }
 
   /** The listener is called whenever `isClosed` changes. */
@@ -144,17 +158,11 @@ export class DiskBacklog<Log> {
     this.#logs.add(log);
     this.#bytes += bytes;
     this.#gatheredBytes += bytes;
-    if (this.#bursts.holds(this.#bytes) && !this.isSlow) return;
-    if (this.#bursts.isOn) this.#endBurst();
-    else if (this.#gatheredBytes >= this.#roundBytes || this.#isSmallRoundDue()) {
-      const mayWait = !this.#isClosed && !this.isSlow && !this.#hasLazySyncs;
-      if (mayWait && this.#bursts.tryBegin()) return;
-      this.requestSyncOfAll();
-    }
-    const { from, width, last } = this.#throttledRange;
+    if (this.#gatheredBytes >= this.#roundBytes || this.#isSmallRoundDue()) this.requestSyncOfAll();
+    const { from, width } = this.#throttledRange;
     this.#fullBytes = Math.max(this.#fullBytes, from + width);
     if (this.#bytes < from) return;
-    const share = firstShare + (last - firstShare) * Math.min(1, (this.#bytes - from) / width);
+    const share = firstShare + (lastShare - firstShare) * Math.min(1, (this.#bytes - from) / width);
     this.#throttle.add(bytes / (share * this.#bytesPerMs));
     // The intake must not open here, because the listener would start other appends in the middle of this
     // one.
@@ -168,10 +176,6 @@ export class DiskBacklog<Log> {
   settled(log: Log, bytes: number, isAll: boolean): void {
     if (isAll) this.#logs.delete(log);
     this.#bytes = Math.max(0, this.#bytes - bytes);
-    if (this.#logs.size === 0) {
-      this.#burstBytes = 0;
-      this.#bursts.cancel();
-    }
     const { from, width } = this.#throttledRange;
     this.#fullBytes = Math.min(this.#fullBytes, this.#bytes + width);
     if (this.#bytes < from) this.#throttle.clear();
@@ -180,35 +184,13 @@ export class DiskBacklog<Log> {
 
   roundEnded(round: SyncRound): void {
     this.#measure(round);
+    if (this.#awaitedMs !== null && this.nowMs() - this.#awaitedMs >= awaitedForMs) this.#awaitedMs = null;
     // While producers are paused, no append would request a sync for the data that arrived during the round.
     if (this.#isClosed) this.requestSyncOfAll();
   }
 
-  /** Somebody waits for a sync in this directory, and must not find the disk busy with a long round. */
-  noteAwaited(): void {
-    this.#bursts.noteAwaited();
-    this.#endBurst();
-  }
-
-  /** A log has asked for a sync within the next moments (lazy-syncs.ts). */
-  noteLazySync(): void {
-    this.#lazySyncMs = this.nowMs();
-    this.#endBurst();
-  }
-
-  /** True if somebody has recently waited for a sync in this directory. */
-  get isAwaited(): boolean {
-    return this.#bursts.isAwaited;
-  }
-
-  /** How long the disk may need for what a burst has left. */
-  get burstMs(): number {
-    return this.#burstBytes / this.#bytesPerMs;
-  }
-
-  /** The directory has failed or is closing: no sync will be requested, and no producer should wait. */
+  /** The directory has failed: nothing will be synced, and no producer should wait for it. */
   giveUp(): void {
-    this.#bursts.cancel();
     this.#logs.clear();
     this.#bytes = 0;
     this.#gatheredBytes = 0;
@@ -265,23 +247,11 @@ export class DiskBacklog<Log> {
 
   // ---- Internals ----
 
-  #endBurst(): void {
-    if (!this.#bursts.isOn) return;
-    this.#bursts.end();
-    this.#burstBytes = this.#bytes;
-    const { from, width } = this.#throttledRange;
-    this.#fullBytes = Math.max(this.#fullBytes, from + width);
-    this.requestSyncOfAll();
-  }
-
-  /** Such logs keep the rounds short by themselves. Their records are meant to be durable, so no burst. */
-  get #hasLazySyncs(): boolean {
-    return this.nowMs() - this.#lazySyncMs < lazySyncsForMs;
-  }
-
   #isSmallRoundDue(): boolean {
-    if (this.#gatheredBytes < smallRoundBytes || this.#hasLazySyncs) return false;
-    return this.nowMs() - this.#syncRequestedMs >= smallRoundIntervalFactor * syncMs * this.#logs.size;
+    if (this.#gatheredBytes < smallRoundBytes) return false;
+    const intervalMs = smallRoundIntervalFactor * syncMs * this.#logs.size;
+    const leastMs = this.isAwaited || !this.#isMeasured ? 0 : largeRoundIntervalMs;
+    return this.nowMs() - this.#syncRequestedMs >= Math.max(intervalMs, leastMs);
   }
 
   #measure({ bytes, ms, logs }: SyncRound): void {
@@ -289,8 +259,7 @@ export class DiskBacklog<Log> {
     const isStale = this.nowMs() - ms - this.#measuredAtMs >= staleAfterMs;
     const earlier = isStale ? 0 : Math.exp(-ms / measuredMs);
     this.#measuredAtMs = this.nowMs();
-    this.#bursts.roundEnded({ bytes, ms });
-    this.#burstBytes = Math.min(burstKeptPerRound * this.#burstBytes, this.#bytes);
+    this.#lastRoundBytes = bytes;
     const plainMs = Math.max(1, ms / 10, ms - syncMs * logs);
     this.#measured = {
       bytes: earlier * this.#measured.bytes + bytes,
@@ -315,19 +284,26 @@ export class DiskBacklog<Log> {
   get #roundBytes(): number {
     const wanted = Math.max(gatheredBytesMin, gatheredBytesPerLog * this.#logs.size);
     const ms = gatherMs + gatherMsPerLog * this.#logs.size;
-    return Math.max(gatheredBytesMinOfSlowDisk, Math.min(wanted, this.#bytesPerMs * ms));
+    return Math.max(
+      gatheredBytesMinOfSlowDisk,
+      Math.min(wanted, this.#bytesPerMs * ms),
+      this.#largeRoundBytes,
+    );
   }
 
-  /** `last` is the share of the disk's rate at its end. */
-  get #throttledRange(): { from: number; width: number; last: number } {
+  /** It grows step by step, because the rate of a small round may be that of a cache. */
+  get #largeRoundBytes(): number {
+    if (this.isAwaited || this.#hasLazySyncs) return 0;
+    return Math.min(this.#bytesPerMs * largeRoundMs, 2 * this.#lastRoundBytes, largeRoundBytesMax);
+  }
+
+  get #throttledRange(): { from: number; width: number } {
     const from = throttledRounds * this.#roundBytes;
-    const width = Math.max(from, throttledBytesMin);
-    if (2 * this.#burstBytes <= width) return { from, width, last: lastShare };
-    return { from, width: 2 * this.#burstBytes, last: lastShareAfterBurst };
+    return { from, width: Math.max(from, throttledBytesMin) };
   }
 
   get #isFull(): boolean {
-    return this.#bytes >= this.#fullBytes && !this.#bursts.isOn;
+    return this.#bytes >= this.#fullBytes;
   }
 
   #update(): void {

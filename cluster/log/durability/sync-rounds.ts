@@ -31,8 +31,6 @@ interface SyncRoundsOptions {
   readonly path: string;
   readonly onFailed: (error: unknown) => void;
   readonly onRound: (round: SyncRound) => void;
-  /** How much longer than usual a round that begins now may take. */
-  readonly graceMs?: () => number;
 }
 
 export class SyncRounds {
@@ -163,7 +161,7 @@ class RoundQueue {
     this.#waiting.clear();
     for (const log of logs) this.#syncing.add(log);
     const beganMs = clock.monotonicMs();
-    this.slowSyncs.began(logs.length, this.#options.graceMs?.());
+    this.slowSyncs.began(logs.length);
     const ended = (): number => {
       this.#running = null;
       this.#syncing.clear();
@@ -222,7 +220,6 @@ export class SlowSyncLog {
   readonly #path: string;
   #timer: Timer | null = null;
   #isLogged = false;
-  #graceMs = 0;
   /** Null between rounds. */
   #progressedMs: number | null = null;
 
@@ -233,18 +230,16 @@ export class SlowSyncLog {
   }
 
   get stalledMs(): number {
-    if (this.#progressedMs === null) return 0;
-    return Math.max(0, this.#clock.monotonicMs() - this.#progressedMs - this.#graceMs);
+    return this.#progressedMs === null ? 0 : this.#clock.monotonicMs() - this.#progressedMs;
   }
 
   progressed(): void {
     if (this.#progressedMs !== null) this.#progressedMs = this.#clock.monotonicMs();
   }
 
-  began(logs: number, graceMs = 0): void {
+  began(logs: number): void {
     this.#progressedMs = this.#clock.monotonicMs();
-    this.#graceMs = graceMs;
-    this.#timer = this.#clock.after(slowMs + graceMs, () => {
+    this.#timer = this.#clock.after(slowMs, () => {
       this.#isLogged = true;
       this.#log.warn(
         { directory: this.#path, logs, slowMs },
