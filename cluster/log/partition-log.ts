@@ -72,10 +72,7 @@ export class PartitionLog implements ReplicaLog {
   /** Size of the active segment at the last producer snapshot. */
   #snapshotSize = 0;
   #hasRolled = false;
-  /**
-   * True after an append found the disk full. Nothing is appended until the removal of its leftovers is
-   * durable.
-   */
+  /** An append found the disk full. Nothing is appended until the removal of its leftovers is durable. */
   #mustTrim = false;
   /** The truncations that the journal knows about. At first it may have entries of an earlier log. */
   #cancelledTruncations = -1;
@@ -471,8 +468,10 @@ export class PartitionLog implements ReplicaLog {
     this.#directory.lazySyncs.add(this);
   }
 
-  hurrySync(): void {
-    if (this.#directory.lazySyncs.forget(this)) this.requestSync();
+  hurrySync(): boolean {
+    const wasDelayed = this.#directory.lazySyncs.forget(this);
+    if (wasDelayed) this.requestSync();
+    return wasDelayed;
   }
 
   enqueueSync(): void {

@@ -245,8 +245,8 @@ export interface ReplicaLog {
   requestSync(): void;
   /** Like `requestSync`, for appends that nobody waits for yet. The sync may begin up to 50 ms later. */
   requestLazySync(): void;
-  /** Somebody now waits for the sync that `requestLazySync` may have delayed. */
-  hurrySync(): void;
+  /** Somebody now waits for the sync that `requestLazySync` may have delayed. Returns whether it had. */
+  hurrySync(): boolean;
   /**
    * Null when all appends are in the page cache. Otherwise resolves once they are, or rejects if the disk
    * fails.

@@ -79,7 +79,7 @@ describe("durable writes with acks=1", () => {
   it.each<[string, (partition: Partition, write: { end: number; leaderEpoch: number }) => unknown]>([
     ["a fetch", (partition) => partition.read({ offset: 1, maxBytes: 1e6, minOneBatch: true, isolation })],
     ["a fetch that begins to wait", (partition) => partition.watch(() => {})],
-    ["a request for the latest offset", (partition) => partition.latestOffset({ isolation })],
+    ["a request for the latest offset", (partition) => partition.commitDelayed()],
     ["a retry with acks=all", (partition, write) => partition.awaitCommitted({ ...write, timeoutMs: 1_000 })],
   ])("are synced as soon as %s needs them", async (_, need) => {
     const { partition, world, second } = await afterTwoWrites();

@@ -35,6 +35,8 @@ export interface PartitionOwner {
   wentOffline(partition: Partition): void;
 }
 
+const delayedCommitMs = 250;
+
 type PartitionRole = "leader" | "follower" | "none" | "offline";
 
 export class Partition implements RoleHost {
@@ -226,7 +228,7 @@ export class Partition implements RoleHost {
     const result = this.#withStorage(() => reads.readPartition(replica, options));
     if (result.records.length > 0)
       this.context.metrics.bytesFetched.add(this.id.topicName, result.records.length);
-    else this.log.hurrySync();
+    this.log.hurrySync();
     return result;
   }
 
@@ -249,9 +251,17 @@ export class Partition implements RoleHost {
    * leader does not know it.
    */
   latestOffset(options: { isolation: reads.Isolation; currentLeaderEpoch?: number }): reads.OffsetResult {
-    const leader = this.#leaderIn(options.currentLeaderEpoch);
-    leader.log.hurrySync();
-    return reads.latestOffset(leader, options.isolation);
+    return reads.latestOffset(this.#leaderIn(options.currentLeaderEpoch), options.isolation);
+  }
+
+  /**
+   * Lets the high watermark catch up with appends whose sync was delayed, because a reader that starts after
+   * an acknowledgement expects to find that record. Null if there are none. Never rejects.
+   */
+  commitDelayed(): Promise<void> | null {
+    const leader = this.#leader;
+    if (leader === null || !leader.log.hurrySync()) return null;
+    return leader.awaitCommitted(leader.log.end, delayedCommitMs).catch(() => {});
   }
 
   earliestOffset(options: { currentLeaderEpoch?: number }): reads.OffsetResult {

@@ -52,6 +52,7 @@ export type ClientPartition = Pick<
   | "possibleSuccessors"
   | "watch"
   | "latestOffset"
+  | "commitDelayed"
   | "earliestOffset"
   | "offsetForTimestamp"
   | "maxTimestamp"

@@ -64,6 +64,8 @@ export async function handleListOffsets(
       : listOffset(deps, { name, isolation, requested, apiVersion }),
   );
   const ends = lookups.filter((lookup) => "replica" in lookup);
+  const delayed = ends.flatMap(({ replica }) => replica.commitDelayed() ?? []);
+  if (delayed.length > 0) await Promise.all(delayed);
   const confirmed = await deps.leadership.confirm(ends.map(({ replica }) => replica));
   const listed = await mapInTurns(turns, lookups, (lookup): ListedOffset => {
     if (!("replica" in lookup)) return lookup;
@@ -230,6 +232,8 @@ async function deleteRecords(
       throw new BrokerError("POLICY_VIOLATION", text);
     }
     if (offset < -1) throw new BrokerError("OFFSET_OUT_OF_RANGE", `delete records before ${offset}`);
+    const delayed = replica.commitDelayed();
+    if (delayed !== null) await delayed;
     const start = replica.deleteRecordsBefore({ offset });
     const expectedStart = offset === -1 ? start : offset;
     const isDeleted = (): boolean => replica.lowWatermark() >= expectedStart;

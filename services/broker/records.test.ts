@@ -303,6 +303,14 @@ describe("offsets", () => {
     return [errorName(errorCode), offset];
   }
 
+  it("of the end include writes with acks=1 whose sync was delayed", async () => {
+    const made = await fixture();
+    await made.leader.produce(produceRequest(1), made.context());
+    await made.cluster.world.runFor(20);
+    await made.leader.produce(produceRequest(1), made.context());
+    expect(await made.run(offsetsOf(made, -1))).toEqual(["NONE", 2]);
+  });
+
   it("of a partition that is requested twice are refused", async () => {
     const made = await fixture();
     const asked = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1, maxNumOffsets: 1 };
