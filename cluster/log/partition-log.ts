@@ -61,7 +61,6 @@ export class PartitionLog implements ReplicaLog {
   #segments: Segment[];
   #start: number;
   #durableEnd: number;
-  #hasDurableFiles: boolean;
   /** Records below this offset will never be truncated. */
   #committedEnd = 0;
   readonly #lateAppends = new LateAppends(() => {
@@ -88,7 +87,6 @@ export class PartitionLog implements ReplicaLog {
     this.#durableEnd = folder.isClean
       ? this.end
       : Math.min(this.end, Math.max(folder.checkpointedStart, folder.recoveryPoint));
-    this.#hasDurableFiles = folder.isCreated;
     this.#active.pin();
     this.#unsynced = new Unsynced(folder);
     if (!folder.isCreated && this.#directory.journal.admitNew(this)) this.#cancelledTruncations = 0;
@@ -125,10 +123,10 @@ export class PartitionLog implements ReplicaLog {
 
   /**
    * Everything below this offset is on stable storage and will never be truncated, so a broken batch there is
-   * damage. Zero while only the journal has the log: see journal-replay.ts.
+   * damage.
    */
   get recoveryPoint(): number {
-    return this.#hasDurableFiles ? Math.min(this.#durableEnd, this.#committedEnd) : 0;
+    return Math.min(this.#durableEnd, this.#committedEnd);
   }
 
   get lastEpoch(): number {
@@ -514,8 +512,8 @@ export class PartitionLog implements ReplicaLog {
     // This applies on a full disk too: appends are then refused, and should not wait for the backlog as well.
     settle();
     if (isSynced && !this.isClosed) {
-      this.#hasDurableFiles ||= isCreated;
       journal.filesSynced(this, blocks);
+      if (isCreated && journal.wouldCreate(this)) await journal.noteCreated(this);
       if (this.#cancelledTruncations !== truncations && journal.has(this))
         isSynced = await journal.cancel(this);
       if (isSynced) this.#cancelledTruncations = truncations;
@@ -566,7 +564,6 @@ export class PartitionLog implements ReplicaLog {
     }
     this.isClosedCleanly = await this.#sync();
     if (this.isClosedCleanly) this.#durableEnd = this.end;
-    this.#hasDurableFiles ||= this.isClosedCleanly;
     this.abandon();
   }
 

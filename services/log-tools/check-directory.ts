@@ -6,7 +6,7 @@ import { movedStartOffset } from "../../cluster/log/directories/file-deletion.ts
 import { OffsetCheckpoints } from "../../cluster/log/directories/offset-checkpoints.ts";
 import { findFolders } from "../../cluster/log/directories/partition-folders.ts";
 import { type AsideFolder, reasonOf } from "../../cluster/log/directories/set-aside.ts";
-import { journaledFrom } from "../../cluster/log/durability/journal-replay.ts";
+import { journaledRuns } from "../../cluster/log/durability/journal-replay.ts";
 import { folderName } from "../../cluster/log/file-names.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
 import type { LostRange } from "../../cluster/log/salvage/repair-plan.ts";
@@ -47,7 +47,7 @@ export async function checkDirectory(
   const folders = findFolders(disk, path, (name) => offsets.topicIdOf(name));
   const wasClean = readShutdownMark(env, path)?.state === "clean";
   offsets.addFound(folders.logs, wasClean);
-  const journaled = wasClean ? null : await journaledFrom(env, path);
+  const journaled = wasClean ? null : await journaledRuns(env, path);
   const logs = folders.logs.filter((log) => selection.includes(folderName(log)));
   const findings: LogFinding[] = [];
   let bytes = 0;
@@ -59,7 +59,10 @@ export async function checkDirectory(
       folder,
       startOffset: Math.max(offsets.get("start", name), movedStartOffset(disk, folder)),
       // The next start restores the rest from the sync journal.
-      recoveryPoint: Math.min(offsets.get("recovery", name), journaled?.(log) ?? Number.POSITIVE_INFINITY),
+      recoveryPoint: Math.min(
+        offsets.get("recovery", name),
+        journaled?.(log)?.from.end ?? Number.POSITIVE_INFINITY,
+      ),
       isClean: wasClean || offsets.lacksRecoveryPoints,
       epochMax: Number.POSITIVE_INFINITY,
       pause: () => new Promise((resolve) => clock.endOfTurn(resolve)),
@@ -78,7 +81,9 @@ export async function checkDirectory(
     }
   }
   const present = new Set([...folders.logs.map(folderName), ...folders.condemned]);
-  for (const name of offsets.withRecords().map(folderName)) {
+  for (const log of offsets.withRecords()) {
+    const name = folderName(log);
+    if (journaled?.(log)?.isNew === true) continue;
     if (present.has(name) || selection.isElsewhere(name) || !selection.includes(name)) continue;
     const lost = [{ from: offsets.get("start", name), to: offsets.get("recovery", name) }];
     const detail = `its folder is gone, with offsets ${lost[0]!.from} to ${lost[0]!.to - 1}`;

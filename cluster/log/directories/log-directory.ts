@@ -102,6 +102,7 @@ export class LogDirectory implements ParentDirectory {
   readonly #newFolders: NewFolders;
   readonly #departing: DepartingLogs;
   readonly #withDamagedTopicId: ReadonlySet<string>;
+  readonly #unidentified: readonly string[];
   /** The chain of checkpoint writes, which run one at a time. */
   #checkpointing: Promise<void> = Promise.resolve();
   /** The last checkpoint write, if it has not started yet. */
@@ -189,6 +190,11 @@ export class LogDirectory implements ParentDirectory {
     this.aside = aside;
     const deps = { env, path, offsets, aside, onFailed: onDiskFailed };
     this.integrity = new DirectoryIntegrity({ ...deps, folders });
+    // In the other cases files were removed, and the records may be the only copy of committed ones.
+    const isPowerCut = !this.wasClean && !this.integrity.isSameBoot && !offsets.lacksRecoveryPoints;
+    this.#unidentified = isPowerCut
+      ? folders.unidentified.filter((name) => !name.startsWith("__cluster_metadata-"))
+      : [];
     offsets.addFound(folders.logs, this.wasClean);
     this.damaged = new DamagedLogs({ ...deps, wasClean: this.wasClean }, folders.logs.map(folderName));
     const isBusy = (name: string): boolean => this.damaged.isSalvaging(name);
@@ -212,6 +218,7 @@ export class LogDirectory implements ParentDirectory {
       );
       const directory = new LogDirectory(options, { lock, identity }, offsets);
       await replay(directory.found);
+      await directory.aside.moveUnidentified(directory.#unidentified);
       await directory.integrity.begin(options.incarnationId ?? null);
       directory.deletion.start();
       directory.checkpointSoon();

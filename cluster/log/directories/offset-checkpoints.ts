@@ -116,9 +116,10 @@ export class OffsetCheckpoints {
     }
   }
 
-  /** The topic id that the recovery point of this log was stored with; null if there is none. */
+  /** The topic id that the recovery point or high watermark of this log was stored with; else null. */
   topicIdOf(name: string): string | null {
-    return this.#entries.recovery.get(name)?.topicId ?? null;
+    const { recovery, highWatermark } = this.#entries;
+    return recovery.get(name)?.topicId ?? highWatermark.get(name)?.topicId ?? null;
   }
 
   get(kind: CheckpointKind, name: string): number {

@@ -6,7 +6,14 @@ import { SharedRounds } from "../../../base/shared-rounds.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import { readWholeFile, writeNewFile, writeSyncedFile } from "../durability/atomic-file.ts";
-import { baseOffsetsOf, damagedSuffix, deletedSuffix, reasonFile, setAsideSuffix } from "../file-names.ts";
+import {
+  baseOffsetsOf,
+  damagedSuffix,
+  deletedSuffix,
+  paddedOffset,
+  reasonFile,
+  setAsideSuffix,
+} from "../file-names.ts";
 
 const metadataName = "partition.metadata";
 
@@ -20,6 +27,8 @@ export interface FoundFolders {
   readonly logs: readonly FoundLog[];
   /** Names of logs whose topic id was taken from the checkpoint, because their own file is damaged. */
   readonly withDamagedTopicId: ReadonlySet<string>;
+  /** Names of folders that have records, although neither they nor a checkpoint have their topic id. */
+  readonly unidentified: readonly string[];
   /** Names of logs that an earlier process was about to set aside. */
   readonly condemned: readonly string[];
   /** Paths of folders named *-damaged. */
@@ -42,6 +51,7 @@ export function findFolders(
   const logs: FoundLog[] = [];
   const withDamagedTopicId = new Set<string>();
   const condemned: string[] = [];
+  const unidentified: string[] = [];
   for (const name of names) {
     const path = `${directory}/${name}`;
     const [, topicName, partition] = /^(.+)-(\d+)$/.exec(name) ?? [];
@@ -58,9 +68,18 @@ export function findFolders(
       withDamagedTopicId.add(name);
     }
     if (topicId !== null) logs.push({ topicName, partition: Number(partition), topicId });
+    else if (hasRecords(disk, path)) unidentified.push(name);
   }
   const [damaged, aside, deleted] = [damagedSuffix, setAsideSuffix, deletedSuffix].map(pathsWith);
-  return { logs, withDamagedTopicId, condemned, damaged: damaged!, aside: aside!, deleted: deleted! };
+  return {
+    logs,
+    withDamagedTopicId,
+    unidentified,
+    condemned,
+    damaged: damaged!,
+    aside: aside!,
+    deleted: deleted!,
+  };
 }
 
 /** Null if the folder's file is missing or damaged. */
@@ -78,6 +97,27 @@ export function hasSegments(disk: Disk, folder: string): boolean {
   return baseOffsetsOf(disk.list(folder)).length > 0;
 }
 
+function hasRecords(disk: Disk, folder: string): boolean {
+  return baseOffsetsOf(disk.list(folder)).some((base) => {
+    const file = disk.open(`${folder}/${paddedOffset(base)}.log`, { create: false });
+    try {
+      return file.size() > 0;
+    } finally {
+      file.close();
+    }
+  });
+}
+
+/** Syncs what the journal may have held in place of a folder: its topic id and its last segment. */
+export async function syncFolder(disk: Disk, folder: string): Promise<void> {
+  const last = baseOffsetsOf(disk.list(folder)).slice(-1);
+  for (const name of [metadataName, ...last.map((base) => `${paddedOffset(base)}.log`)]) {
+    if (!disk.exists(`${folder}/${name}`)) continue;
+    const file = disk.open(`${folder}/${name}`, { create: false });
+    await file.sync().finally(() => file.close());
+  }
+}
+
 function metadataOf(topicId: Uuid): Uint8Array {
   return Buffer.from(`version: 0\ntopic_id: ${topicId}\n`);
 }
@@ -90,7 +130,15 @@ export async function restoreFolder(disk: Disk, path: string, topicId: Uuid): Pr
   disk.makeDirectory(path);
   const found = readTopicId(disk, path);
   if (found !== null && found !== topicId && !differInOnePlace(found, topicId)) return;
-  await writeSyncedFile(disk, `${path}/${metadataName}`, metadataOf(topicId));
+  if (found === null) return await writeSyncedFile(disk, `${path}/${metadataName}`, metadataOf(topicId));
+  // In place, which needs no free space.
+  const file = disk.open(`${path}/${metadataName}`, { create: false });
+  try {
+    file.writeAt([metadataOf(topicId)], 0);
+    await file.sync();
+  } finally {
+    file.close();
+  }
 }
 
 /** Folders that this process has created. One sync of the directory covers the names of all of them. */

@@ -1,12 +1,14 @@
 // shell: the folders named *-aside in a log directory. They hold what a broker cannot use but may be the last
 // copy of: logs that no committed record deletes, damaged bytes, and committed records that a leader lacked.
 // Only an operator removes them. The file set-aside.txt in each says why it is there.
+
 import { DiskError } from "../../../base/disk-error.ts";
 import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
 import type { Env } from "../../../base/ports/env.ts";
 import { readWholeFile, replaceFile, writeNewFile } from "../durability/atomic-file.ts";
 import { paddedOffset, reasonFile, setAsideSuffix } from "../file-names.ts";
 import { renameAway } from "./file-deletion.ts";
+import { syncFolder } from "./partition-folders.ts";
 
 export interface AsideFolder {
   readonly path: string;
@@ -46,7 +48,25 @@ export class SetAside {
   async condemn(name: string, reason: string): Promise<void> {
     const folder = `${this.#directory}/${name}`;
     const { disk } = this.#env;
-    if (disk.exists(folder)) await replaceFile(disk, folder, reasonFile, Buffer.from(`${reason}\n`));
+    if (!disk.exists(folder)) return;
+    await syncFolder(disk, folder);
+    await replaceFile(disk, folder, reasonFile, Buffer.from(`${reason}\n`));
+  }
+
+  /** Folders without a topic id, which any later topic with their name would otherwise take for its own. */
+  async moveUnidentified(names: readonly string[]): Promise<void> {
+    const reason =
+      "a power cut has kept these records, but not the id of their topic. They had never been " +
+      "synced, and the partition continues without them";
+    for (const name of names) {
+      writeNewFile(
+        this.#env.disk,
+        `${this.#directory}/${name}/${reasonFile}`,
+        Buffer.from(`${reason}\n`),
+      )?.close();
+      this.move(name);
+    }
+    if (names.length > 0) await this.#env.disk.syncDirectory(this.#directory);
   }
 
   /** Renames a folder that was condemned. Returns its new path; null if it does not exist. */

@@ -10,8 +10,9 @@
 //
 // A file ends at the first block that is broken, or whose generation or salt differs from the first block's.
 // The salt is random, so that records left over from an earlier generation cannot pose as a block.
-// An entry without batches cancels the earlier entries of its log. Since version 2, an entry can begin at
-// position 0 of segment 0: it has the first batches of a new log, whose folder may not be durable yet.
+// An entry without batches, at position 0, cancels the earlier entries of its log. Version 2 adds two kinds:
+// one with batches at position 0 begins a new log, whose folder may not be durable yet, and one without
+// batches at position 1 says that the folder has become durable.
 import { asBuffer } from "../../../base/as-buffer.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 
@@ -69,6 +70,10 @@ export function logOfLabel(label: string): { name: string; topicId: string } {
 
 export function cancelEntry(label: Uint8Array): EntryToWrite {
   return { label, from: logOrigin, length: 0, read: () => {} };
+}
+
+export function createdEntry(label: Uint8Array): EntryToWrite {
+  return { ...cancelEntry(label), from: { ...logOrigin, position: 1 } };
 }
 
 export function entryBytes({ label, length }: EntryToWrite): number {

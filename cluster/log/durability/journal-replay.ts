@@ -7,7 +7,7 @@
 // that the entries followed. At worst it undoes a truncation that was not durable yet, as a power cut can.
 //
 // A run can also begin a new log. Its folder and first segment are then created if they are missing, unless
-// the log has a recovery point: it gets one only after a sync of its own files, so these were lost otherwise.
+// a later entry says that they had become durable.
 import { isDiskFull } from "../../../base/disk-error.ts";
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
@@ -38,6 +38,8 @@ interface Run {
   readonly from: SegmentPoint;
   readonly parts: Uint8Array[];
   endPosition: number;
+  /** It begins a log whose folder may never have reached the disk. */
+  isNew: boolean;
 }
 
 interface ReplayOptions {
@@ -62,10 +64,9 @@ export async function beginReplay(
   };
 }
 
-async function restoreFolders({ env, path, offsets }: ReplayOptions, runs: Map<string, Run>): Promise<void> {
-  const newLogs = [...runs].filter(([, { from }]) => from.position === 0).map(([label]) => logOfLabel(label));
+async function restoreFolders({ env, path }: ReplayOptions, runs: Map<string, Run>): Promise<void> {
+  const newLogs = [...runs].filter(([, { isNew }]) => isNew).map(([label]) => logOfLabel(label));
   await forEachAtOnce(newLogs, logsAtOnce, async ({ name, topicId }) => {
-    if (offsets.topicIdOf(name) === topicId && offsets.get("recovery", name) > 0) return;
     await waitForSpace(env, `${path}/${name}`, () => restoreFolder(env.disk, `${path}/${name}`, topicId));
   });
   if (newLogs.length > 0) await waitForSpace(env, path, () => env.disk.syncDirectory(path));
@@ -93,13 +94,13 @@ async function replayRuns(
     env.log.info({ directory: path, ...restored }, "restored records from the sync journal");
 }
 
-/** Returns from which offset on the journal holds a log's last records; undefined if it holds none. */
-export async function journaledFrom(
+/** Returns what the journal holds of a log: its last records, or a new log as a whole. */
+export async function journaledRuns(
   env: LogEnv,
   path: string,
-): Promise<(log: FoundLog) => number | undefined> {
+): Promise<(log: FoundLog) => Pick<Run, "from" | "isNew"> | undefined> {
   const runs = await readRuns(env, path);
-  return (log) => runs.get(labelOf({ name: folderName(log), topicId: log.topicId }))?.from.end;
+  return (log) => runs.get(labelOf({ name: folderName(log), topicId: log.topicId }));
 }
 
 /** Only once all logs have synced their own files. */
@@ -141,11 +142,13 @@ async function readRuns({ disk, codecs, clock }: LogEnv, directory: string): Pro
       for (const { label, from, batches } of entries) {
         const run = runs.get(label);
         const endPosition = from.position + batches.length;
-        if (batches.length === 0) runs.delete(label);
-        else if (run?.from.baseOffset === from.baseOffset && run.endPosition === from.position) {
+        if (batches.length === 0) {
+          if (from.position === 0) runs.delete(label);
+          else if (run !== undefined) run.isNew = false;
+        } else if (run?.from.baseOffset === from.baseOffset && run.endPosition === from.position) {
           run.parts.push(batches);
           run.endPosition = endPosition;
-        } else runs.set(label, { from, parts: [batches], endPosition });
+        } else runs.set(label, { from, parts: [batches], endPosition, isNew: from.position === 0 });
       }
     }
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
@@ -179,8 +182,7 @@ async function replayLog(
   const live = `${paddedOffset(run.from.baseOffset)}.log`;
   const all = Buffer.concat(run.parts);
   const bases = baseOffsetsOf(disk.list(folder));
-  const isNew = run.from.position === 0 && recoveryPoint === 0;
-  if (isNew && bases.every((base) => base > startOffset) && batchesBelow(all, run.from).end > startOffset)
+  if (run.isNew && bases.every((base) => base > startOffset) && batchesBelow(all, run.from).end > startOffset)
     disk.open(`${folder}/${live}`, { create: true }).close();
   const names = disk.list(folder);
   const later = bases.filter((base) => base > run.from.baseOffset);

@@ -177,18 +177,44 @@ describe("a new log", () => {
     expect([values(0), values(1)]).toEqual(["ab", "ab"]);
   });
 
-  it("gets its recovery point soon, and is not created again if its folder is lost later", async () => {
-    const { logs, directory, world, env, node, open } = await fixture(lazily);
+  it("is reported as lost if the journal is damaged too", async () => {
+    const { directory, world, node, open, cutPower } = await fixture(lazily);
     directory.setHighWatermark(key, 1);
-    expect(logs[0].recoveryPoint).toBe(0);
-    await world.runFor(1_100);
-    expect(logs[0].recoveryPoint).toBe(1);
-    await world.run(directory.writeCheckpoints(), { withinMs: 1_000 });
+    await world.runFor(1_500);
+    cutPower();
+    node.disk.rot(journal, 30);
+    const { log } = await open();
+    expect(() => log(0)).toThrow(LogDamagedError);
+  });
+
+  it("is not created again once its own files have more than the journal", async () => {
+    const { logs, append, world, env, node, open } = await fixture(lazily);
+    append(logs[0], "b".repeat(60_000));
+    await world.runFor(50);
+    expect(logs[0].durableEnd).toBe(2);
     env.disk.removeTree("/data/flights-0");
     node.crash({ kind: "process" });
-    const reopened = (await open()).directory;
-    expect(reopened.found.map(({ partition }) => partition)).toEqual([1]);
-    expect([...reopened.offsets.withRecords()]).toEqual([{ ...key, topicId }]);
+    expect((await open()).directory.found.map(({ partition }) => partition)).toEqual([1]);
+  });
+
+  it("keeps its records when it is set aside", async () => {
+    const { directory, world, node, cutPower } = await fixture(lazily);
+    directory.setAside(key, "a test");
+    await world.runFor(200);
+    cutPower();
+    const kept = node.disk.files().filter(({ path }) => /-aside\/(0+\.log|partition)/.test(path));
+    expect(kept.map(({ path }) => node.disk.lastingBytes(path)!.length > 0)).toEqual([true, true]);
+  });
+
+  it("is set aside if a power cut keeps its records but not its topic id", async () => {
+    const { env, world, open, cutPower } = await fixture({ usesJournal: false });
+    await world.runFor(200);
+    env.disk.remove("/data/flights-0/partition.metadata");
+    await world.run(env.disk.syncDirectory("/data/flights-0"), { withinMs: 1_000 });
+    cutPower();
+    const { directory } = await open();
+    expect(directory.aside.list()).toMatchObject([{ reason: expect.stringContaining("not the id") }]);
+    expect(directory.openLog(key, "BBBBBBBBBBBBBBBBBBBBBA", logConfig).end).toBe(0);
   });
 
   it("stays deleted", async () => {

@@ -17,6 +17,7 @@ import type { DiskBacklog } from "./disk-backlog.ts";
 import {
   blockHeaderBytes,
   cancelEntry,
+  createdEntry,
   type EntryToWrite,
   entryBytes,
   journalFileNames,
@@ -35,11 +36,6 @@ const fileBytesMax = 64 * MiB;
 const rotationBytes = fileBytesMax - 8 * MiB;
 /** The journal of a quiet directory is retired after this long. */
 const rotationMs = 10_000;
-/**
- * Or this long after its last new log. Until such a log has synced its own files it has no recovery point,
- * which is what shows that a journal was lost.
- */
-const newLogsRotationMs = 1_000;
 /** A block is built and written in one turn of the event loop. */
 const blockBytesMax = 2 * MiB;
 const retryMs = 200;
@@ -70,7 +66,7 @@ class Generation {
   readonly names = new Set<string>();
   /** The logs whose own files may lack their entries, each with the number of its last block. */
   readonly unsynced = new Map<JournaledLog, number>();
-  /** The labels of the logs whose first batches are here. */
+  /** The labels of the logs that a replay would create from the entries here. */
   readonly newLogs = new Set<Uint8Array>();
   hasDeletedLogs = false;
   /** The disk was full. */
@@ -81,7 +77,8 @@ class Generation {
   }
 }
 
-interface Cancellation {
+/** An entry without batches. */
+interface Mark {
   readonly entry: EntryToWrite;
   readonly resolve: (isDurable: boolean) => void;
 }
@@ -92,7 +89,7 @@ export class SyncJournal {
   readonly #files: ({ file: DiskFile; size: number; isNamed: boolean } | undefined)[] = [];
   readonly #bytes: Counter;
   readonly #waiting = new Set<JournaledLog>();
-  #cancellations: Cancellation[] = [];
+  #marks: Mark[] = [];
   /** The labels of deleted logs that a replay would create again. */
   #deletedNewLogs: Uint8Array[] = [];
   /** False if the directory may have lost a folder since its last sync. */
@@ -157,12 +154,24 @@ export class SyncJournal {
   /** The log was deleted, and has been removed from the checkpoints in memory. */
   forget(log: JournaledLog): void {
     this.#waiting.delete(log);
-    const { label } = log.tail;
-    if (this.#current.newLogs.has(label) || this.#previous?.newLogs.has(label) === true)
-      this.#deletedNewLogs.push(label);
+    if (this.wouldCreate(log)) this.#deletedNewLogs.push(log.tail.label);
     for (const generation of [this.#current, this.#previous])
       if (generation?.unsynced.delete(log) === true) generation.hasDeletedLogs = true;
     this.#retire();
+  }
+
+  /** True if a replay would create the folder of this log, in case it is missing. */
+  wouldCreate({ tail: { label } }: JournaledLog): boolean {
+    return this.#current.newLogs.has(label) || this.#previous?.newLogs.has(label) === true;
+  }
+
+  /**
+   * The log has synced its own files, which may soon have more than the journal. If they are missing after a
+   * crash, they were moved or lost, and a replay must not put a shorter log in their place.
+   */
+  async noteCreated({ tail: { label } }: JournaledLog): Promise<void> {
+    if (!(await this.#mark(createdEntry(label)))) return;
+    for (const generation of [this.#current, this.#previous]) generation?.newLogs.delete(label);
   }
 
   /** True if a replay could find entries with the name of this log. */
@@ -175,13 +184,13 @@ export class SyncJournal {
    * have been synced since. Resolves with false if the disk is full or has failed.
    */
   cancel({ tail }: JournaledLog): Promise<boolean> {
-    return this.#cancel(tail.label);
+    return this.#mark(cancelEntry(tail.label));
   }
 
-  async #cancel(label: Uint8Array): Promise<boolean> {
+  async #mark(entry: EntryToWrite): Promise<boolean> {
     if (this.#state === "ended") return false;
     this.#schedule();
-    return new Promise((resolve) => this.#cancellations.push({ entry: cancelEntry(label), resolve }));
+    return new Promise((resolve) => this.#marks.push({ entry, resolve }));
   }
 
   get hasDeletedNewLogs(): boolean {
@@ -195,7 +204,7 @@ export class SyncJournal {
   async cancelDeletedAfter(writeCheckpoints: () => Promise<void>): Promise<void> {
     const count = this.#deletedNewLogs.length;
     await writeCheckpoints();
-    await Promise.all(this.#deletedNewLogs.splice(0, count).map((label) => this.#cancel(label)));
+    await Promise.all(this.#deletedNewLogs.splice(0, count).map((label) => this.#mark(cancelEntry(label))));
   }
 
   // ---- Writing ----
@@ -212,11 +221,11 @@ export class SyncJournal {
   #begin(): void {
     if (this.#state === "ended" || this.#writing !== null) return;
     const tails = this.#takeTails();
-    const cancellations = this.#cancellations.splice(0);
-    if (tails.size === 0 && cancellations.length === 0) return;
+    const marks = this.#marks.splice(0);
+    if (tails.size === 0 && marks.length === 0) return;
     const ended = (isDurable: boolean): void => {
       this.#writing = null;
-      for (const { resolve } of cancellations) resolve(isDurable);
+      for (const { resolve } of marks) resolve(isDurable);
       if (this.#state === "ended") return;
       for (const [log, { to }] of tails) {
         if (isDurable) log.journaled(to);
@@ -224,9 +233,9 @@ export class SyncJournal {
       }
       if (this.#current.position >= rotationBytes && this.#previous === null) this.#syncAllLogs();
       this.#retire();
-      if (this.#waiting.size > 0 || this.#cancellations.length > 0) this.#schedule();
+      if (this.#waiting.size > 0 || this.#marks.length > 0) this.#schedule();
     };
-    const entries = [...cancellations.map(({ entry }) => entry), ...tails.values()];
+    const entries = [...marks.map(({ entry }) => entry), ...tails.values()];
     this.#writing = this.#write(entries, tails.keys()).then(ended, (error) => {
       this.#failed(error);
       ended(false);
@@ -278,10 +287,7 @@ export class SyncJournal {
     }
     const newLogs = entries.filter(({ from, length }) => from.position === 0 && length > 0);
     for (const { label } of newLogs) generation.newLogs.add(label);
-    if (newLogs.length > 0) {
-      this.#timer?.cancel();
-      this.#timer = env.clock.after(newLogsRotationMs, () => this.#onTimer());
-    } else this.#timer ??= env.clock.after(rotationMs, () => this.#onTimer());
+    this.#timer ??= env.clock.after(rotationMs, () => this.#onTimer());
     const beganMs = env.clock.monotonicMs();
     this.#slowSyncs.began(entries.length);
     try {
@@ -405,7 +411,7 @@ export class SyncJournal {
 
   // ---- Closing ----
 
-  /** From now on, logs sync their own files. Cancellations are still written. */
+  /** From now on, logs sync their own files. Marks are still written. */
   stop(): void {
     if (this.#state === "open") this.#state = "stopping";
     this.#timer?.cancel();
@@ -429,7 +435,7 @@ export class SyncJournal {
     this.#state = "ended";
     this.#timer?.cancel();
     this.#waiting.clear();
-    for (const { resolve } of this.#cancellations.splice(0)) resolve(false);
+    for (const { resolve } of this.#marks.splice(0)) resolve(false);
   }
 
   closeFiles(): void {

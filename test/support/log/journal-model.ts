@@ -50,6 +50,8 @@ class JournalModelRun {
   readonly #world: VirtualWorld;
   readonly #node: VirtualNode;
   readonly #seed: number;
+  /** How likely the deletion of a log is, where a step may do that. */
+  readonly #churn: number;
   readonly #logs = [0, 1, 2].map((partition) => new ModelLog(partition));
   #directory!: LogDirectory;
   #env!: Env;
@@ -59,6 +61,7 @@ class JournalModelRun {
 
   constructor(seed: number) {
     this.#seed = seed;
+    this.#churn = seed % 5 < 2 ? 1 : 0.1;
     this.#world = createVirtualWorld({ seed });
     this.#node = this.#world.addNode("n1");
   }
@@ -133,8 +136,8 @@ class JournalModelRun {
       this.#directory.checkpointSoon();
     } else if (kind === 24) one.log.raiseStart(random.below(one.committed + 1));
     else if (kind === 25) this.#directory.backlog.requestSyncOfAll();
-    else if (kind === 26 && random.chance(0.1)) await this.#recreate(one);
-    else if (kind === 28 && random.chance(0.2)) await this.#replaceTopic();
+    else if (kind === 26 && random.chance(this.#churn)) await this.#recreate(one);
+    else if (kind === 28 && random.chance(2 * this.#churn)) await this.#replaceTopic();
     else if (kind === 27 && random.chance(0.1)) await this.#world.runFor(random.below(12_000));
     else await this.#world.runFor(random.below(8));
   }
