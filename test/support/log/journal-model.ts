@@ -26,6 +26,8 @@ class ModelLog {
   now: string[] = [];
   /** The versions from before truncations that a crash may still undo. */
   older: string[][] = [];
+  /** The versions with appends that a full disk has refused in this life. */
+  refused: string[][] = [];
   durable = 0;
   committed = 0;
   /** What was in the page cache when the process crashed. */
@@ -153,8 +155,10 @@ class JournalModelRun {
     try {
       one.log.appendAsLeader(Buffer.concat(batches), { leaderEpoch: one.epoch });
     } catch (error) {
-      if (error instanceof DiskFullError) return;
-      throw error;
+      if (!(error instanceof DiskFullError)) throw error;
+      // A crash can keep a part of it, until its removal is durable.
+      one.refused.push([...one.now, ...values]);
+      return;
     }
     one.now.push(...values);
     one.log.requestSync();
@@ -229,7 +233,7 @@ class JournalModelRun {
     const bytes = log.read({ from: log.startOffset, upTo: log.end, maxBytes: 1e9, minOneBatch: true });
     const found = this.#valuesOf(log, bytes);
     const fits = (version: string[]): boolean => found.every(([offset, value]) => version[offset] === value);
-    const version = [one.now, ...one.older].find(fits);
+    const version = [one.now, ...one.older, ...one.refused.splice(0)].find(fits);
     if (version === undefined) throw fail(`it was never like this: ${found.join(" ")}`);
     if (found.some(([offset, value]) => offset < least && one.now[offset] !== value))
       throw fail(`records below ${least} have changed: ${found.join(" ")}`);
