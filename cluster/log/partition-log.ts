@@ -50,6 +50,7 @@ import type { AbortedRange } from "./segments/transaction-index.ts";
 export class PartitionLog implements ReplicaLog {
   /** Counts truncations. Work that started before a truncation must not be applied after it. */
   truncations = 0;
+  storedStart: number;
   isClosed = false;
   /** Closed, with everything on stable storage. */
   isClosedCleanly = false;
@@ -83,7 +84,7 @@ export class PartitionLog implements ReplicaLog {
     this.#directory = folder.directory;
     this.#config = config;
     this.#segments = folder.segments;
-    this.#start = folder.startOffset;
+    this.#start = this.storedStart = folder.startOffset;
     this.#durableEnd = folder.isClean
       ? this.end
       : Math.min(this.end, Math.max(folder.checkpointedStart, folder.recoveryPoint));
@@ -121,10 +122,7 @@ export class PartitionLog implements ReplicaLog {
     return this.#durableEnd;
   }
 
-  /**
-   * Everything below this offset is on stable storage and will never be truncated, so a broken batch there is
-   * damage.
-   */
+  /** Records below this offset are durable and will never be truncated: a broken batch there is damage. */
   get recoveryPoint(): number {
     return Math.min(this.#durableEnd, this.#committedEnd);
   }
@@ -385,6 +383,7 @@ export class PartitionLog implements ReplicaLog {
     this.#unsynced.hasNewEpochs = true;
     this.#unsynced.hasNewStart = true;
     this.#start = offset;
+    this.storedStart = Math.min(this.storedStart, offset);
     this.#lateAppends.truncate(offset);
     this.#durableEnd = Math.min(this.#durableEnd, offset);
     this.#committedEnd = Math.min(this.#committedEnd, offset);
@@ -494,7 +493,7 @@ export class PartitionLog implements ReplicaLog {
    */
   async syncNow(onWritten: () => void = () => {}): Promise<number> {
     if (this.isClosed) return 0;
-    const { end, truncations } = this;
+    const { end, truncations, startOffset } = this;
     const { journal } = this.#directory;
     const { blocks } = journal;
     const point = this.tail.point();
@@ -520,6 +519,11 @@ export class PartitionLog implements ReplicaLog {
     }
     if (this.isClosed) return bytes;
     if (hasRolled) this.#directory.checkpointSoon();
+    // On a full disk too, where deleting records is the remedy.
+    if (this.truncations === truncations && startOffset > this.storedStart) {
+      this.storedStart = startOffset;
+      this.#listener?.();
+    }
     if (!isSynced) this.#directory.syncLater(this);
     else if (this.truncations !== truncations) this.requestSync();
     else {

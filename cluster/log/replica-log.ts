@@ -138,6 +138,8 @@ export type ReadAheadResult = BatchesAhead | null | Promise<BatchesAhead | null>
 
 export interface ReplicaLog {
   readonly startOffset: number;
+  /** Follows `startOffset` once a crash cannot lower that again, or the disk is too full to store it. */
+  readonly storedStart: number;
   readonly end: number;
   /**
    * Everything below this offset is in the page cache, and survives a process crash. It lags behind `end`
@@ -253,8 +255,8 @@ export interface ReplicaLog {
    */
   whenWritten(): Promise<void> | null;
   /**
-   * Sets the single listener that is called, in a separate turn, when `durableEnd` or a lagging `writtenEnd`
-   * rises.
+   * Sets the single listener that is called, in a separate turn, when `durableEnd`, `storedStart` or a
+   * lagging `writtenEnd` rises.
    */
   setDurableListener(listener: () => void): void;
 

@@ -99,7 +99,7 @@ export class FollowerRole {
       readOffset: log.writtenEnd,
       lastEpoch: epochOfLastRecord(log),
       durableOffset: log.durableEnd,
-      logStartOffset: log.startOffset,
+      logStartOffset: log.storedStart,
       round: this.#round,
       stop: false,
       directoryId: this.#newDirectoryId,
@@ -175,9 +175,8 @@ export class FollowerRole {
       this.#restartEmptyAt(log.end);
       return "newRound";
     }
-    const { startOffset } = log;
     // Before the append, which a full disk refuses: only deleting what the leader has deleted makes room.
-    if (part.logStartOffset > startOffset) this.#updateOffsets(part);
+    if (part.logStartOffset > log.startOffset) this.#updateOffsets(part);
     const hasRecords = part.records.length > 0;
     if (hasRecords) {
       // Whatever the leader has purged is missing here too, which matters to this replica's future followers.
@@ -187,8 +186,7 @@ export class FollowerRole {
     }
     this.#updateOffsets(part);
     this.#noteCaughtUp();
-    // DeleteRecords waits until the followers report their new log start.
-    return hasRecords || log.startOffset > startOffset ? "report" : "none";
+    return hasRecords ? "report" : "none";
   }
 
   #append(records: Uint8Array): void {

@@ -72,6 +72,8 @@ export class LeaderRole {
   /** True once a record of this leader epoch is committed. */
   #hasCommitted = false;
   #highWatermarkAtRetention = -1;
+  /** As the watchers last saw it. */
+  #storedStart: number;
 
   constructor(options: {
     host: RoleHost;
@@ -82,6 +84,7 @@ export class LeaderRole {
     const { host, log, committed } = options;
     this.#host = host;
     this.log = log;
+    this.#storedStart = log.storedStart;
     const epochStart = startEpoch(log, committed.leaderEpoch);
     this.state = new LeaderState({
       nodeId: host.context.nodeId,
@@ -113,7 +116,7 @@ export class LeaderRole {
 
   /** The lowest log start offset of the in-sync replicas; -1 while one is unknown. */
   get lowWatermark(): number {
-    return Math.min(this.log.startOffset, this.state.followersStart);
+    return Math.min(this.log.storedStart, this.state.followersStart);
   }
 
   #nowMs(): number {
@@ -344,6 +347,8 @@ export class LeaderRole {
 
   durableMoved(): void {
     this.state.durable(this.log.durableEnd, this.log.writtenEnd);
+    if (this.log.storedStart !== this.#storedStart) this.#host.changed();
+    this.#storedStart = this.log.storedStart;
     this.advanceHighWatermark();
   }
 

@@ -7,6 +7,7 @@ import type { BrokerError } from "../../proto/errors.ts";
 import { errorOf } from "../../test/support/error-of.ts";
 import { batchId, namedBatch } from "../../test/support/replication/named-batch.ts";
 import { topicId, VirtualCluster, type VirtualNode } from "../../test/support/replication/virtual-cluster.ts";
+import type { PartitionLog } from "../log/partition-log.ts";
 import type { Partition } from "./partition.ts";
 
 async function startCluster(options: { min?: number; flushPolicy?: "durable" | "os"; nodes?: number } = {}) {
@@ -304,5 +305,18 @@ describe("reading", () => {
     expect(partition.deleteRecordsBefore({ offset: 3 })).toBe(3);
     await cluster.world.runFor(50);
     expect(cluster.nodes.map((node) => node.partition(0)!.logStartOffset)).toEqual([3, 3, 3]);
+  });
+
+  it.for([1, 3])("reports records as deleted only once a power cut of %i nodes keeps that", async (nodes) => {
+    const cluster = await startCluster({ nodes, min: 1 });
+    const { partition } = leaderOf(cluster);
+    await runUntilSettled(cluster, cluster.produce(0, { acks: -1, records: 4 }));
+    partition.deleteRecordsBefore({ offset: 3 });
+    while (partition.lowWatermark() < 3) await cluster.world.runFor(1);
+    const stored = cluster.nodes.map((node) => {
+      const { folder } = node.partition(0)!.log as PartitionLog;
+      return folder.directory.offsets.stored("start", folder.name);
+    });
+    expect(stored).toEqual(new Array(nodes).fill(3));
   });
 });
