@@ -56,6 +56,21 @@ describe.each([
     expect(await task.values()).toEqual([1, 2, 3]);
   });
 
+  it("stores where it begins before its first record is visible", async () => {
+    const tail = source({
+      start: { from: "" },
+      async *read({ offset, signal }) {
+        if (offset.from === "") yield { offset: { from: "today" } };
+        await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
+        yield { value: 1, offset: { from: "today" } };
+        await untilAborted(signal);
+      },
+    });
+    await using task = await run(tail, config);
+    await expect.poll(task.values).toEqual([1]);
+    expect(await task.offsets(task.name)).toEqual([{ from: "today" }]);
+  });
+
   it("stops at an offset, and reports it as stored before the generator ends", async () => {
     const events: string[] = [];
     const release = Promise.withResolvers<void>();

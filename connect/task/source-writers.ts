@@ -65,6 +65,8 @@ export class PlainSourceWriter implements SourceWriter {
   readonly #deps: WriterDeps;
   readonly #offsetsProducer: ProducerClient;
   readonly #offsets = new SourceOffsets<SourceOffset>();
+  /** The source partitions that have had a chunk. */
+  readonly #begun = new Set<string>();
   #storing: Promise<void> = Promise.resolve();
   #inFlight = 0;
   #hasFailed = false;
@@ -81,6 +83,10 @@ export class PlainSourceWriter implements SourceWriter {
     const groups = byTopic(records);
     let left = groups.size;
     if (left === 0) this.#offsets.written(submission);
+    const isFirst = !this.#begun.has(partitionKey);
+    this.#begun.add(partitionKey);
+    // A source that says where it begins must begin there again after a crash, not wherever it would by then.
+    if (isFirst && left === 0) return this.store();
     const waiting: Promise<void>[] = [];
     try {
       for (const [topic, group] of groups) {
