@@ -123,7 +123,11 @@ export async function electLeaders(
     readonly partitions?: readonly TopicPartition[];
   },
 ): Promise<LeaderElection[]> {
-  const isPreferred = query.election === "preferred";
+  // An unclean election can lose records, so it must never follow from a typing error.
+  const election = String(query?.election).toLowerCase();
+  if (election !== "preferred" && election !== "unclean")
+    throw new ClientError("INVALID_OPTION", 'electLeaders: election must be "preferred" or "unclean"');
+  const isPreferred = election === "preferred";
   const body = {
     electionType: isPreferred ? 0 : 1,
     topicPartitions: query.partitions === undefined ? null : groupByTopic(query.partitions),

@@ -166,6 +166,8 @@ describe("leadership", () => {
     for (let at = 0; at < 200 && (await leaders()).some(({ isr }) => isr.length < 3); at++)
       await new Promise((resolve) => setTimeout(resolve, 25));
     expect((await leaders()).map(({ leader }) => leader)).not.toEqual(preferred);
+    const misspelled = admin.electLeaders({ election: "prefered" as "preferred" });
+    await expect(misspelled).rejects.toMatchObject({ code: "INVALID_OPTION" });
     const results = await admin.electLeaders({ election: "preferred" });
     expect(results.every(({ error }) => error === null)).toBe(true);
     expect((await leaders()).map(({ leader }) => leader)).toEqual(preferred);
