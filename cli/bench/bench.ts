@@ -8,7 +8,7 @@ import { addCoresCommand } from "./cores.ts";
 import { addGroupsCommand } from "./groups.ts";
 import { addPartitionsCommand, addRunCommand, addSteadyCommand } from "./load.ts";
 import { addFailoverCommand, addRestartCommands } from "./own-clusters.ts";
-import { checkUnusedFlags } from "./unused-flags.ts";
+import { checkUnusedFlags, hideRefusedFlags } from "./unused-flags.ts";
 import { addWorkCommand } from "./work.ts";
 
 export function addBenchCommand(program: Command): void {
@@ -29,5 +29,6 @@ export function addBenchCommand(program: Command): void {
   addApplicationCommands(bench);
   addWorkCommand(bench);
   addAllCommand(bench);
+  hideRefusedFlags(bench);
   for (const command of bench.commands) command.exitOverride();
 }

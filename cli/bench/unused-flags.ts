@@ -29,6 +29,13 @@ const ignored: Readonly<Record<string, readonly string[]>> = {
   idle: ["--warmup"],
 };
 
+/** The help does not offer flags that would be refused. */
+export function hideRefusedFlags(bench: Command): void {
+  for (const command of bench.commands)
+    for (const option of command.options)
+      if (refused[command.name()]?.includes(option.long ?? "")) option.hideHelp();
+}
+
 /** Throws UsageError for a flag that the benchmark refuses. */
 export function checkUnusedFlags(command: Command, warn: (text: string) => void = progress): void {
   const name = command.name();
