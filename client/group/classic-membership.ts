@@ -120,6 +120,11 @@ export class ClassicMembership implements Membership {
     return this.#isSuspended || this.#isLost || this.#joinReason !== null || this.#isRebalancing;
   }
 
+  /** True while a join is in flight, so the group may have a generation that the member has yet to learn. */
+  get awaitsGeneration(): boolean {
+    return this.#phase === "joining";
+  }
+
   /** True if the coordinator cannot have removed the member for lack of heartbeats. */
   get isSessionConfirmed(): boolean {
     if (this.#confirmedAt === null) return false;

@@ -30,6 +30,8 @@ interface CommittedOffsetsDeps {
   readonly coordinator: CoordinatorConnection;
   readonly sleeper: Sleeper;
   readonly identity: () => MemberIdentity;
+  /** See `ClassicMembership.awaitsGeneration`. */
+  readonly awaitsGeneration: () => boolean;
   readonly groupId: string;
   readonly guard: CommitGuard;
   readonly topics: TopicLookup;
@@ -208,7 +210,7 @@ export class CommittedOffsets {
   }
 
   async #commitAsMember(entries: readonly CommitEntry[]): Promise<ErrorAction> {
-    const { identity, groupId } = this.#deps;
+    const { identity, awaitsGeneration, groupId } = this.#deps;
     const what = `commit offsets of group ${groupId}`;
     const before = identity();
     if (isBetweenGenerations(before)) {
@@ -216,6 +218,9 @@ export class CommittedOffsets {
       return { kind: "retry", error: brokerError(what, ErrorCode.ILLEGAL_GENERATION) };
     }
     const action = await this.#commitOnce(what, entries);
+    // The refusal can overtake the response to the member's own join, which comes on another connection.
+    if (action.kind === "lost" && hasBrokerCode(action.error, "ILLEGAL_GENERATION") && awaitsGeneration())
+      return { kind: "retry", error: action.error };
     const now = identity();
     const isSameMember =
       now.memberId === before.memberId && now.generationOrMemberEpoch === before.generationOrMemberEpoch;

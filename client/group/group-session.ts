@@ -119,7 +119,19 @@ export class GroupSession {
     });
     const identity = (): MemberIdentity => this.identity;
     const guard = new CommitGuard(env, cluster, settings.onEvent);
-    const offsets = new CommittedOffsets({ env, coordinator, sleeper, identity, groupId, guard, topics });
+    const offsets = new CommittedOffsets({
+      env,
+      coordinator,
+      sleeper,
+      identity,
+      awaitsGeneration: () => {
+        const member = this.#membership?.member;
+        return member instanceof ClassicMembership && member.awaitsGeneration;
+      },
+      groupId,
+      guard,
+      topics,
+    });
     const committer = new OffsetCommitter({
       env,
       settings,

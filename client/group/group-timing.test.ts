@@ -3,6 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { ErrorCode } from "../../proto/errors.ts";
 import { GroupFixture, type Protocol, type Reading } from "../../test/support/fakes/group-fixture.ts";
+import { skip } from "../run/failure-policy.ts";
 
 const share = (reading: Reading): number => reading.consumer.assignment().length;
 const protocols: Protocol[] = ["classic", "consumer"];
@@ -176,6 +177,66 @@ describe.each(protocols)("in a group of the %s protocol", (protocol) => {
     await fixture.until(() => fixture.isDivided([one, two]) && share(one) === 1);
     await fixture.world.runFor(5_000);
     expect(joins() - before).toBeLessThanOrEqual(protocol === "classic" ? 1 : 2);
+    await fixture.close();
+  });
+});
+
+describe("a cooperative member whose join response is late", () => {
+  const options = { assignors: ["cooperativeSticky"], autoCommit: false } as const;
+
+  /** Resolves once the coordinator has begun a generation that the first member does not know. */
+  async function rejoinLate(fixture: GroupFixture, rebalance: () => void): Promise<void> {
+    const [memberId] = fixture.groups.members("g");
+    let isJoining = false;
+    fixture.cluster.fault = ({ api, body }) => {
+      if (isJoining || api !== "JoinGroup" || body.memberId !== memberId) return null;
+      isJoining = true;
+      return { kind: "lateResponse", byMs: 300 };
+    };
+    rebalance();
+    await fixture.until(() => isJoining);
+    await fixture.world.runFor(50);
+  }
+
+  const committed = (fixture: GroupFixture, partition: number): number | undefined =>
+    fixture.groups.shard.store.group("g")?.offsets.get("t")?.get(partition)?.offset;
+
+  it("retries a commit that is refused for its former generation", async () => {
+    const fixture = new GroupFixture("classic", { partitions: 1 });
+    fixture.write("t", 0, 2);
+    const { consumer, seen, log } = fixture.read(options);
+    await fixture.until(() => seen.length === 2);
+    await rejoinLate(fixture, () => consumer.rejoin("a test"));
+    await fixture.world.run(consumer.commit());
+    expect([committed(fixture, 0), log]).toEqual([2, ["+t0"]]);
+    await fixture.close();
+  });
+
+  it("finishes the last commit of a run before it gives up a partition", async () => {
+    const fixture = new GroupFixture("classic", { partitions: 2 });
+    const consumer = fixture.make(options);
+    await fixture.world.run(consumer.subscribe(["t"]));
+    const stop = new AbortController();
+    let calls = 0;
+    const running = consumer.run({
+      signal: stop.signal,
+      onError: skip(),
+      eachRecord: async ({ offset }) => {
+        if (offset === 0) await consumer.commit();
+        calls++;
+        if (offset === 1) throw new Error("to be skipped");
+      },
+    });
+    for (const partition of [0, 1]) fixture.write("t", partition, 1);
+    await fixture.until(() => calls === 2);
+    for (const partition of [0, 1]) fixture.write("t", partition, 1);
+    await fixture.until(() => calls === 4);
+    await rejoinLate(fixture, () => fixture.read(options));
+    stop.abort();
+    await fixture.world.run(running);
+    await fixture.until(() => consumer.assignment().length === 1);
+    expect([committed(fixture, 0), committed(fixture, 1)]).toEqual([2, 2]);
+    await fixture.world.run(consumer.close());
     await fixture.close();
   });
 });

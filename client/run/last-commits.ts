@@ -20,6 +20,8 @@ export class LastCommits<R> {
   readonly #undone: HandlerCall<R>[] = [];
   /** By partition: the index of the furthest work whose handler has failed. */
   readonly #failedAt = new WeakMap<HandledPartition<R>, number>();
+  /** The commit at the end of the run, once it has begun. */
+  #ending: Promise<void> | null = null;
 
   constructor(env: Pick<ClientEnv, "clock" | "log">, source: RunSource<R>, partitions: HandledPartitions<R>) {
     this.#env = env;
@@ -40,19 +42,22 @@ export class LastCommits<R> {
 
   atRevocation(revoked: readonly TopicPartition[], handled: readonly HandledPartition<R>[]): Promise<void> {
     return this.#within(lastCommitMaxMs, async () => {
+      // An ending run has retired its partitions, and its commit may be waiting for this very rebalance.
+      if (this.#ending !== null) await this.#ending;
       await this.#commitOwed(handled);
       await this.#commitStarts(revoked, handled);
     });
   }
 
   atEnd(handled: readonly HandledPartition<R>[], leftMs: number): Promise<void> {
-    return this.#within(leftMs, async () => {
+    this.#ending = this.#within(leftMs, async () => {
       const takenBack = this.#undone.map(({ partition, job, marked }) =>
         this.#source.takeBack(partition, job.records[marked]?.raw.offset ?? Number.POSITIVE_INFINITY),
       );
       await Promise.all([...takenBack, this.#source.commitAtEnd(), this.#commitOwed(handled)]);
       await this.#commitStarts(null, handled);
     });
+    return this.#ending;
   }
 
   /**

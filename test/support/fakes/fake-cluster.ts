@@ -35,6 +35,8 @@ export type Fault =
   /** There is never a response. `carriedOut` tells whether the request is carried out. */
   | { kind: "silence"; carriedOut: boolean }
   | { kind: "delay"; ms: number }
+  /** The request is carried out at once, and its response is held back. */
+  | { kind: "lateResponse"; byMs: number }
   /** The response is sent twice. */
   | { kind: "twice" }
   /** The request is not carried out, and this is the response. */
@@ -192,6 +194,7 @@ export class FakeCluster {
       const response = fault?.kind === "answer" ? fault.body : await this.#carryOut(env, request, code);
       if (fault?.kind === "cutAfter") return socket.destroy();
       if (response === null) return;
+      if (fault?.kind === "lateResponse") await sleep(env.clock, fault.byMs);
       const bytes = encodeResponse({ api, version, correlationId, body: response as never });
       for (let n = fault?.kind === "twice" ? 2 : 1; n > 0; n--) socket.write([Uint8Array.from(bytes)]);
     };
