@@ -42,6 +42,8 @@ export function useServer<T extends AsyncDisposable>(start: () => Promise<T>): (
 export class Poller {
   offset: SourceOffset = {};
   stalled: string | null = null;
+  /** Runs while the poll is suspended. */
+  afterBatch: () => Promise<void> = async () => {};
   readonly warnings = new Set<string>();
   readonly rejections: string[] = [];
   readonly stopping = new AbortController();
@@ -81,6 +83,7 @@ export class Poller {
         this.offset = record.offset ?? this.offset;
         if (record.value !== undefined) records.push(record);
       }
+      await this.afterBatch();
       if (++count >= batches) break;
     }
     return records;

@@ -50,6 +50,19 @@ function testIds(create: Create): void {
     expect(await new Poller(db, bulk).ids()).toEqual([3, 2]);
   });
 
+  it.each([
+    ["a table", {}],
+    ["a query", { query: "SELECT * FROM t" }],
+  ])("reads %s that gains a column before each page in one poll, with all values", async (_name, config) => {
+    await using db = await create("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)");
+    const poller = new Poller(db, { ...byId, ...config, "batch.max.rows": 1 });
+    let next = 1;
+    poller.afterBatch = async () => {
+      await db.sql(`ALTER TABLE t ADD c${++next} INT; UPDATE t SET c${next} = 7 WHERE id = ${next}`);
+    };
+    expect(await poller.values()).toEqual([{ id: 1 }, { id: 2, c2: 7 }, { id: 3, c2: null, c3: 7 }]);
+  });
+
   it("refuses a nullable column, and otherwise warns of rows that it cannot place", async () => {
     await using db = await create(`CREATE TABLE t (id INT); INSERT INTO t VALUES (NULL), (1);
       CREATE VIEW v AS SELECT * FROM t`);

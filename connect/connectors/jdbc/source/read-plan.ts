@@ -106,6 +106,17 @@ export class ReadPlan {
     });
   }
 
+  hasColumns(columns: readonly SourceColumn[]): boolean {
+    return JSON.stringify(columns) === JSON.stringify(this.#columns);
+  }
+
+  /** True if a position means the same in both plans. */
+  ordersLike(other: ReadPlan): boolean {
+    const orderOf = ({ idColumn, timeColumns }: ReadPlan): string =>
+      JSON.stringify([idColumn, ...timeColumns].map((column) => [column?.name, column?.type]));
+    return orderOf(this) === orderOf(other);
+  }
+
   /** Like the Java connectors, accepts any case, and a qualified name such as `o.id` for a query. */
   #column(name: string, option: string): SourceColumn {
     const bare = name.trim().split(".").at(-1)!.toLowerCase();

@@ -2,7 +2,8 @@
 //
 // A row gets its id or timestamp when it is written, but becomes visible when it is committed, so rows can
 // appear out of order. A poll therefore notes the last position that it can see, waits for the transactions
-// that are open at that moment, and only then reads up to that position.
+// that are open at that moment, and only then reads up to that position. The columns can change at any
+// time, so each page is read in a transaction that checks them first.
 import type { SourceContext, SourceRecord } from "../../../connector.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
@@ -19,7 +20,7 @@ import {
   second,
   type TableOffset,
 } from "./positions.ts";
-import type { ReadPlan, TimeLimits } from "./read-plan.ts";
+import { ReadPlan, type TimeLimits } from "./read-plan.ts";
 import type { DatabaseTime, Scope, SourceDatabase } from "./source-database.ts";
 import type { SourceOptions } from "./source-options.ts";
 import { markOf, queryMarkOf, restartedMark } from "./table-mark.ts";
@@ -42,7 +43,7 @@ async function timeOf({ connection, timeQuery }: SourceDatabase): Promise<Databa
 
 export class TableReader {
   readonly #database: SourceDatabase;
-  readonly #plan: ReadPlan;
+  #plan: ReadPlan;
   readonly #context: Context;
   readonly #waiter: CommitWaiter;
   readonly #holdsInstants: boolean;
@@ -234,16 +235,21 @@ export class TableReader {
 
   /** With `checksUncommitted`, a page is first read with uncommitted rows, and ends before the first one. */
   async *#rowsBetween(start: Position, top: Position, checksUncommitted: boolean): AsyncGenerator<Records> {
-    const plan = this.#plan;
+    const { connection } = this.#database;
     let readsUncommitted = checksUncommitted;
     let position = start;
     // The extra row shows whether the page ends among rows with the same position.
-    let size = plan.pageSize + 1;
+    let size = this.#plan.pageSize + 1;
     for (;;) {
-      const sql = plan.page(position, top, size);
-      const written = readsUncommitted ? await this.#database.uncommittedRows!(sql) : [];
-      const rows = await this.#database.connection.rawRows(sql);
-      const { end, isBlocked } = pageEnd(plan, rows, written, size);
+      const before = this.#plan;
+      const written = readsUncommitted
+        ? await this.#database.uncommittedRows!(before.page(position, top, size))
+        : [];
+      if (!(await this.#beginRead())) return;
+      const plan = this.#plan;
+      const rows = await connection.rawRows(plan.page(position, top, size));
+      await connection.query("ROLLBACK");
+      const { end, isBlocked } = pageEnd(plan, rows, before, written, size);
       const complete = rows.filter((row) => end === null || comparePositions(plan.positionOf(row), end) < 0);
       if (complete.length > 0) {
         this.#waiter.resumed();
@@ -256,11 +262,27 @@ export class TableReader {
       else if (complete.length > 0) size = plan.pageSize + 1;
       else if (size <= groupMax) size = Math.min(size * 4, groupMax + 1);
       else {
-        yield* this.allRows(plan.rowsAt(end));
+        if (!(await this.#beginRead())) return;
+        yield* this.allRows(this.#plan.rowsAt(end));
+        await connection.query("ROLLBACK");
         yield [{ offset: this.#offsetAt(end) }];
         position = end;
       }
     }
+  }
+
+  /**
+   * Begins a transaction, and updates the plan. Reading the columns takes a lock, or in SQLite a snapshot, so
+   * they stay the same until the transaction ends, at the latest with the poll's connection. Returns false if
+   * the id or timestamp column has changed, which leaves the remaining rows to the next poll.
+   */
+  async #beginRead(): Promise<boolean> {
+    const before = this.#plan;
+    await this.#database.connection.query("BEGIN");
+    const columns = await this.#database.columns(before.relation);
+    if (before.hasColumns(columns)) return true;
+    this.#plan = new ReadPlan(this.#database, before.relation, columns, this.#context.options);
+    return this.#plan.ordersLike(before);
   }
 
   /** Of the rows with the same position, only the last has an offset. */
@@ -288,11 +310,12 @@ export class TableReader {
 
 /**
  * The first position for which a page may lack rows, or null if it lacks none. `written` is the same page,
- * read just before and with uncommitted rows. `isBlocked`: one of those is at that position.
+ * read just before by `writtenPlan`, with uncommitted rows. `isBlocked`: one of those is at that position.
  */
 function pageEnd(
   plan: ReadPlan,
   rows: readonly RawRow[],
+  writtenPlan: ReadPlan,
   written: readonly RawRow[],
   size: number,
 ): { readonly end: Position | null; readonly isBlocked: boolean } {
@@ -302,7 +325,7 @@ function pageEnd(
     .sort(comparePositions);
   if (written.length === 0) return { end, isBlocked: false };
   const committed = Map.groupBy(rows, (row) => plan.identityOf(row));
-  const missing = written.find((row) => committed.get(plan.identityOf(row))?.pop() === undefined);
+  const missing = written.find((row) => committed.get(writtenPlan.identityOf(row))?.pop() === undefined);
   const blocked = missing === undefined ? null : plan.positionOf(missing);
   const isBlocked = blocked !== null && (end === null || comparePositions(blocked, end) < 0);
   return { end: isBlocked ? blocked : end, isBlocked };
