@@ -4,6 +4,7 @@ import {
   closeSync,
   copyFileSync,
   existsSync,
+  mkdirSync,
   openSync,
   readFileSync,
   renameSync,
@@ -135,6 +136,47 @@ describe("rotation", () => {
     expect(await source.poll()).toEqual(["old 2", "old 3", "a longer new line 1", "new 2"]);
     expect(await source.poll()).toEqual([]);
     expect([...source.warnings]).toEqual([]);
+  });
+
+  test.each(cases)("a log that did not exist appears and is %s while the task is %s", async (name, state) => {
+    const { file, source } = follow(null);
+    writeFileSync(`${file}.2`, "from before the start\n");
+    utimesSync(`${file}.2`, 1, 1);
+    await source.poll();
+    expect(source.offset.position).toBe(0);
+    if (state === "stopped") source.restart();
+    writeFileSync(file, "old 1\nold 2\nold 3");
+    rotations[name]!(file);
+    appendFileSync(file, "new\n");
+    expect(await source.poll()).toEqual(["old 1", "old 2", "old 3", "new"]);
+    expect(await source.poll()).toEqual([]);
+    expect([...source.warnings]).toEqual([]);
+  });
+
+  test("a log whose folder did not exist is read from its oldest file, across restarts", async () => {
+    const folder = join(temporaryFolder(), "logs");
+    const file = join(folder, "a.log");
+    const source = new PolledSource(fileSource, { file, "batch.size": 1 });
+    await source.poll();
+    source.restart();
+    mkdirSync(folder);
+    for (const [index, ending] of [".2", ".1", ""].entries()) {
+      writeFileSync(file + ending, `${index}a\n${index}b\n`);
+      utimesSync(file + ending, 10 + index, 10 + index);
+    }
+    for (let polls = 0; polls < 8; polls++) await source.poll(() => source.restart());
+    expect(source.records.map(({ value }) => value)).toEqual(["0a", "0b", "1a", "1b", "2a", "2b"]);
+  });
+
+  test("a file rotated before the first poll stays unread if it grows and is compressed", async () => {
+    const { file, source } = follow(null);
+    writeFileSync(`${file}.1`, "before\n");
+    utimesSync(`${file}.1`, 1, 1);
+    await source.poll();
+    writeFileSync(`${file}.1.gz`, gzipSync("before\nlate\n"));
+    rmSync(`${file}.1`);
+    writeFileSync(file, "new\n");
+    expect(await source.poll()).toEqual(["new"]);
   });
 
   test.each(cases)(

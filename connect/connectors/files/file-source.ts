@@ -2,6 +2,7 @@
 import { createReadStream, fstatSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Socket } from "node:net";
+import { dirname } from "node:path";
 import { addAbortSignal, type Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isatty, ReadStream } from "node:tty";
@@ -13,7 +14,7 @@ import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
 import { copyOffset, DeferredOffset } from "../../task/source-offsets.ts";
-import { findWriters } from "./file-access.ts";
+import { findWriters, nullIfMissing } from "./file-access.ts";
 import { charset, formatProblem } from "./format-options.ts";
 import { contextBytes, contextOf, type Line, LineDecoder } from "./line-decoder.ts";
 import { FolderChanged, headBytes, LogFile, type LogPosition, rotatedFiles } from "./log-file.ts";
@@ -50,13 +51,18 @@ const table = {
   "poll.interval.ms": duration("Polling interval in milliseconds.", 500),
 };
 
-/** `previous` is the end of the file before, to which a writer may still append. */
-type LogOffset = LogPosition & LogHistory & { readonly previous?: LogPosition };
+/**
+ * `previous` is the end of the file before, to which a writer may still append. `preexisting` is set until
+ * the log first appears. It lists the ends of the rotated files that were there, each as POSITION:CHECKSUM.
+ */
+type LogOffset = LogPosition &
+  LogHistory & { readonly previous?: LogPosition; readonly preexisting?: string };
 type Context = SourceContext<OptionsOf<typeof table>, LogOffset>;
 type Batches = AsyncGenerator<SourceRecord<LogOffset>[]>;
 
 const valueSchema: Schema = { type: "string" };
 const lineBytesMax = 64 * 1024 * 1024;
+const preexistingMax = 32;
 
 function encodingFor(name: string, head: Uint8Array, { options }: Context): Encoding {
   try {
@@ -221,14 +227,14 @@ class Poll {
     const current = await this.#open(this.#path, false);
     stalled(current === null ? `${this.#path} does not exist` : null);
     const { size = 0, modifiedMs = 0 } = (await current?.status()) ?? {};
-    const file = offset.checksum === undefined ? null : await this.#fileOf(current);
+    const file = await (offset.checksum === undefined ? this.#firstFile(current) : this.#fileOf(current));
     if (file !== null) {
       this.#held.file = file;
       yield* this.#lateLines();
     }
     if (file !== null && file !== current) {
       if (!(yield* this.#afterRotation(file, current))) return;
-    } else if (current === null) return;
+    } else if (current === null) return yield* this.#noteAbsence();
     else if (file === null) {
       const isInside = offset.checksum === undefined && offset.position <= size;
       if (!isInside) await this.#checkTruncation(current);
@@ -241,6 +247,52 @@ class Poll {
     }
     this.#offset = { ...this.#offset, modifiedMs };
     yield* this.#lines(current!, false);
+  }
+
+  /** Stores which rotated files precede a log that has never existed, so that later ones stand out. */
+  async *#noteAbsence(): Batches {
+    const { position, checksum, preexisting } = this.#offset;
+    if (position > 0 || checksum !== undefined || preexisting !== undefined) return;
+    const hasFolder = (await stat(dirname(this.#path)).catch(nullIfMissing)) !== null;
+    const listed = hasFolder ? await rotatedFiles(this.#path) : [];
+    const ends: string[] = [];
+    // These can still get a later time, by a last write or by compression.
+    for (const rotated of listed.filter(({ isCompressed }) => !isCompressed).slice(-preexistingMax)) {
+      const end = await (await this.#openRotated(rotated))?.end();
+      if (end !== undefined && end.position > 0) ends.push(`${end.position}:${end.checksum}`);
+    }
+    // Just late enough that none of them counts as changed, even if its time was rounded down.
+    const newestMs = listed.at(-1)?.modifiedMs ?? 0;
+    const modifiedMs = newestMs + (newestMs % 1_000 === 0 ? 1_000 : 1);
+    yield [{ offset: { position, modifiedMs, older: listed.length, preexisting: ends.join() } }];
+  }
+
+  /** The oldest file that was rotated since the log was found absent. Moves the offset to its start. */
+  async #firstFile(current: LogFile | null): Promise<LogFile | null> {
+    const { preexisting, ...offset } = this.#offset;
+    if (preexisting === undefined || offset.position > 0) return null;
+    const ends = [...preexisting.matchAll(/(\d+):(\d+)/g)].map(([, position, checksum]) => ({
+      position: Number(position),
+      checksum: Number(checksum),
+    }));
+    const numbering = this.#context.options["file.rotation.numbering"];
+    const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
+    let first: { file: LogFile; rotated: RotatedFile } | null = null;
+    for (const rotated of listed.filter((one) => mayHaveChanged(one, offset.modifiedMs))) {
+      const file = await this.#openRotated(rotated);
+      if ((await Promise.all(ends.map((end) => file?.contains(end)))).includes(true)) continue;
+      if (await this.#isCopy(rotated, [current])) continue;
+      if (!rotated.isCertain)
+        this.#context.warn(
+          `${rotated.path} may be another log or a backup, so reading does not start there.`,
+        );
+      else if (file === null)
+        this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
+      else if (first === null || filesAfter(rotated, listed, {}, numbering)?.files.includes(first.rotated))
+        first = { file, rotated };
+    }
+    if (first !== null) this.#offset = { ...offset, ...startOf(first.file) };
+    return first?.file ?? null;
   }
 
   /** Lines that were appended to the previous file after the writer seemed to have left it. */
