@@ -133,7 +133,16 @@ function show(
     throw new UsageError(`--log ${[...unmet].join(", ")}: there is no such log, as in orders-0`);
 }
 
-function reportLines({ path, logs, bytes, findings, setAside }: DirectoryReport): string[] {
+const onlyInJournal = "may be only in the sync journal, until the node starts or `ottla log salvage` runs";
+
+function reportLines({
+  path,
+  logs,
+  bytes,
+  findings,
+  setAside,
+  journaledLogs = 0,
+}: DirectoryReport): string[] {
   const summary = `${path}: read ${logs} ${logs === 1 ? "log" : "logs"}, ${bytesText(bytes)}`;
   return [
     findings.length === 0 ? `${summary}; none is damaged` : summary,
@@ -141,16 +150,21 @@ function reportLines({ path, logs, bytes, findings, setAside }: DirectoryReport)
       `  ${log} is ${state}`,
       ...details.map((one) => `    ${one}`),
     ]),
+    ...(journaledLogs > 0 ? [`  the last records of ${journaledLogs} logs ${onlyInJournal}`] : []),
     ...setAside.flatMap((folder) => [`  set aside: ${basename(folder.path)}`, `    ${folder.reason}`]),
   ];
 }
 
 async function dump(path: string): Promise<void> {
   const { readingEnv } = await import("../../services/log-tools/stopped-node.ts");
-  const { dumpFolder, hasSegmentsToDump } = await import("../../services/log-tools/dump-folder.ts");
+  const { dumpFolder, hasSegmentsToDump, isInJournal } = await import(
+    "../../services/log-tools/dump-folder.ts"
+  );
   const env = readingEnv();
   const folder = resolve(path);
   const [, topic, partition] = /^(.+)-(\d+)(?:\.[\w-]{22}-\w+)?$/.exec(basename(folder)) ?? [];
+  if (await isInJournal(env, dirname(folder), basename(folder)))
+    progress(`the last records of ${folder} ${onlyInJournal}`);
   if (!hasSegmentsToDump(env, folder))
     throw new UsageError(`${folder} holds no segments; name a folder like orders-0`);
   if (topic === undefined) throw new UsageError(`${folder} names no partition; rename it like orders-0`);

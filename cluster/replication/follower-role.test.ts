@@ -60,10 +60,18 @@ async function setup(epochs: number[]) {
     batch.setLeaderEpoch(bytes, 0, 9);
     return bytes;
   };
-  return { world, log, start, part, records, events, errors, keepTail };
+  return { world, log, host, start, part, records, events, errors, keepTail };
 }
 
 describe("a follower", () => {
+  it("with the flush policy os does not keep a leader with `durable` waiting for a sync", async () => {
+    const { host, log, start, part, records } = await setup([]);
+    Object.assign(host.config, { flushPolicy: "os" });
+    const role = start(0);
+    role.receive(part({ records: records(0) }));
+    expect([log.durableEnd, role.position().durableOffset]).toEqual([0, log.end]);
+  });
+
   it("discards its log when the leader has purged what it lacks, once the checkpoints allow it", async () => {
     const { log, start, part, errors } = await setup([1, 2]);
     const role = start(2);

@@ -98,7 +98,8 @@ export class FollowerRole {
       leaderEpoch: this.leaderEpoch,
       readOffset: log.writtenEnd,
       lastEpoch: epochOfLastRecord(log),
-      durableOffset: log.durableEnd,
+      // During a rolling change of the policy, a `durable` leader would wait for syncs that never come.
+      durableOffset: this.flushPolicy === "os" ? log.writtenEnd : log.durableEnd,
       logStartOffset: log.storedStart,
       round: this.#round,
       stop: false,

@@ -197,7 +197,7 @@ type DeletedRecords = ResponseOf<"DeleteRecords">["topics"][number]["partitions"
 
 /**
  * The leader moves its log start offset, and responds once the logs of all in-sync replicas start there, so
- * that no election or crash brings the records back.
+ * that no election or crash brings the records back, unless a disk is too full to store that.
  */
 export async function handleDeleteRecords(
   deps: BrokerDeps,

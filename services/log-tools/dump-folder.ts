@@ -1,6 +1,8 @@
 // shell: `ottla log dump`: the intact records in a folder of segments, as a reader of committed records would
 // get them.
 import type { Env } from "../../base/ports/env.ts";
+import { logOfLabel } from "../../cluster/log/durability/journal-format.ts";
+import { readJournal } from "../../cluster/log/durability/journal-replay.ts";
 import { baseOffsetsOf } from "../../cluster/log/file-names.ts";
 import { OpenTransactions } from "../../cluster/log/open-transactions.ts";
 import { segmentPath } from "../../cluster/log/salvage/examine-log.ts";
@@ -49,6 +51,12 @@ export function* dumpFolder(env: DumpEnv, folder: string, summary: DumpSummary):
 
 export function hasSegmentsToDump({ disk }: DumpEnv, folder: string): boolean {
   return disk.isDirectory(folder) && baseOffsetsOf(disk.list(folder)).length > 0;
+}
+
+/** True if the sync journal of this directory has records of the log with this name. */
+export async function isInJournal(env: Env, directory: string, name: string): Promise<boolean> {
+  const { runs } = await readJournal(env, directory);
+  return runs.keys().some((label) => logOfLabel(label).name === name);
 }
 
 /** Yields the number of damaged bytes in their place. */

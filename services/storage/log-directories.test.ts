@@ -2,6 +2,7 @@
 // replica reports that it may have lost records. Also, when logs use the sync journal.
 import { describe, expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { emptyImage } from "../../cluster/metadata/image.ts";
 import { metadataVersionFeature } from "../../cluster/metadata/metadata-version.ts";
 import { openDirectory } from "../../test/support/log/log-model.ts";
@@ -49,5 +50,18 @@ describe("flush policy", () => {
     node.crash({ kind: "power", cutMode: "lost" });
     const afterStop = (await openDirectory(world, node)).directory;
     expect(mayHaveLostWrites(afterStop, "os")).toBe(false);
+  });
+
+  it("of the process that crashed decides, until the controller knows", async () => {
+    const world = createVirtualWorld({ seed: 1 });
+    const node = world.addNode("n1");
+    await openDirectory(world, node, undefined, { usesOsPolicy: true });
+    node.crash({ kind: "power" });
+    const options = { path: "/data", clusterId: "cluster", nodeId: 1, onFailed: () => {} };
+    await world.run(LogDirectory.open({ ...options, env: node.start() }), { withinMs: 5_000 });
+    node.crash({ kind: "power" });
+    expect(mayHaveLostWrites((await openDirectory(world, node)).directory, "durable")).toBe(true);
+    node.crash({ kind: "power" });
+    expect(mayHaveLostWrites((await openDirectory(world, node)).directory, "durable")).toBe(false);
   });
 });

@@ -17,6 +17,7 @@ interface DirectoryClaim {
   readonly clusterId: Uuid | null;
   readonly incarnationId: Uuid | null;
   readonly isMetadata: boolean;
+  readonly otherPaths: readonly string[];
 }
 
 /** Directories that failed while the node runs. */
@@ -73,7 +74,8 @@ export class LogDirectories {
         const clusterId = layout.clusterId ?? all[0]?.identity.clusterId ?? null;
         const isMetadata = all.length === 0;
         const incarnationId = config.isBroker && config.logDirs.includes(path) ? process.incarnationId : null;
-        const claim = { path, lock, clusterId, incarnationId, isMetadata };
+        const otherPaths = layout.paths.filter((other) => other !== path);
+        const claim = { path, otherPaths, lock, clusterId, incarnationId, isMetadata };
         const directory = await openDirectory(claim, { config, env, failed });
         if (directory !== null) all.push(directory);
       }
@@ -179,6 +181,7 @@ async function openDirectory(
       ...claim,
       nodeId: config.nodeId,
       reserveBytes: config.diskReserveBytes,
+      usesOsPolicy: config.flushPolicy === "os",
       onFailed: (reason) => {
         if (isMetadata) halt(env, `the metadata log directory failed: ${reason}`);
         else failed.add(directory.identity.directoryId);
@@ -206,10 +209,12 @@ function halt(env: Env, reason: string): void {
 
 /**
  * With flush policy `os` the last writes may have been in the page cache only: they are lost if the machine
- * restarted and the node was not stopped cleanly. With `durable` such writes were never acknowledged.
+ * restarted and the node was not stopped cleanly. With `durable` such writes were never acknowledged. The
+ * present policy stands in for that of an earlier release, which did not record it.
  */
 export function mayHaveLostWrites(directory: LogDirectory, flushPolicy: NodeConfig["flushPolicy"]): boolean {
-  return flushPolicy === "os" && !directory.wasClean && !directory.integrity.isSameBoot;
+  const { hadOsPolicy, isSameBoot } = directory.integrity;
+  return (hadOsPolicy || flushPolicy === "os") && !directory.wasClean && !isSameBoot;
 }
 
 /** For DescribeLogDirs. */

@@ -1,7 +1,8 @@
 // shell: whether a log directory is as the node's last process left it. Where it may not be, the controller
 // has to take its replicas out of the ISR. The file .clean-shutdown has three lines and a checksum:
 //
-//      clean | open       everything is on stable storage; or a process uses the directory, or crashed
+//      clean | open       everything is on stable storage; or a process uses the directory, or crashed.
+//                         It is "open-os" if that process has the flush policy os
 //      BOOT               of the machine: after a crash, unsynced writes are lost if it has changed
 //      EPOCH ID...        the history: the last registration that used the directory, by its broker epoch
 //                         and incarnation id, and the ids of the processes that have started since
@@ -44,6 +45,7 @@ interface IntegrityOptions {
   readonly folders: FoundFolders;
   readonly offsets: OffsetCheckpoints;
   readonly aside: SetAside;
+  readonly usesOsPolicy: boolean;
   onFailed(error: DiskError): void;
 }
 
@@ -66,6 +68,8 @@ export class DirectoryIntegrity {
   readonly wasClean: boolean;
   /** The machine has not restarted since the last process: its writes are at least in the page cache. */
   readonly isSameBoot: boolean;
+  /** The last process crashed with the flush policy `os`. False if an earlier release did not record that. */
+  readonly hadOsPolicy: boolean;
   readonly #options: IntegrityOptions;
   /** Files vanished after a crash, so the recovery points cannot show whether records did too. */
   readonly #hasLostFiles: boolean;
@@ -83,6 +87,7 @@ export class DirectoryIntegrity {
     const mark = readShutdownMark(env, path);
     this.#mark = mark ?? { state: "open", bootId: "", history: null };
     this.wasClean = mark?.state === "clean";
+    this.hadOsPolicy = mark?.state === "open-os";
     this.isSameBoot = mark?.bootId === env.host.bootId;
     // An earlier release wrote no checkpoint while there was nothing to store. Zero is the metadata log's id.
     const hadCheckpoint =
@@ -129,8 +134,9 @@ export class DirectoryIntegrity {
       const incarnationIds = [...history.incarnationIds, incarnationId];
       history = incarnationIds.length > incarnationsMax ? null : { ...history, incarnationIds };
     }
-    if (!this.wasClean && history === before.history) return;
-    this.#mark = { state: "open", bootId: this.wasClean ? env.host.bootId : before.bootId, history };
+    const state = this.hadOsPolicy ? before.state : this.#openState;
+    if (state === before.state && history === before.history) return;
+    this.#mark = { state, bootId: this.wasClean ? env.host.bootId : before.bootId, history };
     try {
       await this.#write();
     } catch (error) {
@@ -150,7 +156,11 @@ export class DirectoryIntegrity {
     this.#isReported = true;
     const folders = this.#unreported;
     this.#unreported = [];
-    this.#mark = { state: "open", bootId: env.host.bootId, history: registration ?? this.#mark.history };
+    this.#mark = {
+      state: this.#openState,
+      bootId: env.host.bootId,
+      history: registration ?? this.#mark.history,
+    };
     try {
       for (const path of folders) {
         const renamed = path.slice(0, -damagedSuffix.length) + setAsideSuffix;
@@ -171,6 +181,10 @@ export class DirectoryIntegrity {
     if (!this.#isReported && !this.wasClean) return;
     this.#mark = { ...this.#mark, state: "clean" };
     await this.#write();
+  }
+
+  get #openState(): string {
+    return this.#options.usesOsPolicy ? "open-os" : "open";
   }
 
   #write(): Promise<void> {

@@ -75,6 +75,10 @@ interface DirectoryOptions {
   segmentFilesOpenMax?: number;
   /** The disk space that records must leave free, in bytes. Default: 0. */
   reserveBytes?: number;
+  /** The node's other log directories. */
+  otherPaths?: readonly string[];
+  /** True if this process acknowledges writes that are only in the page cache. */
+  usesOsPolicy?: boolean;
 }
 
 export class LogDirectory implements ParentDirectory {
@@ -189,7 +193,11 @@ export class LogDirectory implements ParentDirectory {
     const aside = new SetAside(env, path, folders.aside);
     this.aside = aside;
     const deps = { env, path, offsets, aside, onFailed: onDiskFailed };
-    this.integrity = new DirectoryIntegrity({ ...deps, folders });
+    this.integrity = new DirectoryIntegrity({
+      ...deps,
+      folders,
+      usesOsPolicy: options.usesOsPolicy ?? false,
+    });
     // In the other cases files were removed, and the records may be the only copy of committed ones.
     const isPowerCut = !this.wasClean && !this.integrity.isSameBoot && !offsets.lacksRecoveryPoints;
     this.#unidentified = isPowerCut
@@ -213,7 +221,7 @@ export class LogDirectory implements ParentDirectory {
       const identity = await claimDirectory(env, path, options);
       const offsets = new OffsetCheckpoints(env, path);
       const replay = await beginReplay(
-        { env, path, offsets },
+        { env, path, offsets, otherPaths: options.otherPaths ?? [] },
         readShutdownMark(env, path)?.state === "clean",
       );
       const directory = new LogDirectory(options, { lock, identity }, offsets);

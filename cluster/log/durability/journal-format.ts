@@ -117,7 +117,7 @@ export function generationOf(header: Buffer): number {
 export function* readBlocks(
   file: Uint8Array,
   codecs: Codecs,
-): Generator<{ version: number; entries: JournalEntry[] | null }> {
+): Generator<{ version: number; byteLength: number; entries: JournalEntry[] | null }> {
   const bytes = asBuffer(file);
   for (let at = 0; at + blockHeaderBytes <= bytes.length; ) {
     const length = bytes.readUInt32BE(at + 4);
@@ -125,9 +125,26 @@ export function* readBlocks(
     const block = bytes.subarray(at, at + length);
     if (block.readUInt32BE(0) !== codecs.crc32c(block.subarray(4))) return;
     if (at > 0 && block.compare(bytes, 8, blockHeaderBytes, 8, blockHeaderBytes) !== 0) return;
-    yield { version: block[8]!, entries: block[8]! <= version ? readEntries(block) : null };
+    const entries = block[8]! <= version ? readEntries(block) : null;
+    yield { version: block[8]!, byteLength: length, entries };
     at += length;
   }
+}
+
+/**
+ * True if an intact block of the same generation follows the first broken one. A crash cannot cause that,
+ * because each block is synced before the next is written.
+ */
+export function hasDamagedBlock(file: Uint8Array, codecs: Codecs): boolean {
+  const bytes = asBuffer(file);
+  let end = 0;
+  for (const { byteLength } of readBlocks(bytes, codecs)) end += byteLength;
+  // A file is retired by zeroing its header, and keeps the other blocks of its generation.
+  if (bytes.length < blockHeaderBytes || (end === 0 && bytes[0] === 0)) return false;
+  const signature = bytes.subarray(8, blockHeaderBytes);
+  for (let at = bytes.indexOf(signature, end + 9); at >= 0; at = bytes.indexOf(signature, at + 1))
+    if (readBlocks(bytes.subarray(at - 8), codecs).next().done !== true) return true;
+  return false;
 }
 
 function readEntries(block: Buffer): JournalEntry[] {

@@ -15,7 +15,7 @@ import { batch, batchHeaderBytes, crcCoversFrom } from "../../../proto/batch/hea
 import { ForeignDirectoryError } from "../directories/directory-identity.ts";
 import { undoSegmentDeletions } from "../directories/file-deletion.ts";
 import type { OffsetCheckpoints } from "../directories/offset-checkpoints.ts";
-import { type FoundLog, restoreFolder } from "../directories/partition-folders.ts";
+import { type FoundLog, readTopicId, restoreFolder } from "../directories/partition-folders.ts";
 import { baseOffsetsOf, folderName, paddedOffset } from "../file-names.ts";
 import type { LogEnv } from "../log-folder.ts";
 import { findHeaderProblem } from "../segments/batch-check.ts";
@@ -24,6 +24,7 @@ import { readWholeFile, retryWhileDiskFull } from "./atomic-file.ts";
 import {
   blockHeaderBytes,
   generationOf,
+  hasDamagedBlock,
   journalFileNames,
   labelOf,
   logOfLabel,
@@ -38,6 +39,8 @@ interface Run {
   readonly from: SegmentPoint;
   readonly parts: Uint8Array[];
   endPosition: number;
+  /** The offset after its batches. */
+  end: number;
   /** It begins a log whose folder may never have reached the disk. */
   isNew: boolean;
 }
@@ -46,6 +49,8 @@ interface ReplayOptions {
   readonly env: LogEnv;
   readonly path: string;
   readonly offsets: OffsetCheckpoints;
+  /** The node's other log directories, to which the operator may have moved folders since the crash. */
+  readonly otherPaths: readonly string[];
 }
 
 /**
@@ -56,7 +61,10 @@ export async function beginReplay(
   options: ReplayOptions,
   wasClean: boolean,
 ): Promise<(logs: readonly FoundLog[]) => Promise<void>> {
-  const runs = wasClean ? new Map<string, Run>() : await readRuns(options.env, options.path);
+  const { runs, damaged } = wasClean
+    ? { runs: new Map<string, Run>(), damaged: [] }
+    : await readJournal(options.env, options.path);
+  for (const file of damaged) options.env.log.error({ file }, damagedJournalText);
   await restoreFolders(options, runs);
   return async (logs) => {
     await replayRuns(options, runs, logs);
@@ -73,16 +81,20 @@ async function restoreFolders({ env, path }: ReplayOptions, runs: Map<string, Ru
 }
 
 async function replayRuns(
-  { env, path, offsets }: ReplayOptions,
+  { env, path, offsets, otherPaths }: ReplayOptions,
   runs: Map<string, Run>,
   logs: readonly FoundLog[],
 ): Promise<void> {
   const restored = { logs: 0, bytes: 0 };
-  await forEachAtOnce(logs, logsAtOnce, async (log) => {
-    const name = folderName(log);
-    const run = runs.get(labelOf({ name, topicId: log.topicId }));
-    if (run === undefined) return;
-    const folder = `${path}/${name}`;
+  const here = new Set(logs.map((log) => labelOf({ name: folderName(log), topicId: log.topicId })));
+  await forEachAtOnce([...runs], logsAtOnce, async ([label, run]) => {
+    const { name, topicId } = logOfLabel(label);
+    // A log that the broker itself has removed from this directory is not in the checkpoints.
+    const isMoved = (to: string): boolean =>
+      offsets.topicIdOf(name) === topicId && readTopicId(env.disk, `${to}/${name}`) === topicId;
+    const directory = here.has(label) ? path : otherPaths.find(isMoved);
+    if (directory === undefined) return;
+    const folder = `${directory}/${name}`;
     // If left to recovery, this could join restored records to segments from after a truncation.
     const startOffset = undoSegmentDeletions(env.disk, folder, offsets.get("start", name));
     const target = { folder, recoveryPoint: offsets.get("recovery", name), startOffset };
@@ -94,14 +106,15 @@ async function replayRuns(
     env.log.info({ directory: path, ...restored }, "restored records from the sync journal");
 }
 
-/** Returns what the journal holds of a log: its last records, or a new log as a whole. */
-export async function journaledRuns(
-  env: LogEnv,
-  path: string,
-): Promise<(log: FoundLog) => Pick<Run, "from" | "isNew"> | undefined> {
-  const runs = await readRuns(env, path);
-  return (log) => runs.get(labelOf({ name: folderName(log), topicId: log.topicId }));
+interface JournalContents {
+  /** By label: the last records of a log, or a new log as a whole. */
+  readonly runs: Map<string, Run>;
+  /** The paths of the files that cannot be read to their end. */
+  readonly damaged: readonly string[];
 }
+
+export const damagedJournalText =
+  "the sync journal is damaged; if the machine lost power, the records of the last moments may be lost here";
 
 /** Only once all logs have synced their own files. */
 export async function removeJournal(env: LogEnv, path: string): Promise<void> {
@@ -127,9 +140,12 @@ function filesByAge(disk: Disk, directory: string): string[] {
   return paths.length < 2 || age(paths[0]!) <= age(paths[1]!) ? paths : paths.reverse();
 }
 
-/** By label. */
-async function readRuns({ disk, codecs, clock }: LogEnv, directory: string): Promise<Map<string, Run>> {
+export async function readJournal(
+  { disk, codecs, clock }: LogEnv,
+  directory: string,
+): Promise<JournalContents> {
   const runs = new Map<string, Run>();
+  const damaged: string[] = [];
   for (const path of filesByAge(disk, directory)) {
     const bytes = readWholeFile(disk, path)!;
     for (const { version, entries } of readBlocks(bytes, codecs)) {
@@ -142,18 +158,21 @@ async function readRuns({ disk, codecs, clock }: LogEnv, directory: string): Pro
       for (const { label, from, batches } of entries) {
         const run = runs.get(label);
         const endPosition = from.position + batches.length;
+        const { end } = batchesBelow(batches, from);
         if (batches.length === 0) {
           if (from.position === 0) runs.delete(label);
           else if (run !== undefined) run.isNew = false;
         } else if (run?.from.baseOffset === from.baseOffset && run.endPosition === from.position) {
           run.parts.push(batches);
           run.endPosition = endPosition;
-        } else runs.set(label, { from, parts: [batches], endPosition, isNew: from.position === 0 });
+          run.end = end;
+        } else runs.set(label, { from, parts: [batches], endPosition, end, isNew: from.position === 0 });
       }
     }
+    if (hasDamagedBlock(bytes, codecs)) damaged.push(path);
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
   }
-  return runs;
+  return { runs, damaged };
 }
 
 /** The records were acknowledged, so the directory cannot be used without them. */
@@ -182,7 +201,7 @@ async function replayLog(
   const live = `${paddedOffset(run.from.baseOffset)}.log`;
   const all = Buffer.concat(run.parts);
   const bases = baseOffsetsOf(disk.list(folder));
-  if (run.isNew && bases.every((base) => base > startOffset) && batchesBelow(all, run.from).end > startOffset)
+  if (run.isNew && bases.every((base) => base > startOffset) && run.end > startOffset)
     disk.open(`${folder}/${live}`, { create: true }).close();
   const names = disk.list(folder);
   const later = bases.filter((base) => base > run.from.baseOffset);

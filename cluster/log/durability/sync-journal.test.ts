@@ -8,9 +8,11 @@ import { readBatches } from "../../../proto/batch/read.ts";
 import { countingDisk } from "../../../test/support/log/disks.ts";
 import { runJournalModel } from "../../../test/support/log/journal-model.ts";
 import { logConfig, openDirectory, topicId } from "../../../test/support/log/log-model.ts";
+import { LogDirectory } from "../directories/log-directory.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { LogDamagedError } from "../recovery.ts";
 import type { LogConfig } from "../replica-log.ts";
+import { readJournal } from "./journal-replay.ts";
 
 const segment = "/data/flights-0/00000000000000000000.log";
 const journal = "/data/sync-journal.0";
@@ -355,6 +357,23 @@ describe("a replay of the sync journal", () => {
     expect((await open()).directory.openLog(key, otherId, logConfig).end).toBe(1);
   });
 
+  it("follows a folder that was moved to another directory after the crash", async () => {
+    const { write, directory, world, node, cutPower } = await fixture();
+    directory.setHighWatermark({ topicName: "flights", partition: 0 }, 1);
+    await world.runFor(1_500);
+    await write("b");
+    cutPower();
+    const env = node.start();
+    env.disk.makeDirectory("/other");
+    env.disk.rename("/data/flights-0", "/other/flights-0");
+    const options = { env, clusterId: "cluster", nodeId: 1, onFailed: () => {} };
+    const open = (path: string, other: string) =>
+      world.run(LogDirectory.open({ ...options, path, otherPaths: [other] }), { withinMs: 1_000 });
+    await open("/data", "/other");
+    const other = await open("/other", "/data");
+    expect(other.openLog({ topicName: "flights", partition: 0 }, topicId, logConfig).end).toBe(2);
+  });
+
   it("reports committed records as damage if the journal has lost them", async () => {
     const { write, directory, world, node, open, cutPower } = await fixture();
     await write("b");
@@ -364,6 +383,18 @@ describe("a replay of the sync journal", () => {
     node.disk.rot(journal, 30);
     const { log } = await open();
     expect(() => log(0)).toThrow(LogDamagedError);
+  });
+
+  it.each([
+    ["its first block", 30, true],
+    ["its second block", 400, true],
+    ["its last block, which may be torn", 700, false],
+  ])("knows whether a broken byte in %s is damage", async (_, position, isDamage) => {
+    const { write, world, node, env } = await fixture();
+    await write("b", "c", "d");
+    node.disk.rot(journal, position);
+    const { damaged } = await world.run(readJournal(env, "/data"), { withinMs: 1_000 });
+    expect(damaged).toEqual(isDamage ? [journal] : []);
   });
 
   it("waits for space instead of dropping records", async () => {

@@ -7,6 +7,7 @@ import type { VirtualNode } from "../../../base/virtual/node.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
 import { DiskFullError } from "../../../cluster/log/directories/directory-health.ts";
 import { LogDirectory } from "../../../cluster/log/directories/log-directory.ts";
+import { damagedJournalText } from "../../../cluster/log/durability/journal-replay.ts";
 import type { PartitionLog } from "../../../cluster/log/partition-log.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
 import { readBatches } from "../../../proto/batch/read.ts";
@@ -74,6 +75,9 @@ class JournalModelRun {
     const env = this.#node.start();
     const log = Object.assign(Object.create(env.log), {
       info: (_: object, text: string) => (this.counts.restores += text.startsWith("restored") ? 1 : 0),
+      error: (_: object, text: string) => {
+        if (text === damagedJournalText) throw new Error(`seed ${this.#seed}: a crash was taken for damage`);
+      },
     });
     this.#env = { ...env, log };
     this.#hasFailed = false;

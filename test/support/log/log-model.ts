@@ -47,7 +47,12 @@ export async function openDirectory(
   world: VirtualWorld,
   node: VirtualNode,
   onFailed = (_: string): void => {},
-  more: { segmentFilesOpenMax?: number; reserveBytes?: number; env?: ReturnType<VirtualNode["start"]> } = {},
+  more: {
+    segmentFilesOpenMax?: number;
+    reserveBytes?: number;
+    usesOsPolicy?: boolean;
+    env?: ReturnType<VirtualNode["start"]>;
+  } = {},
 ) {
   const { env = node.start(), ...rest } = more;
   const options = { env, path: "/data", clusterId: "cluster", nodeId: 1, onFailed, ...rest };
