@@ -251,6 +251,9 @@ export class RunningNode {
     const { config, env, directories } = this.#deps;
     await this.raft.start();
     const damaged = (await this.brokerServer?.logs.recoverAll(env.clock)) ?? [];
+    // The registration clears the mark of an `os` process, so its writes must be on the disk by then.
+    for (const { integrity, rounds } of directories.all)
+      if (integrity.reliedOnCache && config.flushPolicy === "durable") await rounds.idle();
     return [...new Set([...damaged, ...directories.uncleanIds(config.flushPolicy)])];
   }
 

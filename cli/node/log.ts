@@ -96,11 +96,14 @@ async function salvage(paths: string[], options: LogOptions): Promise<void> {
 }
 
 /** The same directory of the same broker in each of `paths`: an extra broker has one below each. */
-function siblingsOf(directory: string, paths: readonly string[]): Pick<LogSelection, "isElsewhere"> {
+function siblingsOf(
+  directory: string,
+  paths: readonly string[],
+): Pick<LogSelection, "isElsewhere"> & { otherPaths: string[] } {
   const roots = paths.map((path) => resolve(path));
   const below = roots.includes(directory) ? "" : relative(dirname(dirname(directory)), directory);
   const others = roots.map((root) => join(root, below)).filter((other) => other !== directory);
-  return { isElsewhere: (name) => others.some((other) => existsSync(join(other, name))) };
+  return { isElsewhere: (name) => others.some((other) => existsSync(join(other, name))), otherPaths: others };
 }
 
 function selectionOf({

@@ -5,6 +5,7 @@ import type { Uuid } from "../../base/uuid.ts";
 import { ForeignDirectoryError, readIdentity } from "../../cluster/log/directories/directory-identity.ts";
 import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { type FoundLog, readTopicId } from "../../cluster/log/directories/partition-folders.ts";
+import { damagedJournalText } from "../../cluster/log/durability/journal-replay.ts";
 import { baseOffsetsOf, folderName, reasonFile } from "../../cluster/log/file-names.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
 import { lossLines } from "../../cluster/log/salvage/repair-plan.ts";
@@ -18,10 +19,11 @@ const config = { ...metadataLogConfig, isGapless: false };
 export async function salvageDirectory(
   env: Env,
   path: string,
-  selection: LogSelection & { readonly restored: readonly string[] },
+  selection: LogSelection & { readonly restored: readonly string[]; readonly otherPaths?: readonly string[] },
 ): Promise<DirectoryReport> {
   const { clusterId, nodeId } = readIdentity(env.disk, path)!;
-  const directory = await LogDirectory.open({ env, path, clusterId, nodeId, onFailed: () => {} });
+  const { otherPaths = [] } = selection;
+  const directory = await LogDirectory.open({ env, path, otherPaths, clusterId, nodeId, onFailed: () => {} });
   try {
     const restored: FoundLog[] = [];
     for (const folder of selection.restored) restored.push(await restore(directory, folder));
@@ -35,7 +37,9 @@ export async function salvageDirectory(
         selection.includes(folderName(log)) &&
         !restored.some((one) => folderName(one) === folderName(log)),
     );
-    const findings: LogFinding[] = [];
+    const findings: LogFinding[] = directory.integrity.hasDamagedJournal
+      ? [{ log: "sync-journal", state: "salvaged", lost: [], details: [damagedJournalText] }]
+      : [];
     let bytes = 0;
     for (const log of [...restored, ...others]) {
       const name = folderName(log);

@@ -213,8 +213,8 @@ function halt(env: Env, reason: string): void {
  * present policy stands in for that of an earlier release, which did not record it.
  */
 export function mayHaveLostWrites(directory: LogDirectory, flushPolicy: NodeConfig["flushPolicy"]): boolean {
-  const { hadOsPolicy, isSameBoot } = directory.integrity;
-  return (hadOsPolicy || flushPolicy === "os") && !directory.wasClean && !isSameBoot;
+  const { reliedOnCache, isSameBoot } = directory.integrity;
+  return (reliedOnCache || flushPolicy === "os") && !directory.wasClean && !isSameBoot;
 }
 
 /** For DescribeLogDirs. */

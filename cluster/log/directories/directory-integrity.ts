@@ -2,7 +2,7 @@
 // has to take its replicas out of the ISR. The file .clean-shutdown has three lines and a checksum:
 //
 //      clean | open       everything is on stable storage; or a process uses the directory, or crashed.
-//                         It is "open-os" if that process has the flush policy os
+//                         It is "open-os" if acknowledged writes may be in the page cache alone
 //      BOOT               of the machine: after a crash, unsynced writes are lost if it has changed
 //      EPOCH ID...        the history: the last registration that used the directory, by its broker epoch
 //                         and incarnation id, and the ids of the processes that have started since
@@ -68,8 +68,12 @@ export class DirectoryIntegrity {
   readonly wasClean: boolean;
   /** The machine has not restarted since the last process: its writes are at least in the page cache. */
   readonly isSameBoot: boolean;
-  /** The last process crashed with the flush policy `os`. False if an earlier release did not record that. */
-  readonly hadOsPolicy: boolean;
+  /**
+   * Acknowledged writes may have been in the page cache alone: the last process crashed with the flush policy
+   * `os`, which earlier releases did not record, or its sync journal is damaged.
+   */
+  reliedOnCache: boolean;
+  hasDamagedJournal = false;
   readonly #options: IntegrityOptions;
   /** Files vanished after a crash, so the recovery points cannot show whether records did too. */
   readonly #hasLostFiles: boolean;
@@ -87,7 +91,7 @@ export class DirectoryIntegrity {
     const mark = readShutdownMark(env, path);
     this.#mark = mark ?? { state: "open", bootId: "", history: null };
     this.wasClean = mark?.state === "clean";
-    this.hadOsPolicy = mark?.state === "open-os";
+    this.reliedOnCache = mark?.state === "open-os";
     this.isSameBoot = mark?.bootId === env.host.bootId;
     // An earlier release wrote no checkpoint while there was nothing to store. Zero is the metadata log's id.
     const hadCheckpoint =
@@ -123,7 +127,9 @@ export class DirectoryIntegrity {
    * Removes the clean-shutdown mark, because from now on this process can crash. `incarnationId` is null
    * unless this process will register with the directory.
    */
-  async begin(incarnationId: Uuid | null): Promise<void> {
+  async begin(incarnationId: Uuid | null, hasDamagedJournal: boolean): Promise<void> {
+    this.hasDamagedJournal = hasDamagedJournal;
+    this.reliedOnCache ||= hasDamagedJournal;
     const { env, path } = this.#options;
     const before = this.#mark;
     // No registration matches an empty list.
@@ -134,7 +140,7 @@ export class DirectoryIntegrity {
       const incarnationIds = [...history.incarnationIds, incarnationId];
       history = incarnationIds.length > incarnationsMax ? null : { ...history, incarnationIds };
     }
-    const state = this.hadOsPolicy ? before.state : this.#openState;
+    const state = this.reliedOnCache ? "open-os" : this.#openState;
     if (state === before.state && history === before.history) return;
     this.#mark = { state, bootId: this.wasClean ? env.host.bootId : before.bootId, history };
     try {

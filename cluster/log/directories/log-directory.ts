@@ -225,9 +225,10 @@ export class LogDirectory implements ParentDirectory {
         readShutdownMark(env, path)?.state === "clean",
       );
       const directory = new LogDirectory(options, { lock, identity }, offsets);
-      await replay(directory.found);
+      // Before the journal is removed, so that its damage is not forgotten.
+      await directory.integrity.begin(options.incarnationId ?? null, replay.isDamaged);
+      await replay.finish(directory.found);
       await directory.aside.moveUnidentified(directory.#unidentified);
-      await directory.integrity.begin(options.incarnationId ?? null);
       directory.deletion.start();
       directory.checkpointSoon();
       directory.#scheduleCheckpoint();

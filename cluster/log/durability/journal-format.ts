@@ -20,6 +20,8 @@ export const journalFileNames: readonly string[] = ["sync-journal.0", "sync-jour
 export const blockHeaderBytes = 21;
 export const saltBytes = 8;
 const version = 2;
+/** More than two of the largest blocks. */
+const searchedBytesMax = 5 * 1024 * 1024;
 /** An entry without its label and its batches. */
 const entryHeaderBytes = 46;
 
@@ -139,12 +141,34 @@ export function hasDamagedBlock(file: Uint8Array, codecs: Codecs): boolean {
   const bytes = asBuffer(file);
   let end = 0;
   for (const { byteLength } of readBlocks(bytes, codecs)) end += byteLength;
+  if (bytes.length < blockHeaderBytes) return false;
+  if (end === 0 && hasDamagedStart(bytes, codecs)) return true;
   // A file is retired by zeroing its header, and keeps the other blocks of its generation.
-  if (bytes.length < blockHeaderBytes || (end === 0 && bytes[0] === 0)) return false;
+  if (end === 0 && bytes[0] === 0) return false;
   const signature = bytes.subarray(8, blockHeaderBytes);
   for (let at = bytes.indexOf(signature, end + 9); at >= 0; at = bytes.indexOf(signature, at + 1))
-    if (readBlocks(bytes.subarray(at - 8), codecs).next().done !== true) return true;
+    if (isBlock(bytes.subarray(at - 8), codecs)) return true;
   return false;
+}
+
+/** For damage to the generation and salt of the first block, by which the others are found. */
+function hasDamagedStart(bytes: Buffer, codecs: Codecs): boolean {
+  // More is zero than a retirement leaves.
+  if (bytes.subarray(0, blockHeaderBytes + 2).every((byte) => byte === 0)) {
+    const searched = bytes.subarray(0, searchedBytesMax);
+    for (let at = searched.indexOf(version, 8); at >= 0; at = searched.indexOf(version, at + 1))
+      if (isBlock(searched.subarray(at - 8), codecs)) return true;
+    return false;
+  }
+  const length = bytes.readUInt32BE(4);
+  if (length < blockHeaderBytes || !isBlock(bytes.subarray(length), codecs)) return false;
+  const repaired = Buffer.from(bytes.subarray(0, length));
+  bytes.copy(repaired, 8, length + 8, length + blockHeaderBytes);
+  return isBlock(repaired, codecs);
+}
+
+function isBlock(bytes: Buffer, codecs: Codecs): boolean {
+  return readBlocks(bytes, codecs).next().done !== true;
 }
 
 function readEntries(block: Buffer): JournalEntry[] {

@@ -54,27 +54,33 @@ interface ReplayOptions {
 }
 
 /**
- * Restores the folders of new logs. Resolves with the rest of the replay, for the logs that are then found.
+ * Restores the folders of new logs. `finish` is the rest of the replay, for the logs that are then found.
  * After a clean shutdown the segments are complete, and any journal is left over from an earlier crash.
  */
 export async function beginReplay(
   options: ReplayOptions,
   wasClean: boolean,
-): Promise<(logs: readonly FoundLog[]) => Promise<void>> {
+): Promise<{ isDamaged: boolean; finish(logs: readonly FoundLog[]): Promise<void> }> {
   const { runs, damaged } = wasClean
     ? { runs: new Map<string, Run>(), damaged: [] }
     : await readJournal(options.env, options.path);
   for (const file of damaged) options.env.log.error({ file }, damagedJournalText);
   await restoreFolders(options, runs);
-  return async (logs) => {
+  const finish = async (logs: readonly FoundLog[]): Promise<void> => {
     await replayRuns(options, runs, logs);
     await removeJournal(options.env, options.path);
   };
+  return { isDamaged: damaged.length > 0, finish };
 }
 
-async function restoreFolders({ env, path }: ReplayOptions, runs: Map<string, Run>): Promise<void> {
+async function restoreFolders(
+  { env, path, otherPaths }: ReplayOptions,
+  runs: Map<string, Run>,
+): Promise<void> {
   const newLogs = [...runs].filter(([, { isNew }]) => isNew).map(([label]) => logOfLabel(label));
   await forEachAtOnce(newLogs, logsAtOnce, async ({ name, topicId }) => {
+    const isMoved = (to: string): boolean => readTopicId(env.disk, `${to}/${name}`) === topicId;
+    if (!env.disk.exists(`${path}/${name}`) && otherPaths.some(isMoved)) return;
     await waitForSpace(env, `${path}/${name}`, () => restoreFolder(env.disk, `${path}/${name}`, topicId));
   });
   if (newLogs.length > 0) await waitForSpace(env, path, () => env.disk.syncDirectory(path));
@@ -91,7 +97,8 @@ async function replayRuns(
     const { name, topicId } = logOfLabel(label);
     // A log that the broker itself has removed from this directory is not in the checkpoints.
     const isMoved = (to: string): boolean =>
-      offsets.topicIdOf(name) === topicId && readTopicId(env.disk, `${to}/${name}`) === topicId;
+      (run.isNew || offsets.topicIdOf(name) === topicId) &&
+      readTopicId(env.disk, `${to}/${name}`) === topicId;
     const directory = here.has(label) ? path : otherPaths.find(isMoved);
     if (directory === undefined) return;
     const folder = `${directory}/${name}`;

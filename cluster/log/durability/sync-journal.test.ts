@@ -387,6 +387,7 @@ describe("a replay of the sync journal", () => {
 
   it.each([
     ["its first block", 30, true],
+    ["the salt of its first block", 15, true],
     ["its second block", 400, true],
     ["its last block, which may be torn", 700, false],
   ])("knows whether a broken byte in %s is damage", async (_, position, isDamage) => {
@@ -395,6 +396,21 @@ describe("a replay of the sync journal", () => {
     node.disk.rot(journal, position);
     const { damaged } = await world.run(readJournal(env, "/data"), { withinMs: 1_000 });
     expect(damaged).toEqual(isDamage ? [journal] : []);
+  });
+
+  it("remembers damage, here a zeroed start, until the controller knows", async () => {
+    const { write, world, node, open, cutPower } = await fixture();
+    await write("b", "c", "d");
+    cutPower();
+    const env = node.start();
+    const file = env.disk.open(journal, { create: false });
+    file.writeAt([new Uint8Array(512)], 0);
+    const options = { env, path: "/data", clusterId: "cluster", nodeId: 1, onFailed: () => {} };
+    await world.run(LogDirectory.open(options), { withinMs: 1_000 });
+    cutPower();
+    expect((await open()).directory.integrity).toMatchObject({ reliedOnCache: true, isSameBoot: false });
+    cutPower();
+    expect((await open()).directory.integrity.reliedOnCache).toBe(false);
   });
 
   it("waits for space instead of dropping records", async () => {
