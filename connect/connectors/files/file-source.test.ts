@@ -162,18 +162,42 @@ describe("rotation", () => {
     mkdirSync(folder);
     for (const [index, ending] of [".2", ".1", ""].entries()) {
       writeFileSync(file + ending, `${index}a\n${index}b\n`);
-      utimesSync(file + ending, 10 + index, 10 + index);
+      const seconds = Math.floor(Date.now() / 1_000) + index;
+      utimesSync(file + ending, seconds, seconds);
     }
     for (let polls = 0; polls < 8; polls++) await source.poll(() => source.restart());
     expect(source.records.map(({ value }) => value)).toEqual(["0a", "0b", "1a", "1b", "2a", "2b"]);
   });
 
-  test("a file rotated before the first poll stays unread if it grows and is compressed", async () => {
+  test("old files that turn up after the first poll stay unread", async () => {
+    const { file, source } = follow(null);
+    await source.poll();
+    writeFileSync(`${file}.1`, "last year\n");
+    utimesSync(`${file}.1`, 10_000, 10_000);
+    writeFileSync(file, "new\n");
+    expect(await source.poll()).toEqual(["new"]);
+  });
+
+  test.each([
+    ["has only the header", -86_400],
+    ["is dated tomorrow", 86_400],
+  ])("an old file that %s hides no later one", async (_, ageSeconds) => {
+    const { file, source } = follow(null);
+    const old = `${file}-2026-01-01`;
+    writeFileSync(old, "id\n");
+    utimesSync(old, Date.now() / 1_000 + ageSeconds, Date.now() / 1_000 + ageSeconds);
+    await source.poll();
+    writeFileSync(`${file}-2026-01-02`, "id\n1\n");
+    writeFileSync(file, "id\n2\n");
+    expect(await source.poll()).toEqual(["id", "1", "id", "2"]);
+  });
+
+  test("a file rotated before the first poll stays unread if it is compressed later", async () => {
     const { file, source } = follow(null);
     writeFileSync(`${file}.1`, "before\n");
     utimesSync(`${file}.1`, 1, 1);
     await source.poll();
-    writeFileSync(`${file}.1.gz`, gzipSync("before\nlate\n"));
+    writeFileSync(`${file}.1.gz`, gzipSync("before\n"));
     rmSync(`${file}.1`);
     writeFileSync(file, "new\n");
     expect(await source.poll()).toEqual(["new"]);

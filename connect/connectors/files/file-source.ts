@@ -63,6 +63,8 @@ type Batches = AsyncGenerator<SourceRecord<LogOffset>[]>;
 const valueSchema: Schema = { type: "string" };
 const lineBytesMax = 64 * 1024 * 1024;
 const preexistingMax = 32;
+/** How far the clock of a file server may be behind. */
+const clockSkewMs = 600_000;
 
 function encodingFor(name: string, head: Uint8Array, { options }: Context): Encoding {
   try {
@@ -256,14 +258,17 @@ class Poll {
     const hasFolder = (await stat(dirname(this.#path)).catch(nullIfMissing)) !== null;
     const listed = hasFolder ? await rotatedFiles(this.#path) : [];
     const ends: string[] = [];
-    // These can still get a later time, by a last write or by compression.
-    for (const rotated of listed.filter(({ isCompressed }) => !isCompressed).slice(-preexistingMax)) {
+    // These can still get a later time, by compression or a copy.
+    for (const rotated of listed.slice(-preexistingMax)) {
       const end = await (await this.#openRotated(rotated))?.end();
       if (end !== undefined && end.position > 0) ends.push(`${end.position}:${end.checksum}`);
     }
     // Just late enough that none of them counts as changed, even if its time was rounded down.
     const newestMs = listed.at(-1)?.modifiedMs ?? 0;
-    const modifiedMs = newestMs + (newestMs % 1_000 === 0 ? 1_000 : 1);
+    const afterNewestMs = newestMs + (newestMs % 1_000 === 0 ? 1_000 : 1);
+    // Old files may turn up later, as with a folder that is mounted late, and one may be dated in the future.
+    const nowMs = Date.now();
+    const modifiedMs = Math.max(nowMs - clockSkewMs, afterNewestMs > nowMs + 1_000 ? 0 : afterNewestMs);
     yield [{ offset: { position, modifiedMs, older: listed.length, preexisting: ends.join() } }];
   }
 
@@ -280,12 +285,17 @@ class Poll {
     let first: { file: LogFile; rotated: RotatedFile } | null = null;
     for (const rotated of listed.filter((one) => mayHaveChanged(one, offset.modifiedMs))) {
       const file = await this.#openRotated(rotated);
-      if ((await Promise.all(ends.map((end) => file?.contains(end)))).includes(true)) continue;
+      // A longer file may only begin with the same header.
+      const endsAt = async (end: (typeof ends)[number]): Promise<boolean> =>
+        file !== null && (await file.contains(end)) && (await file.bytes(end.position, 1)).length === 0;
+      if ((await Promise.all(ends.map(endsAt))).includes(true)) continue;
       if (await this.#isCopy(rotated, [current])) continue;
       if (!rotated.isCertain)
         this.#context.warn(
           `${rotated.path} may be another log or a backup, so reading does not start there.`,
         );
+      else if (file === null && listed.length <= (offset.older ?? 0))
+        this.#context.warn(`${rotated.path} cannot be read, and is taken for a file from before the log.`);
       else if (file === null)
         this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
       else if (first === null || filesAfter(rotated, listed, {}, numbering)?.files.includes(first.rotated))
