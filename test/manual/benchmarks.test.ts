@@ -1,0 +1,21 @@
+// test: the benchmarks page is short, and it and its charts show the stored results of one complete run.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { filesOf, pageName, resultsName } from "../../cli/bench/publish/page.ts";
+import { objectionTo, type Results } from "../../cli/bench/publish/results.ts";
+import { root } from "../package/installed-project.ts";
+
+const read = (name: string): string => readFileSync(join(root, "docs/reference", name), "utf8");
+const results: Results = JSON.parse(read(resultsName));
+
+it("the benchmarks page and its charts match the stored results", () => {
+  expect(objectionTo(results)).toBeNull();
+  const remedy = `run: npm run bench:publish -- --from docs/reference/${resultsName}`;
+  for (const [name, text] of Object.entries(filesOf(results, read(pageName))))
+    expect(read(name), `${name}: ${remedy}`).toBe(text);
+});
+
+it("the benchmarks page has at most 1,200 words, tables included", () => {
+  expect(read(pageName).match(/\S+/g)!.length).toBeLessThanOrEqual(1_200);
+});
