@@ -5,19 +5,19 @@ import { globSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Command, Option } from "commander";
-import { version } from "../../../base/version.ts";
-import { checksumLibrary } from "../../../bench/checksum.ts";
-import { endOnSignals } from "../../../bench/interruption.ts";
-import { readAheadKiBOf, thisMachine, touchMemory } from "../../../bench/measure/machine.ts";
-import { kafkaLibs } from "../../../bench/systems/apache-kafka.ts";
-import { progress } from "../../output/print.ts";
-import { benchOf } from "../measure.ts";
-import { chosen } from "../options.ts";
-import { systemsOf } from "../systems.ts";
-import { filesOf, pageName, resultsName } from "./page.ts";
-import { objectionTo, type Results, sections } from "./results.ts";
-import { Run, secondsSince } from "./run.ts";
-import { measurements } from "./sections.ts";
+import { version } from "../base/version.ts";
+import { checksumLibrary } from "../bench/checksum.ts";
+import { endOnSignals } from "../bench/interruption.ts";
+import { readAheadKiBOf, thisMachine, touchMemory } from "../bench/measure/machine.ts";
+import { kafkaLibs } from "../bench/systems/apache-kafka.ts";
+import { benchOf } from "../cli/bench/measure.ts";
+import { chosen } from "../cli/bench/options.ts";
+import { filesOf, pageName, resultsName } from "../cli/bench/publish/page.ts";
+import { objectionTo, type Results, sections } from "../cli/bench/publish/results.ts";
+import { Run, secondsSince } from "../cli/bench/publish/run.ts";
+import { measurements } from "../cli/bench/publish/sections.ts";
+import { systemsOf } from "../cli/bench/systems.ts";
+import { progress } from "../cli/output/print.ts";
 
 interface PublishOptions {
   only?: string;
@@ -27,7 +27,7 @@ interface PublishOptions {
   build: boolean;
 }
 
-const root = join(import.meta.dirname, "../../..");
+const root = join(import.meta.dirname, "..");
 const reference = join(root, "docs/reference");
 const readPage = (): string => readFileSync(join(reference, pageName), "utf8");
 
