@@ -36,6 +36,15 @@ function follow(content: string | Uint8Array | null, options = {}, offset?: Sour
 
 const skipping = { "file.missing.lines": "skip" };
 
+function writeOld(path: string, content: string | Uint8Array, seconds = 10_000): void {
+  writeFileSync(path, content);
+  utimesSync(path, seconds, seconds);
+}
+
+function cutOffArchive(): Uint8Array {
+  return gzipSync(Array.from({ length: 300_000 }, (_, n) => n).join("\n")).subarray(0, 200_000);
+}
+
 describe("lines", () => {
   test("LF, CR LF and CR end a line, and an unfinished line waits", async () => {
     const { file, source } = follow("ä\r\nb\r\rc\r");
@@ -190,6 +199,37 @@ describe("rotation", () => {
     writeFileSync(`${file}-2026-01-02`, "id\n1\n");
     writeFileSync(file, "id\n2\n");
     expect(await source.poll()).toEqual(["id", "1", "id", "2"]);
+  });
+
+  test.each<[string, (file: string) => void, (file: string) => void]>([
+    ["an archive is cut off", (file) => writeOld(`${file}.1.gz`, cutOffArchive()), () => {}],
+    [
+      "one gets a late line",
+      (file) => writeOld(`${file}.1`, "old\n".repeat(100)),
+      (file) => appendFileSync(`${file}.1`, "late\n"),
+    ],
+    [
+      "many are dated by a clock that is ahead",
+      (file) => {
+        for (let n = 1; n <= 40; n++) writeOld(`${file}.${n}`, `old ${n}\n`, Date.now() / 1_000 + 60 - n);
+      },
+      () => {},
+    ],
+  ])("files from before the first poll stay unread if %s", async (_, before, after) => {
+    const { file, source } = follow(null);
+    before(file);
+    await source.poll();
+    after(file);
+    writeFileSync(file, "new\n");
+    expect(await source.poll()).toEqual(["new"]);
+  });
+
+  test("an unreadable file that replaces an old one before the log is seen fails the task", async () => {
+    const { file, source } = follow(null);
+    writeOld(`${file}.1.xz`, "old");
+    await source.poll();
+    writeFileSync(`${file}.1.xz`, "new");
+    await expect(source.poll()).rejects.toThrow("cannot be read");
   });
 
   test("a file rotated before the first poll stays unread if it is compressed later", async () => {

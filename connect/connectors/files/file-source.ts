@@ -53,7 +53,7 @@ const table = {
 
 /**
  * `previous` is the end of the file before, to which a writer may still append. `preexisting` is set until
- * the log first appears. It lists the ends of the rotated files that were there, each as POSITION:CHECKSUM.
+ * the log first appears. It lists the ends of the rotated files that were there, as POSITION:CHECKSUM:INODE.
  */
 type LogOffset = LogPosition &
   LogHistory & { readonly previous?: LogPosition; readonly preexisting?: string };
@@ -257,18 +257,21 @@ class Poll {
     if (position > 0 || checksum !== undefined || preexisting !== undefined) return;
     const hasFolder = (await stat(dirname(this.#path)).catch(nullIfMissing)) !== null;
     const listed = hasFolder ? await rotatedFiles(this.#path) : [];
-    const ends: string[] = [];
-    // These can still get a later time, by compression or a copy.
-    for (const rotated of listed.slice(-preexistingMax)) {
-      const end = await (await this.#openRotated(rotated))?.end();
-      if (end !== undefined && end.position > 0) ends.push(`${end.position}:${end.checksum}`);
-    }
     // Just late enough that none of them counts as changed, even if its time was rounded down.
     const newestMs = listed.at(-1)?.modifiedMs ?? 0;
     const afterNewestMs = newestMs + (newestMs % 1_000 === 0 ? 1_000 : 1);
     // Old files may turn up later, as with a folder that is mounted late, and one may be dated in the future.
     const nowMs = Date.now();
     const modifiedMs = Math.max(nowMs - clockSkewMs, afterNewestMs > nowMs + 1_000 ? 0 : afterNewestMs);
+    const ends: string[] = [];
+    // The newest ones can still get a later time, by compression or a copy.
+    for (const [index, rotated] of listed.entries()) {
+      if (index < listed.length - preexistingMax && !mayHaveChanged(rotated, modifiedMs)) continue;
+      // An old archive that is cut off has no end, and needs none while it stays untouched.
+      const end = await (await this.#openRotated(rotated))?.end().catch(() => undefined);
+      if (end !== undefined && end.position > 0)
+        ends.push(`${end.position}:${end.checksum}:${rotated.inode}`);
+    }
     yield [{ offset: { position, modifiedMs, older: listed.length, preexisting: ends.join() } }];
   }
 
@@ -276,26 +279,26 @@ class Poll {
   async #firstFile(current: LogFile | null): Promise<LogFile | null> {
     const { preexisting, ...offset } = this.#offset;
     if (preexisting === undefined || offset.position > 0) return null;
-    const ends = [...preexisting.matchAll(/(\d+):(\d+)/g)].map(([, position, checksum]) => ({
-      position: Number(position),
-      checksum: Number(checksum),
+    const ends = [...preexisting.matchAll(/(\d+):(\d+):([^,]*)/g)].map(([, position, checksum, inode]) => ({
+      end: { position: Number(position), checksum: Number(checksum) },
+      inode,
     }));
     const numbering = this.#context.options["file.rotation.numbering"];
     const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
     let first: { file: LogFile; rotated: RotatedFile } | null = null;
     for (const rotated of listed.filter((one) => mayHaveChanged(one, offset.modifiedMs))) {
       const file = await this.#openRotated(rotated);
-      // A longer file may only begin with the same header.
-      const endsAt = async (end: (typeof ends)[number]): Promise<boolean> =>
-        file !== null && (await file.contains(end)) && (await file.bytes(end.position, 1)).length === 0;
-      if ((await Promise.all(ends.map(endsAt))).includes(true)) continue;
+      // A longer file may be an old one with a late line, or a new one that only has the same header.
+      const isOld = async ({ end, inode }: (typeof ends)[number]): Promise<boolean> =>
+        (await file?.contains(end)) === true &&
+        ((inode === rotated.inode && end.position > contextBytes) ||
+          (await file!.bytes(end.position, 1)).length === 0);
+      if ((await Promise.all(ends.map(isOld))).includes(true)) continue;
       if (await this.#isCopy(rotated, [current])) continue;
       if (!rotated.isCertain)
         this.#context.warn(
           `${rotated.path} may be another log or a backup, so reading does not start there.`,
         );
-      else if (file === null && listed.length <= (offset.older ?? 0))
-        this.#context.warn(`${rotated.path} cannot be read, and is taken for a file from before the log.`);
       else if (file === null)
         this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
       else if (first === null || filesAfter(rotated, listed, {}, numbering)?.files.includes(first.rotated))
