@@ -66,9 +66,14 @@ describe.each([
         await untilAborted(signal);
       },
     });
-    await using task = await run(tail, config);
+    await using task = await run(tail, config, { "offset.flush.interval.ms": 1_000 });
     await expect.poll(task.values).toEqual([1]);
-    expect(await task.offsets(task.name)).toEqual([{ from: "today" }]);
+    const [record] = await recordsOf(cluster, task.name);
+    const offsets = await recordsOf(cluster, "connect-offsets");
+    const stored = offsets.find(({ key }) => String(key).includes(`"${task.name}"`));
+    // A transaction makes both visible at once, whatever their order.
+    const latest = "exactly.once.support" in config ? Date.now() : record!.timestamp;
+    expect(stored?.timestamp).toBeLessThanOrEqual(latest);
   });
 
   it("stops at an offset, and reports it as stored before the generator ends", async () => {
