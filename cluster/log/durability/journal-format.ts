@@ -144,7 +144,7 @@ export function hasDamagedBlock(file: Uint8Array, codecs: Codecs): boolean {
   if (bytes.length < blockHeaderBytes) return false;
   if (end === 0 && hasDamagedStart(bytes, codecs)) return true;
   // A file is retired by zeroing its header, and keeps the other blocks of its generation.
-  if (end === 0 && bytes[0] === 0) return false;
+  if (isZero(bytes, blockHeaderBytes)) return false;
   const signature = bytes.subarray(8, blockHeaderBytes);
   for (let at = bytes.indexOf(signature, end + 9); at >= 0; at = bytes.indexOf(signature, at + 1))
     if (isBlock(bytes.subarray(at - 8), codecs)) return true;
@@ -153,8 +153,8 @@ export function hasDamagedBlock(file: Uint8Array, codecs: Codecs): boolean {
 
 /** For damage to the generation and salt of the first block, by which the others are found. */
 function hasDamagedStart(bytes: Buffer, codecs: Codecs): boolean {
-  // More is zero than a retirement leaves.
-  if (bytes.subarray(0, blockHeaderBytes + 2).every((byte) => byte === 0)) {
+  // More is zero than a retirement leaves, or no release has written this header.
+  if (isZero(bytes, blockHeaderBytes + 2) || bytes[8]! > version) {
     const searched = bytes.subarray(0, searchedBytesMax);
     for (let at = searched.indexOf(version, 8); at >= 0; at = searched.indexOf(version, at + 1))
       if (isBlock(searched.subarray(at - 8), codecs)) return true;
@@ -165,6 +165,10 @@ function hasDamagedStart(bytes: Buffer, codecs: Codecs): boolean {
   const repaired = Buffer.from(bytes.subarray(0, length));
   bytes.copy(repaired, 8, length + 8, length + blockHeaderBytes);
   return isBlock(repaired, codecs);
+}
+
+function isZero(bytes: Buffer, length: number): boolean {
+  return bytes.subarray(0, length).every((byte) => byte === 0);
 }
 
 function isBlock(bytes: Buffer, codecs: Codecs): boolean {

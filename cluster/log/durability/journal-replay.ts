@@ -92,6 +92,7 @@ async function replayRuns(
   logs: readonly FoundLog[],
 ): Promise<void> {
   const restored = { logs: 0, bytes: 0 };
+  let hasMovedNewLogs = false;
   const here = new Set(logs.map((log) => labelOf({ name: folderName(log), topicId: log.topicId })));
   await forEachAtOnce([...runs], logsAtOnce, async ([label, run]) => {
     const { name, topicId } = logOfLabel(label);
@@ -108,7 +109,13 @@ async function replayRuns(
     const bytes = await waitForSpace(env, folder, () => replayLog(env, target, run));
     restored.bytes += bytes;
     if (bytes > 0) restored.logs++;
+    if (directory === path || !run.isNew) return;
+    // The broker adopts a moved folder only if the checkpoints show that its records have left from here.
+    offsets.setTopicId(name, topicId);
+    offsets.set("recovery", name, Math.max(target.recoveryPoint, batch.nextOffset(run.parts[0]!, 0)));
+    hasMovedNewLogs = true;
   });
+  if (hasMovedNewLogs) await waitForSpace(env, path, () => offsets.write());
   if (restored.logs > 0)
     env.log.info({ directory: path, ...restored }, "restored records from the sync journal");
 }

@@ -199,6 +199,18 @@ describe("a new log", () => {
     expect((await open()).directory.found.map(({ partition }) => partition)).toEqual([1]);
   });
 
+  it("is noted in the checkpoints if its folder was moved, so that the broker adopts it", async () => {
+    const { world, node, open, cutPower } = await fixture(lazily);
+    node.crash({ kind: "process" });
+    const env = node.start();
+    env.disk.makeDirectory("/other");
+    env.disk.rename("/data/flights-0", "/other/flights-0");
+    const options = { env, path: "/data", clusterId: "cluster", nodeId: 1, onFailed: () => {} };
+    await world.run(LogDirectory.open({ ...options, otherPaths: ["/other"] }), { withinMs: 1_000 });
+    cutPower();
+    expect([...(await open()).directory.offsets.withRecords()]).toContainEqual({ ...key, topicId });
+  });
+
   it("keeps its records when it is set aside", async () => {
     const { directory, world, node, cutPower } = await fixture(lazily);
     directory.setAside(key, "a test");
@@ -398,13 +410,13 @@ describe("a replay of the sync journal", () => {
     expect(damaged).toEqual(isDamage ? [journal] : []);
   });
 
-  it("remembers damage, here a zeroed start, until the controller knows", async () => {
+  it.each([0, 0xff])("remembers a first sector of bytes %d until the controller knows", async (byte) => {
     const { write, world, node, open, cutPower } = await fixture();
     await write("b", "c", "d");
     cutPower();
     const env = node.start();
     const file = env.disk.open(journal, { create: false });
-    file.writeAt([new Uint8Array(512)], 0);
+    file.writeAt([new Uint8Array(512).fill(byte)], 0);
     const options = { env, path: "/data", clusterId: "cluster", nodeId: 1, onFailed: () => {} };
     await world.run(LogDirectory.open(options), { withinMs: 1_000 });
     cutPower();
