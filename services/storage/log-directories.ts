@@ -119,7 +119,10 @@ export class LogDirectories {
   /** For the registration: the directories in which only some logs have lost records, and those logs. */
   damage(
     flushPolicy: NodeConfig["flushPolicy"],
-  ): Pick<RegisterBrokerRequest, "partlyDamagedDirectoryIds" | "damagedLogs" | "salvagedLogs"> {
+  ): Pick<
+    RegisterBrokerRequest,
+    "partlyDamagedDirectoryIds" | "damagedLogs" | "salvagedLogs" | "salvagedDirectoryIds"
+  > {
     const namesIn = ({ integrity, damaged }: LogDirectory): string[] =>
       integrity.unreportedNames === null ? [] : [...integrity.unreportedNames, ...damaged.marks.keys()];
     const partlyDamaged = this.working.filter(
@@ -130,6 +133,9 @@ export class LogDirectories {
       partlyDamagedDirectoryIds: partlyDamaged.map(({ identity }) => identity.directoryId),
       damagedLogs: partlyDamaged.flatMap(namesIn),
       salvagedLogs: marks.filter(([, { state }]) => state === "accepted").map(([name]) => name),
+      salvagedDirectoryIds: this.all
+        .filter(({ integrity }) => integrity.isLossAccepted)
+        .map(({ identity }) => identity.directoryId),
     };
   }
 

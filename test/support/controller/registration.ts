@@ -14,6 +14,7 @@ export const bareRegistration: RegisterBrokerRequest = {
   partlyDamagedDirectoryIds: [],
   damagedLogs: [],
   salvagedLogs: [],
+  salvagedDirectoryIds: [],
   directoryUses: [],
   parentId: null,
   versionMin: 1,
