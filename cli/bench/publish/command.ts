@@ -63,7 +63,7 @@ async function measure(
   const say = (text: string): void => progress(`${(secondsSince(beganMs) / 60).toFixed(1)} min  ${text}`);
   endOnSignals();
   const results = await emptyResults(data);
-  // A page without its markers is refused now, and not after half an hour.
+  // A page without its markers is refused now, and not after the run.
   filesOf(results, readPage());
   if (build) execFileSync(process.execPath, [join(root, "scripts/build.ts")], { stdio: "inherit" });
   // The first access to memory is slow on a new virtual machine, which would count against the first system.

@@ -140,7 +140,7 @@ export class Run {
       this.record("others' CPU %", side.name, Math.round(100 * share()));
       return Object.fromEntries(values.map(([key, value]) => [key, { value }]));
     };
-    const runs = await runSides({ ...this.bench, pairs }, sides, heads, (side) =>
+    const runs = await runSides({ ...this.bench, pairs: this.isQuick ? 1 : pairs }, sides, heads, (side) =>
       once(side).catch((error: unknown) => {
         this.results.repeated.push(`${this.#section}, ${side.name}: ${error}`);
         this.#bench.progress(`  repeating a run that failed: ${this.results.repeated.at(-1)}`);

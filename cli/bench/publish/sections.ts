@@ -1,4 +1,4 @@
-// What each section of the published run measures. The sizes and limits keep the whole run within 35 minutes
+// What each section of the published run measures. The sizes and limits keep the whole run within 45 minutes
 // on two cores.
 import { setTimeout as sleep } from "node:timers/promises";
 import { measureChecksum } from "../../../bench/checksum.ts";
@@ -22,6 +22,8 @@ import type { Run, Side, WarmUpTimes } from "./run.ts";
 
 const batchNames: readonly BatchName[] = ["16", "64", "single"];
 const partitions = 6;
+/** The rates of short runs vary by a third on a shared machine, which is too much for a median of three. */
+const ratePairs = 7;
 /** Kafka comes first, because it keeps its compiled code while it waits, and V8 may not. */
 const defaults: readonly Variant[] = ["kafka", "ottla"];
 const withOs: readonly Variant[] = [...defaults, "ottla os"];
@@ -65,10 +67,11 @@ async function produce(run: Run, replicas: number, names: readonly Variant[]): P
   const sides = await warmSides(run, names, replicas);
   for (const batch of batchNames) {
     const units = { [batch]: batch === "single" ? "requests/s" : "MB/s", [`${batch} MiB`]: "MiB" };
-    await run.alternate(sides, units, async ({ cluster, flush }) => {
+    const measure = async ({ cluster, flush }: Side): Promise<Record<string, number>> => {
       const result = await produceOnce(run.bench, cluster, { batch, replicas, partitions, flush });
       return { [batch]: throughput(result, batch).value, [`${batch} MiB`]: Math.max(...result.serverMiB) };
-    });
+    };
+    await run.alternate(sides, units, measure, ratePairs);
   }
 }
 
@@ -82,14 +85,14 @@ async function fetch(run: Run): Promise<void> {
   const sizesKiB = [64, 1_024];
   for (const { name, cluster } of sides) {
     const times = { ...run.bench, warmupMs: 0, measureMs: name === "kafka" ? 2_500 : 1_000 };
-    await run.warmUp(`${name}, fetching`, { limitSeconds: 75 }, () =>
+    await run.warmUp(`${name}, fetching`, { limitSeconds: 130 }, () =>
       inSequence(sizesKiB, (size) => rateOf(cluster, size, times)),
     );
   }
-  for (const size of sizesKiB)
-    await run.alternate(sides, { [size]: "MB/s" }, async ({ cluster }) => ({
-      [size]: await rateOf(cluster, size),
-    }));
+  for (const size of sizesKiB) {
+    const measure = async ({ cluster }: Side) => ({ [size]: await rateOf(cluster, size) });
+    await run.alternate(sides, { [size]: "MB/s" }, measure, ratePairs);
+  }
 }
 
 /** Streams and Connect expect Ottla's cluster first. */
@@ -149,8 +152,10 @@ async function manyPartitions(run: Run): Promise<void> {
   const { bench } = run;
   const shape = { batch: "16", replicas: 3 } as const;
   const many = run.isQuick ? 100 : 1_000;
+  // The brokers are still busy with new partitions for a moment.
+  const times = { ...bench, warmupMs: 3 * bench.warmupMs };
   await run.alternate(sides, { 96: "MB/s" }, async ({ cluster, flush }) => ({
-    96: megabytesPerSecond(await produceOnce(bench, cluster, { ...shape, partitions: 96, flush })),
+    96: megabytesPerSecond(await produceOnce(times, cluster, { ...shape, partitions: 96, flush })),
   }));
   await run.alternate(sides, { 1000: "MB/s", created: "ms", written: "ms" }, ({ cluster, flush }) =>
     withDeleted(cluster, async (topic) => {
@@ -162,8 +167,6 @@ async function manyPartitions(run: Run): Promise<void> {
         { ...shape, batch: "single" },
         { isEachOnce: true },
       );
-      // The brokers are still busy with the new partitions for a moment.
-      const times = { ...bench, warmupMs: 3 * bench.warmupMs };
       const rate = megabytesPerSecond(await produceTo(times, cluster, topic, shape));
       return { 1000: rate, created, written: first.seconds * 1_000 };
     }),
@@ -180,7 +183,7 @@ async function failover(run: Run): Promise<void> {
     for (const side of sides) {
       const rounds = side.name === "ottla" ? 5 : 2;
       const round = async () => ({ [kind]: await oneRound(side.cluster, kind) });
-      await run.alternate([side], { [kind]: "ms" }, round, run.isQuick ? 1 : rounds);
+      await run.alternate([side], { [kind]: "ms" }, round, rounds);
     }
   }
 }
