@@ -50,11 +50,6 @@ export interface DiskFile {
    * Fills `into` from `position`, and returns the number of bytes read: fewer only at the end of the file.
    */
   readAt(into: Uint8Array, position: number): number;
-  /**
-   * Reads without blocking this thread, and may return fewer bytes than `readAt`. It uses `into` until the
-   * promise settles. Absent: callers use `readAt`.
-   */
-  readInBackground?(into: Uint8Array, position: number): Promise<number>;
   /** Reads a range into the page cache. Afterwards `readAt` does not block this thread for the disk. */
   prefetch(position: number, length: number): Promise<void>;
   /** Shortens the file, or extends it with zeros. */

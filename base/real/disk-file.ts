@@ -63,17 +63,18 @@ export class RealFile implements DiskFile {
     });
   }
 
-  readInBackground(into: Uint8Array, position: number): Promise<number> {
-    return this.withSlot("read", () =>
-      this.withDescriptor((descriptor, done) => read(descriptor, into, 0, into.length, position, done)),
-    );
+  async prefetch(position: number, length: number): Promise<void> {
+    for (let at = 0; at < length; at += prefetchStepBytes) {
+      if ((await this.readAndDiscard(position + at, Math.min(prefetchStepBytes, length - at))) === 0) return;
+    }
   }
 
-  async prefetch(position: number, length: number): Promise<void> {
+  private readAndDiscard(position: number, length: number): Promise<number> {
     discarded ??= Buffer.allocUnsafeSlow(prefetchStepBytes);
-    for (let at = 0; at < length; at += prefetchStepBytes) {
-      if ((await this.readInBackground(discarded.subarray(0, length - at), position + at)) === 0) return;
-    }
+    const into = discarded;
+    return this.withSlot("read", () =>
+      this.withDescriptor((descriptor, done) => read(descriptor, into, 0, length, position, done)),
+    );
   }
 
   truncate(size: number): void {

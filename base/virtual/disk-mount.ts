@@ -295,16 +295,6 @@ class MountedFile implements DiskFile {
 
   readAt(into: Uint8Array, position: number): number {
     this.enter("read");
-    return this.read(into, position);
-  }
-
-  /** Takes as long as a sync, and sees the file as it is at the end. */
-  async readInBackground(into: Uint8Array, position: number): Promise<number> {
-    await this.prefetch(position, into.length);
-    return this.read(into, position);
-  }
-
-  private read(into: Uint8Array, position: number): number {
     if (this.disk.isBroken(this.path) || this.disk.random.chance(this.disk.faults.readErrorRate)) {
       this.disk.stats.failedReads++;
       throw refuse("EIO", this.path, "read");

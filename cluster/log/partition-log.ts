@@ -21,12 +21,12 @@ import { snapshotIntervalBytes } from "./producer-snapshots.ts";
 import type { Purges } from "./purges.ts";
 import type {
   AppendedRange,
+  BatchesAhead,
   EpochEnd,
   LogConfig,
   MarkerCheck,
   ProducerStatus,
   ReadAheadRange,
-  ReadAheadResult,
   ReadRange,
   ReplicaLog,
   RetentionLimits,
@@ -291,7 +291,7 @@ export class PartitionLog implements ReplicaLog {
     return this.#guard(() => segmentHolding(this.#segments, from).preload(from, maxBytes));
   }
 
-  readAhead(range: ReadAheadRange): ReadAheadResult {
+  readAhead(range: ReadAheadRange): BatchesAhead | null {
     return segmentHolding(this.#segments, range.from).readAhead(range, this.#active);
   }
 

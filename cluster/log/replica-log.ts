@@ -117,8 +117,6 @@ export interface ReadRange {
 export interface ReadAheadRange {
   readonly from: number;
   readonly maxBytes: number;
-  /** Read on the thread pool. The result may be a promise, and the buffer is in use until it settles. */
-  readonly inBackground: boolean;
   /** Returns a buffer of at least this size, or null if there is no memory. Called at most once. */
   allocate(bytes: number): Uint8Array | null;
 }
@@ -133,8 +131,6 @@ export interface BatchesAhead {
   readonly span: number;
   readonly bytes: Uint8Array;
 }
-
-export type ReadAheadResult = BatchesAhead | null | Promise<BatchesAhead | null>;
 
 export interface ReplicaLog {
   readonly startOffset: number;
@@ -198,7 +194,7 @@ export interface ReplicaLog {
    * for the disk: a cold range is only loaded into the page cache. Null if nothing was read. Unlike other
    * methods, it throws damage and disk errors without failing the directory: that is left to `read`.
    */
-  readAhead?(range: ReadAheadRange): ReadAheadResult;
+  readAhead?(range: ReadAheadRange): BatchesAhead | null;
   /** First record with timestamp >= `timestamp` below `upTo`; null when there is none. */
   findTimestamp(timestamp: number, options: { upTo: number }): TimestampHit | null;
   /** The record with the largest timestamp below `upTo`. */

@@ -10,10 +10,10 @@ import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { DiskFullError } from "../log/directories/directory-health.ts";
 import type {
+  BatchesAhead,
   EpochEnd,
   ProducerStatus,
   ReadAheadRange,
-  ReadAheadResult,
   ReplicaLog,
 } from "../log/replica-log.ts";
 import type { PartitionImage } from "../metadata/image.ts";
@@ -232,7 +232,7 @@ export class Partition implements RoleHost {
     return result;
   }
 
-  readAhead(range: ReadAheadRange): ReadAheadResult {
+  readAhead(range: ReadAheadRange): BatchesAhead | null {
     return (this.#leader ?? this.#follower)?.log.readAhead?.(range) ?? null;
   }
 

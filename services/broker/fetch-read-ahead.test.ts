@@ -14,7 +14,7 @@ import { testSeed } from "../../test/parts/seed.ts";
 import { CompactionModel } from "../../test/support/log/compaction-model.ts";
 import { key } from "../../test/support/log/log-model.ts";
 import { LentBuffers, responseBufferPool } from "../kafka/lent-buffers.ts";
-import { backgroundBytesMin, ReadAhead, sweepEveryMs } from "./fetch-read-ahead.ts";
+import { ReadAhead, sweepEveryMs } from "./fetch-read-ahead.ts";
 
 const signal = { cancelled: false, onCancel: () => () => {} };
 const pool = responseBufferPool();
@@ -35,15 +35,8 @@ const consumerAt = (offset: number, maxBytes: number): Consumer => ({
 class Served {
   readonly model: CompactionModel;
   readAhead!: ReadAhead;
-  /** The share of reads that go to the thread pool although they are small. */
-  backgroundShare = 0;
   hits = 0;
-  readonly #replica = {
-    readAhead: (range: ReadAheadRange) => {
-      const inBackground = range.inBackground || this.model.world.random.chance(this.backgroundShare);
-      return this.model.log.readAhead({ ...range, inBackground });
-    },
-  };
+  readonly #replica = { readAhead: (range: ReadAheadRange) => this.model.log.readAhead(range) };
 
   private constructor(seed: number) {
     this.model = new CompactionModel({ seed, segmentBytes: 8_000, hasTransactions: true });
@@ -123,7 +116,6 @@ describe("a log with read-ahead", () => {
   it.each(seeds(8))("returns what it would without, however it changes (seed %i)", async (seed) => {
     const bytesMax = 100_000;
     const served = await Served.open(seed, bytesMax);
-    served.backgroundShare = 0.3;
     const { log, world } = served.model;
     const { random } = world;
     const consumers = [300, 700, 700, 1_000, 2_000].map((maxBytes) => consumerAt(0, maxBytes));
@@ -163,7 +155,6 @@ describe("a log with read-ahead", () => {
       const served = await Served.open(seed, readsAhead ? undefined : 0);
       const { log, node, directory, world } = served.model;
       node.disk.rot(world.random.pick(log.segments).path);
-      served.backgroundShare = seed % 2;
       const seen: unknown[] = [];
       const consumer = consumerAt(0, 800);
       try {
@@ -178,23 +169,19 @@ describe("a log with read-ahead", () => {
     expect(await outcomes(true)).toEqual(await outcomes(false));
   });
 
-  it.each([0, 1])(
-    "leaves a disk error to the fetch that needs the bytes (in background: %i)",
-    async (share) => {
-      const served = await Served.open(1);
-      served.backgroundShare = share;
-      const { node, directory, world } = served.model;
-      const consumer = consumerAt(0, 800);
-      await served.fetchAndWait(consumer);
-      served.fetch(consumer).send();
-      node.disk.faults.readErrorRate = 1;
-      await world.runFor(50);
-      expect([node.disk.stats.failedReads, directory.failure]).toEqual([1, null]);
-      expect(() => served.fetch(consumer)).toThrow(
-        expect.objectContaining({ errorName: "KAFKA_STORAGE_ERROR" }),
-      );
-    },
-  );
+  it("leaves a disk error to the fetch that needs the bytes", async () => {
+    const served = await Served.open(1);
+    const { node, directory, world } = served.model;
+    const consumer = consumerAt(0, 800);
+    await served.fetchAndWait(consumer);
+    served.fetch(consumer).send();
+    node.disk.faults.readErrorRate = 1;
+    await world.runFor(50);
+    expect([node.disk.stats.failedReads, directory.failure]).toEqual([1, null]);
+    expect(() => served.fetch(consumer)).toThrow(
+      expect.objectContaining({ errorName: "KAFKA_STORAGE_ERROR" }),
+    );
+  });
 
   it("serves nothing once its directory has failed", async () => {
     const served = await Served.open(1);
@@ -216,7 +203,6 @@ describe("a log with read-ahead", () => {
     const range = {
       from,
       maxBytes: 800,
-      inBackground: false,
       allocate: (bytes: number) => Buffer.alloc(bytes),
     };
     expect(log.readAhead(range)).toBeNull();
@@ -239,33 +225,6 @@ describe("the memory for read-ahead", () => {
     expect(served.readAhead.bytes).toBe(3 * (1_024 + 8_192));
     const texts = consumers.map((one) => textOf(served.fetch(one).result));
     expect([served.hits, new Set(texts).size]).toEqual([3, 1]);
-  });
-
-  it("is not reused while the thread pool writes to it, and no fetch waits for that", async () => {
-    const { model } = await Served.open(1);
-    const readAhead = new ReadAhead(model.directory.env.clock);
-    const stuck = Promise.withResolvers<null>();
-    const reads: { inBackground: boolean; buffer: ArrayBufferLike }[] = [];
-    const replica = {
-      readAhead: ({ inBackground, allocate, maxBytes }: ReadAheadRange) => {
-        reads.push({ inBackground, buffer: allocate(maxBytes)!.buffer });
-        return inBackground ? stuck.promise : null;
-      },
-    };
-    for (let offset = 0; offset < 4; offset++) {
-      const responseBuffers = new LentBuffers(pool);
-      const read = { expected: readAhead.expected(replica, offset), records: new Uint8Array(1) };
-      const progress = { replica, ...read, next: offset + 1, isBehind: true, maxBytes: backgroundBytesMin };
-      readAhead.served([progress], { responseBuffers, signal });
-      responseBuffers.giveAllBack();
-      await model.world.runFor(1);
-    }
-    expect(reads.map(({ inBackground }) => inBackground)).toEqual([true, false, false]);
-    expect(reads.map(({ buffer }) => buffer === reads[0]!.buffer)).toEqual([true, false, false]);
-    await model.world.runFor(3 * sweepEveryMs);
-    stuck.resolve(null);
-    await model.world.runFor(3 * sweepEveryMs);
-    expect(readAhead.bytes).toBe(0);
   });
 });
 

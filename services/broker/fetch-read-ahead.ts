@@ -1,12 +1,11 @@
 // shell: reads and verifies a consumer's next records while it is busy with the last response. A fetch that
 // begins where an earlier one ended is sequential. If it leaves records behind, the next ones are read once
-// its response has been sent, and the next response is sent from that buffer without a copy. A large range is
-// read on the thread pool instead, during the send. No fetch waits for that, as syncs may occupy the pool.
+// its response has been sent, and the next response is sent from that buffer without a copy.
 //
 // Nothing here decides what a consumer gets. Each fetch makes all its checks and then offers the batches to
 // the log, which ignores them if their segment was truncated or replaced.
 //
-// Invariants: a buffer belongs to one read, expected fetch or response, or to the free list. Together they
+// Invariants: a buffer belongs to one expected fetch, one response or the free list. Together they
 // stay within `bytesMax`, and each is released within three sweeps of its last use.
 import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
@@ -24,8 +23,6 @@ const partitionBytesMax = 4 * MiB;
  */
 const responseBytes = MiB;
 const responsePartitionsMax = 4;
-/** For less, waking another thread costs more than it saves. */
-export const backgroundBytesMin = MiB / 2;
 const readersPerPartitionMax = 16;
 export const sweepEveryMs = 1_000;
 const marginBytes = limits.responseMarginBytes;
@@ -69,8 +66,6 @@ export class ReadAhead {
   /** How many of those have not been used since the last sweep. */
   #unusedCount = 0;
   #bytes = 0;
-  /** One at a time, which leaves the other threads to syncs. */
-  #isReadingInBackground = false;
   #isSweepPlanned = false;
 
   constructor(clock: Clock, bytesMax: number = readAheadBytesMax) {
@@ -106,11 +101,9 @@ export class ReadAhead {
       });
     }
     const due = this.#advance(partitions);
-    if (due.length > 0 && due[0]!.maxBytes >= backgroundBytesMin && !this.#isReadingInBackground)
-      this.#read(due.shift()!, true);
     if (due.length === 0) return;
     const readDue = (): void => {
-      for (const one of due) if (!one.isRemoved && !signal.cancelled) this.#read(one, false);
+      for (const one of due) if (!one.isRemoved && !signal.cancelled) this.#read(one);
     };
     // A microtask runs after the other responses of the turn have been written, and costs less than a turn.
     responseBuffers.hold(null, () => void Promise.resolve().then(readDue));
@@ -160,33 +153,18 @@ export class ReadAhead {
     this.#release(one);
   }
 
-  #read(one: ExpectedFetch, inBackground: boolean): void {
-    let buffer: Uint8Array | null = null;
+  #read(one: ExpectedFetch): void {
     const allocate = (bytes: number): Uint8Array | null => {
-      buffer = this.#take(bytes);
-      return buffer?.subarray(marginBytes) ?? null;
+      one.buffer = this.#take(bytes);
+      return one.buffer?.subarray(marginBytes) ?? null;
     };
-    const finish = (batches: BatchesAhead | null): void => {
-      if (inBackground) this.#isReadingInBackground = false;
-      one.buffer = buffer;
-      if (batches === null || one.isRemoved) this.#release(one);
-      else one.batches = batches;
-    };
-    // The fetch that needs these bytes runs into the same error, and reports it.
-    const fail = (): void => finish(null);
-    if (inBackground) this.#isReadingInBackground = true;
     try {
-      const result = one.replica.readAhead({
-        from: one.offset,
-        maxBytes: one.maxBytes,
-        inBackground,
-        allocate,
-      });
-      if (result instanceof Promise) result.then(finish, fail);
-      else finish(result);
+      one.batches =
+        one.replica.readAhead({ from: one.offset, maxBytes: one.maxBytes, allocate }) ?? undefined;
     } catch {
-      fail();
+      // The fetch that needs these bytes runs into the same error, and reports it.
     }
+    if (one.batches === undefined) this.#release(one);
   }
 
   // ---- Memory ----
@@ -228,7 +206,7 @@ export class ReadAhead {
       if (!isOld) this.#inResponses.set(buffer, true);
       else if (this.#inResponses.delete(buffer)) this.#bytes -= buffer.length;
     }
-    const isIdle = this.#expected.size === 0 && this.#inResponses.size === 0 && !this.#isReadingInBackground;
+    const isIdle = this.#expected.size === 0 && this.#inResponses.size === 0;
     for (const { length } of this.#free.splice(0, isIdle ? this.#free.length : this.#unusedCount))
       this.#bytes -= length;
     this.#unusedCount = this.#free.length;

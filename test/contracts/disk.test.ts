@@ -145,17 +145,6 @@ function fileContract(start: () => Subject): void {
     await expect(settle(file.writeInBackground([text("a")], 0))).rejects.toMatchObject({ code: "ECLOSED" });
   });
 
-  it("reads in the background, if it can, also when the file is closed meanwhile", async () => {
-    const { disk, root, settle } = start();
-    const file = disk.open(join(root, "a"), { create: true });
-    file.writeAt([text("abcdef")], 0);
-    const into = Buffer.alloc(8, "-");
-    const reading =
-      file.readInBackground?.(into.subarray(1), 2) ?? Promise.resolve(file.readAt(into.subarray(1), 2));
-    file.close();
-    expect([await settle(reading), into.toString()]).toEqual([4, "-cdef---"]);
-  });
-
   it("shows the same file through two handles, also after its removal", () => {
     const { disk, root } = start();
     const first = disk.open(join(root, "a"), { create: true });

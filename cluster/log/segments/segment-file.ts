@@ -93,13 +93,6 @@ export class WriteBehindFile implements DiskFile {
     return this.#file.prefetch(position, length);
   }
 
-  /** Reads at once if changes are waiting, since the file lacks them. */
-  async readInBackground(into: Uint8Array, position: number): Promise<number> {
-    if (this.#changes.length > 0 || this.#file.readInBackground === undefined)
-      return this.readAt(into, position);
-    return await this.#file.readInBackground(into, position);
-  }
-
   readAt(into: Uint8Array, position: number): number {
     if (this.#changes.length === 0) return this.#file.readAt(into, position);
     const length = Math.max(0, Math.min(this.#size - position, into.length));

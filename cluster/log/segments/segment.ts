@@ -17,7 +17,7 @@ import {
   type OpenTransactions,
   type TransactionMarker,
 } from "../open-transactions.ts";
-import type { BatchesAhead, ReadAheadRange, ReadAheadResult, ReadRange } from "../replica-log.ts";
+import type { BatchesAhead, ReadAheadRange, ReadRange } from "../replica-log.ts";
 import { BrokenBatchError, batchesWithValidCrc, findHeaderProblem } from "./batch-check.ts";
 import {
   type IndexedSegment,
@@ -405,7 +405,7 @@ export class Segment implements Closable {
   }
 
   /** Only continues a recent read, because opening the file or using the index could wait for the disk. */
-  readAhead(range: ReadAheadRange, active: Segment): ReadAheadResult {
+  readAhead(range: ReadAheadRange, active: Segment): BatchesAhead | null {
     const { from, maxBytes } = range;
     const position = this.#recentPositions.get(from);
     const span = Math.min(maxBytes, this.size - position);
@@ -413,16 +413,13 @@ export class Segment implements Closable {
     // The next append would make a short range obsolete, and cached appends cost less than the file.
     if ((this === active && span < maxBytes) || this.#recentAppends?.has(position) === true) return null;
     const bytes = this.preload(from, span) === null ? range.allocate(span)?.subarray(0, span) : undefined;
-    if (bytes === undefined) return null;
-    const ahead = { version: this.#version, from, position, span, bytes };
-    if (!range.inBackground) return this.#verified(ahead, this.file.readAt(bytes, position));
-    return this.file.readInBackground(bytes, position).then((count) => this.#verified(ahead, count));
+    if (bytes === undefined || this.file.readAt(bytes, position) < span) return null;
+    return this.#verified({ version: this.#version, from, position, span, bytes });
   }
 
-  /** Null unless the read was complete and all its whole batches are intact. */
-  #verified(ahead: BatchesAhead, count: number): BatchesAhead | null {
-    const { version, position, span } = ahead;
-    if (count < span || version !== this.#version) return null;
+  /** Null unless all whole batches are intact. */
+  #verified(ahead: BatchesAhead): BatchesAhead | null {
+    const { position, span } = ahead;
     const { bytes } = this.#wholeBatches(position, {
       upTo: Number.POSITIVE_INFINITY,
       maxBytes: span,
