@@ -1,6 +1,7 @@
 // test: a broker recovers its logs in steps, with turns for the rest of the node between them.
 import { expect, it } from "vitest";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import type { PartitionLog } from "../../cluster/log/partition-log.ts";
 import type { ReplicaPlace, TopicIdPartition } from "../../cluster/replication/replication-deps.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
@@ -115,3 +116,29 @@ it.each([
     else expect(directory.openLog(key, "AAAAAAAAAAAAAAAAAAAAAg", logConfig).end).toBe(0);
   },
 );
+
+it("adopts a log that was moved after a crash, before any checkpoint knew it", async () => {
+  const world = createVirtualWorld({ seed: 1 });
+  const node = world.addNode("n1");
+  const first = await openDirectory(world, node);
+  const records = [{ key: null, value: Buffer.from("v"), timestamp: 1, headers: [] }];
+  first.directory
+    .openLog(key, topicId, logConfig)
+    .appendAsLeader(buildBatch({ codecs: first.env.codecs, compression: "none", records }), {
+      leaderEpoch: 1,
+    });
+  node.crash({ kind: "process" });
+
+  const env = node.start();
+  const { clusterId, nodeId, directoryId } = first.directory.identity;
+  const open = (path: string) =>
+    world.run(LogDirectory.open({ clusterId, nodeId, env, path, onFailed: () => {} }), { withinMs: 1_000 });
+  env.disk.makeDirectory("/other");
+  env.disk.rename("/data/flights-0", "/other/flights-0");
+  const directories = [await open("/data"), await open("/other")];
+  const logs = new BrokerLogs({ clock: env.clock, host: env.host, directories, configOf: () => logConfig });
+  await world.run(logs.recoverAll(env.clock), { withinMs: 1_000 });
+  const place = placeIn(directoryId);
+  logs.checkAgainstMetadata(() => place);
+  expect(logs.openOrCreate({ ...key, topicId }, place).log.end).toBe(1);
+});

@@ -73,6 +73,8 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   readonly #movedHere = new Set<StoredLog>();
   /** Logs that were moved here from the directory that the metadata names. */
   readonly #adopted = new Set<StoredLog>();
+  /** Logs that the checkpoints of their directory did not know at the start: new ones, or moved ones. */
+  readonly #unlisted = new WeakSet<StoredLog>();
   readonly #salvaging = new Set<StoredLog>();
   #salvages: Promise<void> = Promise.resolve();
   #timer: Timer | null = null;
@@ -118,6 +120,7 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
   async #recover(stored: StoredLog, clock: Clock): Promise<boolean> {
     const mark = markOf(stored);
     if (stored.directory.offsets.wasMovedHere(folderOf(stored.id))) this.#movedHere.add(stored);
+    if (!stored.directory.offsets.has(folderOf(stored.id))) this.#unlisted.add(stored);
     for (const { offsets } of this.#leftBehind(stored.id))
       stored.directory.offsets.takeOver(folderOf(stored.id), offsets);
     if (mark !== undefined && !isSalvaged(mark)) return false;
@@ -252,6 +255,9 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
     // An operator has moved it, or has put it back with `ottla log salvage --restore`.
     if (chosen === undefined || endOf(chosen) === 0)
       chosen = logs.find((one) => this.#adopted.has(one) || markOf(one)?.state === "accepted") ?? chosen;
+    // It was so new at a crash that no checkpoint shows the move.
+    const assigned = this.#options.directories.find((one) => one.identity.directoryId === place.directoryId);
+    if (assigned?.wasClean === false) chosen ??= logs.find((one) => this.#unlisted.has(one));
     if (chosen !== undefined) this.#movedHere.delete(chosen);
     // It may be outdated, or the only copy, which someone has moved by hand.
     const reason = `the metadata places ${folderOf(id)} in another directory, so this may be an old copy`;
