@@ -222,12 +222,11 @@ function registeredLogs(
   const onlyDirectory = directoryIds.length === 1 ? directoryIds[0]! : zeroUuid;
   const nameOf = ({ topicId, partition }: PartitionImage): string =>
     `${image.topics.get(topicId)?.name}-${partition}`;
-  const unsalvaged = unclean.difference(new Set(request.salvagedDirectoryIds));
-  const isInUncleanDirectory = (partition: PartitionImage, among = unclean): boolean => {
+  const isInUncleanDirectory = (partition: PartitionImage): boolean => {
     const directory = directoryOf(partition, nodeId);
     // An unknown directory may be an unclean or a lost one.
-    if (directory === zeroUuid) return among.size > 0 || hasLostDirectory;
-    return among.has(directory) || !directoryIds.includes(directory);
+    if (directory === zeroUuid) return unclean.size > 0 || hasLostDirectory;
+    return unclean.has(directory) || !directoryIds.includes(directory);
   };
   const isDamaged = (partition: PartitionImage): boolean => {
     const directory = directoryOf(partition, nodeId);
@@ -247,8 +246,9 @@ function registeredLogs(
       isInUncleanDirectory(partition) || isDamaged(partition) || isOutdated(partition),
     isAccepted: (partition) =>
       partition.replicas.length === 1 &&
-      !isInUncleanDirectory(partition, unsalvaged) &&
-      (isDamaged(partition) ? salvaged.has(nameOf(partition)) : isInUncleanDirectory(partition)),
+      salvaged.has(nameOf(partition)) &&
+      isDamaged(partition) &&
+      !isInUncleanDirectory(partition),
     directories(partition): readonly Uuid[] {
       return partition.replicas.map((id) => {
         const directory = directoryOf(partition, id);

@@ -59,16 +59,6 @@ describe("leaders and ISRs", () => {
     expect(harness.partition("t").leaderEpoch).toBe(leaderEpoch + 2);
   });
 
-  it("a salvaged directory leads only the partitions that have no other replica", () => {
-    const harness = setUp([1, 2]);
-    harness.createTopic("alone", [[2]]);
-    harness.fence(1);
-    harness.alive.clear();
-    harness.register(2, { uncleanDirectoryIds: [uuid(102)], salvagedDirectoryIds: [uuid(102)] });
-    harness.heartbeat(2);
-    expect([harness.partition("alone").leader, harness.partition("t").leader]).toEqual([2, -1]);
-  });
-
   it("the partition stays offline if the last member lost its log", () => {
     const harness = setUp([1, 2, 3]);
     harness.fence(1);

@@ -5,6 +5,7 @@ import type { Uuid } from "../../base/uuid.ts";
 import { ForeignDirectoryError, readIdentity } from "../../cluster/log/directories/directory-identity.ts";
 import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import { type FoundLog, readTopicId } from "../../cluster/log/directories/partition-folders.ts";
+import { damagedJournalText } from "../../cluster/log/durability/journal-replay.ts";
 import { baseOffsetsOf, folderName, reasonFile } from "../../cluster/log/file-names.ts";
 import { examineLog } from "../../cluster/log/salvage/examine-log.ts";
 import { lossLines } from "../../cluster/log/salvage/repair-plan.ts";
@@ -13,11 +14,9 @@ import type { DirectoryReport, LogFinding, LogSelection } from "./check-director
 
 /** Only the index interval matters for a log that gets no appends. */
 const config = { ...metadataLogConfig, isGapless: false };
-/** No log has this name, so it is selected only if all logs are. */
-const wholeDirectory = "the directory";
-const lastWritesText =
-  "the last records of any log may be lost: the machine went down with the flush policy os, or with a " +
-  "damaged sync journal";
+const electionText =
+  "after a power cut, a partition that no other broker can lead therefore stays offline until you run " +
+  "`ottla cluster elect-leaders --unclean`";
 
 /** `restored`: the names of folders in the directory that were set aside. */
 export async function salvageDirectory(
@@ -44,7 +43,9 @@ export async function salvageDirectory(
         selection.includes(folderName(log)) &&
         !restored.some((one) => folderName(one) === folderName(log)),
     );
-    const findings: LogFinding[] = [];
+    const findings: LogFinding[] = directory.integrity.hasDamagedJournal
+      ? [{ log: "sync-journal", state: "salvaged", lost: [], details: [damagedJournalText, electionText] }]
+      : [];
     let bytes = 0;
     for (const log of [...restored, ...others]) {
       const name = folderName(log);
@@ -65,8 +66,6 @@ export async function salvageDirectory(
       findings.push({ log: name, state: "salvaged", lost, details: lossLines(repairs) });
     }
     await directory.writeCheckpoints();
-    if (selection.includes(wholeDirectory) && (await directory.integrity.acceptLoss()))
-      findings.push({ log: wholeDirectory, state: "salvaged", lost: [], details: [lastWritesText] });
     directory.aside.refresh();
     return { path, logs: restored.length + others.length, bytes, findings, setAside: directory.aside.list() };
   } finally {

@@ -119,10 +119,7 @@ export class LogDirectories {
   /** For the registration: the directories in which only some logs have lost records, and those logs. */
   damage(
     flushPolicy: NodeConfig["flushPolicy"],
-  ): Pick<
-    RegisterBrokerRequest,
-    "partlyDamagedDirectoryIds" | "damagedLogs" | "salvagedLogs" | "salvagedDirectoryIds"
-  > {
+  ): Pick<RegisterBrokerRequest, "partlyDamagedDirectoryIds" | "damagedLogs" | "salvagedLogs"> {
     const namesIn = ({ integrity, damaged }: LogDirectory): string[] =>
       integrity.unreportedNames === null ? [] : [...integrity.unreportedNames, ...damaged.marks.keys()];
     const partlyDamaged = this.working.filter(
@@ -133,9 +130,6 @@ export class LogDirectories {
       partlyDamagedDirectoryIds: partlyDamaged.map(({ identity }) => identity.directoryId),
       damagedLogs: partlyDamaged.flatMap(namesIn),
       salvagedLogs: marks.filter(([, { state }]) => state === "accepted").map(([name]) => name),
-      salvagedDirectoryIds: this.all
-        .filter(({ integrity }) => integrity.isLossAccepted)
-        .map(({ identity }) => identity.directoryId),
     };
   }
 

@@ -73,27 +73,6 @@ it("check lists the damage, and after salvage the node serves the rest", { timeo
   expect(await producer.send({ topic, value: "next" })).toMatchObject({ offset: 10 });
 });
 
-it("salvage lets the only replicas lead again after a power cut under the policy os", {
-  timeout,
-}, async () => {
-  await using running = await written();
-  const { data, cluster } = running;
-  await cluster.stopBroker(1);
-  writeFileSync(join(data, ".clean-shutdown"), "open-os\nan earlier boot\n");
-  await running.start();
-  const status = await ottla(["cluster", "status", "--bootstrap", cluster.bootstrap]);
-  expect(status).toMatchObject({ code: 1, err: expect.stringContaining("without a leader") });
-
-  await cluster.stopBroker(1);
-  writeFileSync(join(data, ".clean-shutdown"), "open-os\nan earlier boot\n");
-  expect(await ottla(["log", "salvage", data])).toMatchObject({
-    code: 0,
-    out: expect.stringContaining("the last records of any log may be lost"),
-  });
-  await running.start();
-  expect(await offsets(running)).toHaveLength(10);
-});
-
 it("a node salvages its only replica, and status lists the loss until it is accepted", {
   timeout,
 }, async () => {

@@ -2,8 +2,7 @@
 // has to take its replicas out of the ISR. The file .clean-shutdown has three lines and a checksum:
 //
 //      clean | open       everything is on stable storage; or a process uses the directory, or crashed.
-//                         It is "open-os" if acknowledged writes may be in the page cache alone, and
-//                         "open-salvaged" once an operator has accepted that a power cut may have lost them
+//                         It is "open-os" if acknowledged writes may be in the page cache alone
 //      BOOT               of the machine: after a crash, unsynced writes are lost if it has changed
 //      EPOCH ID...        the history: the last registration that used the directory, by its broker epoch
 //                         and incarnation id, and the ids of the processes that have started since
@@ -74,6 +73,7 @@ export class DirectoryIntegrity {
    * `os`, which earlier releases did not record, or its sync journal is damaged.
    */
   reliedOnCache: boolean;
+  hasDamagedJournal = false;
   readonly #options: IntegrityOptions;
   /** Files vanished after a crash, so the recovery points cannot show whether records did too. */
   readonly #hasLostFiles: boolean;
@@ -91,7 +91,7 @@ export class DirectoryIntegrity {
     const mark = readShutdownMark(env, path);
     this.#mark = mark ?? { state: "open", bootId: "", history: null };
     this.wasClean = mark?.state === "clean";
-    this.reliedOnCache = mark?.state === "open-os" || this.isLossAccepted;
+    this.reliedOnCache = mark?.state === "open-os";
     this.isSameBoot = mark?.bootId === env.host.bootId;
     // An earlier release wrote no checkpoint while there was nothing to store. Zero is the metadata log's id.
     const hadCheckpoint =
@@ -102,18 +102,6 @@ export class DirectoryIntegrity {
   /** Null if it is unknown. */
   get history(): DirectoryHistory | null {
     return this.#mark.history;
-  }
-
-  get isLossAccepted(): boolean {
-    return this.#mark.state === "open-salvaged";
-  }
-
-  /** Lets the partitions that have no other replica lead again. False if there is no loss to accept. */
-  async acceptLoss(): Promise<boolean> {
-    if (!this.reliedOnCache || this.isSameBoot || this.isLossAccepted) return false;
-    this.#mark = { ...this.#mark, state: "open-salvaged" };
-    await this.#write();
-    return true;
   }
 
   get hasUnreportedDamage(): boolean {
@@ -140,6 +128,7 @@ export class DirectoryIntegrity {
    * unless this process will register with the directory.
    */
   async begin(incarnationId: Uuid | null, hasDamagedJournal: boolean): Promise<void> {
+    this.hasDamagedJournal = hasDamagedJournal;
     this.reliedOnCache ||= hasDamagedJournal;
     const { env, path } = this.#options;
     const before = this.#mark;
@@ -151,7 +140,7 @@ export class DirectoryIntegrity {
       const incarnationIds = [...history.incarnationIds, incarnationId];
       history = incarnationIds.length > incarnationsMax ? null : { ...history, incarnationIds };
     }
-    const state = this.isLossAccepted ? before.state : this.reliedOnCache ? "open-os" : this.#openState;
+    const state = this.reliedOnCache ? "open-os" : this.#openState;
     if (state === before.state && history === before.history) return;
     this.#mark = { state, bootId: this.wasClean ? env.host.bootId : before.bootId, history };
     try {

@@ -114,8 +114,6 @@ export interface RegisterBrokerRequest {
   directoryUses: DirectoryUse[];
   /** Those of them whose losses an operator has accepted with `ottla log salvage`. */
   salvagedLogs: string[];
-  /** The unclean directories whose losses were accepted in that way as a whole. */
-  salvagedDirectoryIds: string[];
 }
 
 export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
@@ -137,7 +135,6 @@ export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
     { id: 14, name: "parentId", type: "uint32", optional: true },
     { id: 15, name: "directoryUses", type: directoryUseTable, repeated: true },
     { id: 16, name: "salvagedLogs", type: "string", repeated: true },
-    { id: 17, name: "salvagedDirectoryIds", type: "string", repeated: true },
   ],
 };
 

@@ -261,10 +261,8 @@ export class DecisionHarness {
   /** The registering broker lost the directory that its replica was in, or some of the records there. */
   #losesLog(was: PartitionImage): boolean {
     if (this.#registering === null) return false;
-    const { nodeId, directoryIds, uncleanDirectoryIds, salvagedDirectoryIds } = this.#registering;
+    const { nodeId, directoryIds, uncleanDirectoryIds } = this.#registering;
     const directory = was.directories[was.replicas.indexOf(nodeId)] ?? "";
-    // An operator has declared that what is left is the log.
-    if (was.replicas.length === 1 && salvagedDirectoryIds.includes(directory)) return false;
     return !directoryIds.includes(directory) || uncleanDirectoryIds.includes(directory);
   }
 

@@ -14,7 +14,6 @@ export const bareRegistration: RegisterBrokerRequest = {
   partlyDamagedDirectoryIds: [],
   damagedLogs: [],
   salvagedLogs: [],
-  salvagedDirectoryIds: [],
   directoryUses: [],
   parentId: null,
   versionMin: 1,
