@@ -79,7 +79,8 @@ export class DiskLog {
 
   /**
    * After a power cut some of the segments that retention was deleting may be back, with gaps between them.
-   * When the log is opened, it starts after the last gap.
+   * When the log is opened, it starts after the last gap. A deleted segment has the new start in its name,
+   * and the broker then either starts there or restores that segment.
    */
   get startAfterGaps(): number {
     let { start } = this;
@@ -88,8 +89,9 @@ export class DiskLog {
       if (one.base !== next) start = one.base;
       next = one.end;
     }
+    const named = this.#files.map(({ name }) => Number(/\.log\.(\d+)\.deleted$/.exec(name)?.[1] ?? 0));
     // The last segment may be empty.
-    return this.end > next ? this.end : start;
+    return Math.max(this.end > next ? this.end : start, ...named);
   }
 
   get end(): number {
