@@ -29,7 +29,7 @@ export interface SourceFile {
 
 const folders =
   "base,proto,cluster,services,client,streams,connect,registry," +
-  "operations,testing,testcontainers,console,cli,bench,scripts,test";
+  "kafkajs,otel,operations,testing,testcontainers,console,cli,bench,scripts,test";
 
 export function readTree(): SourceFile[] {
   const paths = globSync(`{${folders}}/**/*.{ts,tsx}`, {

@@ -1,0 +1,45 @@
+// The class `Kafka`. Instrumentation replaces the methods on its prototype, and those of the clients that
+// they return, so all of them must stay writable.
+import type {
+  Admin,
+  AdminConfig,
+  Consumer,
+  ConsumerConfig,
+  KafkaConfig,
+  Logger,
+  Producer,
+  ProducerConfig,
+} from "kafkajs";
+import { createAdmin } from "./admin/admin.ts";
+import { createConsumer } from "./consumer/consumer.ts";
+import type { KafkaContext } from "./link/cluster-link.ts";
+import { createLogger } from "./logger.ts";
+import { createProducer } from "./producer/producer.ts";
+
+export class Kafka {
+  readonly #context: KafkaContext;
+
+  constructor(config: KafkaConfig) {
+    this.#context = { config: { ...config }, logger: createLogger(config.logLevel, config.logCreator) };
+  }
+
+  producer(options: ProducerConfig = {}): Producer {
+    return createProducer(this.#context, {
+      ...options,
+      retry: { ...this.#context.config.retry, ...options.retry },
+    });
+  }
+
+  consumer(options: ConsumerConfig = {} as ConsumerConfig): Consumer {
+    const { retry = { retries: 5 } } = options;
+    return createConsumer(this.#context, { ...options, retry: { ...this.#context.config.retry, ...retry } });
+  }
+
+  admin(options: AdminConfig = {}): Admin {
+    return createAdmin(this.#context, { retry: { ...this.#context.config.retry, ...options.retry } });
+  }
+
+  logger(): Logger {
+    return this.#context.logger;
+  }
+}
