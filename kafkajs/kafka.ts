@@ -20,7 +20,18 @@ export class Kafka {
   readonly #context: KafkaContext;
 
   constructor(config: KafkaConfig) {
-    this.#context = { config: { ...config }, logger: createLogger(config.logLevel, config.logCreator) };
+    const listeners = new Set<KafkaContext["committedByTransaction"]>();
+    this.#context = {
+      config: { ...config },
+      logger: createLogger(config.logLevel, config.logCreator),
+      committedByTransaction: (groupId, topics) => {
+        for (const listener of listeners) listener(groupId, topics);
+      },
+      onTransactionCommit: (listener) => {
+        listeners.add(listener);
+        return () => listeners.delete(listener);
+      },
+    };
   }
 
   producer(options: ProducerConfig = {}): Producer {

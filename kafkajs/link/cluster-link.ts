@@ -1,7 +1,7 @@
 // What connects one kafkajs client to the cluster: the environment and connection options for its native
 // clients, and the metadata. Unlike a native client, it connects at once, and can do so again after a
 // disconnect.
-import type { KafkaConfig, Logger } from "kafkajs";
+import type { KafkaConfig, Logger, TopicOffsets } from "kafkajs";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { Cluster } from "../../client/cluster/cluster.ts";
@@ -18,6 +18,10 @@ import { withRetries } from "../retry.ts";
 export interface KafkaContext {
   readonly config: KafkaConfig;
   readonly logger: Logger;
+  /** Lets the consumers of the group know that a transaction has committed these offsets for them. */
+  committedByTransaction(groupId: string, topics: readonly TopicOffsets[]): void;
+  /** Calls `listener` for each `committedByTransaction`, until the returned function is called. */
+  onTransactionCommit(listener: KafkaContext["committedByTransaction"]): () => void;
 }
 
 /** The options that each producer and consumer has for itself. */
