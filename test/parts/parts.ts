@@ -317,6 +317,13 @@ export const parts: readonly Part[] = [
     covers: ["services/broker/", "services/kafka/", "proto/kafka/", "test/conformance/clients/"],
   },
   {
+    name: "kafkajs",
+    about: "the replacement for kafkajs beside kafkajs itself: generated programs, mixed groups; tracing",
+    files: ["{kafkajs,otel,test/kafkajs}/**/*.cluster.test.ts"],
+    needs: [],
+    covers: ["kafkajs/", "client/"],
+  },
+  {
     name: "consensus",
     about: "a thousand simulated Raft groups",
     command: ["env", "RAFT_SEEDS=1000", ...runFiles, "test/scenarios/raft-random.test.ts"],

@@ -42,6 +42,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
       "security-clients",
       "handlers",
       "expensive-requests",
+      "kafkajs",
     ],
   },
   {
