@@ -6,6 +6,7 @@
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
+import { realTracing } from "../base/real/tracing.ts";
 import { shareClass } from "../base/shared-identity.ts";
 import { AdminClient } from "./admin/admin.ts";
 import type { AdminOptions } from "./admin/admin-calls.ts";
@@ -186,7 +187,7 @@ export type ConsumerOptions<T extends AnyTopic = RawTopic> = ConsumerClientOptio
 let sharedEnv: ClientEnv | null = null;
 
 function clientEnv(): ClientEnv {
-  sharedEnv ??= realClientEnv();
+  sharedEnv ??= { ...realClientEnv(), tracing: realTracing() };
   return sharedEnv;
 }
 

@@ -14,6 +14,7 @@ import type { Metrics } from "./metrics.ts";
 import type { Network } from "./network.ts";
 import type { Random } from "./random.ts";
 import type { Threads } from "./threads.ts";
+import type { Tracing } from "./tracing.ts";
 
 export interface Host {
   /** Changes when the machine restarts, not when the process does. */
@@ -54,4 +55,6 @@ export type ClientEnv = Pick<
   readonly tokens?: TokenSources;
   /** For the schema registry. A simulation that has one supplies its own. */
   readonly http?: HttpClient;
+  /** Only the application's own clients have it, so that internal records and requests are not traced. */
+  readonly tracing?: Tracing;
 };

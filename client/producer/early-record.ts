@@ -23,6 +23,7 @@ export function encodeEarly<Key, Value>(
   record: TopicRecord<Key, Value>,
   nowMs: number,
   onDelivered: PendingRecord["onDelivered"],
+  trace?: { withHeaders(record: PendingRecord): PendingRecord },
 ): EarlyRecord {
   const later: { key?: EarlyBytes; value?: EarlyBytes } = {};
   const drafting = (part: Part): Codec<unknown> => {
@@ -35,7 +36,8 @@ export function encodeEarly<Key, Value>(
   };
   const { name } = topic;
   const drafts = { name, bound: topic.bound, key: drafting("key"), value: drafting("value") };
-  const draft = withOwnBytes(encodeTopicRecord(drafts, record, nowMs, onDelivered));
+  const encoded = encodeTopicRecord(drafts, record, nowMs, onDelivered);
+  const draft = withOwnBytes(trace?.withHeaders(encoded) ?? encoded);
   const finished = (part: Part): PendingRecord[Part] => {
     const early = later[part];
     if (early === undefined) return draft[part];

@@ -10,6 +10,8 @@ import { asError, ClientError } from "../errors.ts";
 import { type BoundTopic, BoundTopics, hasSchemas } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import type { RawPart } from "../topics/codecs.ts";
+import { type SendTrace, SendTracer } from "../tracing/send-tracer.ts";
+import { tracedClient } from "../tracing/traced-client.ts";
 import { Accumulator } from "./accumulator.ts";
 import { BufferPool } from "./buffer-pool.ts";
 import { encodeEarly } from "./early-record.ts";
@@ -51,6 +53,7 @@ export class ProducerClient implements AsyncDisposable {
   readonly #accumulator: Accumulator;
   readonly #memory: BufferPool;
   readonly #sender: Sender;
+  readonly #tracer: SendTracer | undefined;
   /** Null if the producer has no transactions. */
   readonly #transactions: ProducerTransactions | null;
   readonly #schemas: BoundTopics;
@@ -76,6 +79,8 @@ export class ProducerClient implements AsyncDisposable {
     this.#settings = readProducerOptions(options);
     this.#recordBytesMax = recordBytesMax ?? this.#settings.maxRequestBytes;
     this.#cluster = new Cluster(env, this.#settings);
+    const client = tracedClient(this.#settings.clientId, this.#cluster.cache);
+    this.#tracer = env.tracing && new SendTracer(env.tracing.send, client, this.#settings.maxRequestBytes);
     this.#accumulator = new Accumulator(this.#settings, env.random);
     this.#memory = new BufferPool(env.clock, this.#settings);
     this.#schemas = new BoundTopics(env, this.#settings);
@@ -263,10 +268,16 @@ export class ProducerClient implements AsyncDisposable {
   #enqueue<Key, Value>(
     record: ProducerRecord<Key, Value>,
     onDelivered: OnDelivered | undefined,
+    trace?: SendTrace,
   ): Promise<void> | undefined {
+    if (trace === undefined && this.#tracer?.isActive) {
+      const call = { topic: record.topic, count: 1, record, onDelivered };
+      return this.#tracer.trace(call, this.#enqueue.bind(this, record));
+    }
     const window = this.#windows.at(-1)!;
     const onResult: OnDelivered = (error, delivery) => {
       try {
+        trace?.end(error, delivery);
         if (onDelivered !== undefined) onDelivered(error, delivery);
         else window.firstError ??= error;
       } finally {
@@ -276,10 +287,12 @@ export class ProducerClient implements AsyncDisposable {
     let topic = topicOfRecords(record.topic);
     if (hasSchemas(topic)) {
       const bound = this.#schemas.bind(topic);
-      if (bound.readyToEncode() !== undefined) return this.#enqueueEarly(window, bound, [record], onResult);
+      if (bound.readyToEncode() !== undefined)
+        return this.#enqueueEarly(window, bound, [record], onResult, trace);
       topic = bound;
     }
-    const encoded = encodeTopicRecord(topic, record, this.#env.clock.wallMs(), onResult);
+    let encoded = encodeTopicRecord(topic, record, this.#env.clock.wallMs(), onResult);
+    if (trace !== undefined) encoded = trace.withHeaders(encoded);
     checkRecordSize(encoded, this.#recordBytesMax);
     return this.#reserve(window, encoded.bytes, encoded.topic, [encoded]);
   }
@@ -288,7 +301,12 @@ export class ProducerClient implements AsyncDisposable {
     given: ProducerRecord<Key, Value>["topic"],
     records: readonly TopicRecord<Key, Value>[],
     onDelivered: OnAllDelivered | undefined,
+    trace?: SendTrace,
   ): Promise<void> | undefined {
+    if (trace === undefined && this.#tracer?.isActive && records.length > 0) {
+      const call = { topic: given, count: records.length, record: null, onDelivered };
+      return this.#tracer.trace(call, this.#enqueueAll.bind(this, given, records));
+    }
     let topic = topicOfRecords(given);
     if (records.length === 0) {
       onDelivered?.(null, []);
@@ -297,6 +315,7 @@ export class ProducerClient implements AsyncDisposable {
     const window = this.#windows.at(-1)!;
     const group = new RecordGroup(records.length, (error, deliveries) => {
       try {
+        trace?.end(error, deliveries);
         if (onDelivered !== undefined) onDelivered(error, deliveries);
         else window.firstError ??= error;
       } finally {
@@ -305,13 +324,15 @@ export class ProducerClient implements AsyncDisposable {
     });
     if (hasSchemas(topic)) {
       const bound = this.#schemas.bind(topic);
-      if (bound.readyToEncode() !== undefined) return this.#enqueueEarly(window, bound, records, group);
+      if (bound.readyToEncode() !== undefined)
+        return this.#enqueueEarly(window, bound, records, group, trace);
       topic = bound;
     }
     const nowMs = this.#env.clock.wallMs();
     let bytes = 0;
     const encoded = records.map((record) => {
-      const one = encodeTopicRecord(topic, record, nowMs, group);
+      let one = encodeTopicRecord(topic, record, nowMs, group);
+      if (trace !== undefined) one = trace.withHeaders(one);
       checkRecordSize(one, this.#settings.maxRequestBytes);
       bytes += one.bytes;
       return one;
@@ -325,9 +346,10 @@ export class ProducerClient implements AsyncDisposable {
     topic: BoundTopic,
     given: readonly TopicRecord<Key, Value>[],
     onDelivered: OnDelivered | RecordGroup,
+    trace: SendTrace | undefined,
   ): Promise<void> | undefined {
     const nowMs = this.#env.clock.wallMs();
-    const records = given.map((record) => encodeEarly(topic, record, nowMs, onDelivered));
+    const records = given.map((record) => encodeEarly(topic, record, nowMs, onDelivered, trace));
     const drafts = records.map(({ draft }) => draft);
     for (const draft of drafts) checkRecordSize(draft, this.#settings.maxRequestBytes);
     const bytes = drafts.reduce((sum, draft) => sum + draft.bytes, 0);
