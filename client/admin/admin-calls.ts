@@ -52,12 +52,13 @@ export class AdminCalls {
   readonly random: ClientEnv["random"];
   readonly #env: ClientEnv;
 
-  constructor(env: ClientEnv, settings: AdminSettings) {
+  /** Pass `cluster` to share the connections of another client. */
+  constructor(env: ClientEnv, settings: AdminSettings, cluster: Cluster = new Cluster(env, settings)) {
     this.#env = env;
     this.settings = settings;
     this.hashes = env.hashes;
     this.random = env.random;
-    this.cluster = new Cluster(env, settings);
+    this.cluster = cluster;
     this.coordinators = {
       group: new Coordinators(this.cluster, "group"),
       transaction: new Coordinators(this.cluster, "transaction"),
