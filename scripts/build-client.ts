@@ -1,9 +1,10 @@
-// Builds the package `ottla-client` in packages/ottla-client/, from the sources of `import "ottla"`.
-// `npm run pack:client` runs it.
+// Builds the package `ottla-client` in packages/ottla-client/, from the sources of `ottla`,
+// `ottla/kafkajs` and `ottla/otel`. `npm run pack:client` runs it.
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bundle, root } from "./build/bundle.ts";
 import { writeDeclarations } from "./build/declarations.ts";
+import { kafkajsDeclarations, writeKafkajsEntry } from "./build/kafkajs-entry.ts";
 import { bundleLibraries, clientLibraries, writeLicenses } from "./build/vendor.ts";
 
 /** node:zlib has zstd since 22.15 and 23.8. */
@@ -15,7 +16,7 @@ const versionCheck = `{
 
 const folder = join(root, "packages/ottla-client");
 const dist = join(folder, "dist");
-const entries = { index: "client/index.ts" };
+const entries = { index: "client/index.ts", "kafkajs/index": "kafkajs/index.ts" };
 
 rmSync(dist, { recursive: true, force: true });
 const [esm, cjs, vendor] = await Promise.all([
@@ -24,7 +25,8 @@ const [esm, cjs, vendor] = await Promise.all([
   bundleLibraries(dist, clientLibraries),
   writeDeclarations([entries.index], join(dist, "types")),
 ]);
-writeLicenses(dist, [...esm, ...cjs, ...vendor]);
+writeKafkajsEntry(dist, { esm: "kafkajs/index.js", cjs: "kafkajs/index.cjs" });
+writeLicenses(dist, [...esm, ...cjs, ...vendor, kafkajsDeclarations]);
 // Both module systems can import CommonJS declarations, so one copy serves both.
 writeFileSync(join(dist, "types/package.json"), '{ "type": "commonjs" }\n');
 const types = `/// <reference lib="esnext.disposable" />

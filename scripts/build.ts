@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { bundle, root } from "./build/bundle.ts";
 import { writeDeclarations } from "./build/declarations.ts";
+import { kafkajsDeclarations, writeKafkajsEntry } from "./build/kafkajs-entry.ts";
 import { bundleLibraries, clientLibraries, writeLicenses } from "./build/vendor.ts";
 
 /** Without it, older versions of Node load the package and fail at the first call of a client. */
@@ -31,6 +32,7 @@ const library = {
   "cjs/connect": "connect/index.ts",
   "cjs/testing": "testing/index.ts",
   "cjs/testcontainers": "testcontainers/index.ts",
+  "cjs/kafkajs": "kafkajs/index.ts",
 };
 
 const dist = join(root, "dist");
@@ -74,7 +76,11 @@ const [esm, cjs, vendor] = await Promise.all([
   // A secure test cluster needs jose, which exists only as an ES module.
   bundle({ dist, format: "cjs", entries: library, chunks: "cjs", versionCheck, converted: ["jose"] }),
   bundleLibraries(dist, [...clientLibraries, "prom-client"]),
-  writeDeclarations(Object.values(library), dist),
+  writeDeclarations(
+    Object.values(library).filter((file) => file !== "kafkajs/index.ts"),
+    dist,
+  ),
   promisify(execFile)(process.execPath, pages),
 ]);
-writeLicenses(dist, [...esm, ...cjs, ...vendor]);
+writeKafkajsEntry(dist, { esm: "kafkajs/index.js", cjs: "cjs/kafkajs.cjs" });
+writeLicenses(dist, [...esm, ...cjs, ...vendor, kafkajsDeclarations]);

@@ -12,6 +12,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "ottla console --read-only --listen 0.0.0.0:9095",
   ],
   whoami: ["ottla whoami", "ottla whoami --json"],
+  "kafkajs pack": ["ottla kafkajs pack", "ottla kafkajs pack --for ottla-client --out vendor/kafkajs.tgz"],
   completion: [
     "source <(ottla completion bash)    # in ~/.bashrc",
     "source <(ottla completion zsh)     # in ~/.zshrc, after compinit",

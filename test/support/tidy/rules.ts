@@ -52,6 +52,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "cli",
     "services",
     "client",
+    "kafkajs",
     "operations",
     "streams",
     "connect",
