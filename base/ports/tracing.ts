@@ -34,7 +34,7 @@ export interface SendMessage extends TraceMessage {
   readonly record: { readonly key?: unknown; readonly value: unknown } | null;
   /**
    * A subscriber may set it at the start. Gets the headers of each record, and returns those to append. They
-   * are left out if the record has no room for them.
+   * are left out if the record has no room for them. If it throws, the record is refused.
    */
   addHeaders: ((own: readonly TracedHeader[]) => readonly TracedHeader[]) | null;
   /** A subscriber may set it at the start. The delivery callback runs in it. */
@@ -47,7 +47,7 @@ export interface SendMessage extends TraceMessage {
 
 export interface TracedRecord {
   readonly offset: number;
-  /** Decoded, unless that failed. */
+  /** Decoded, unless that failed. Undefined if unknown. */
   readonly key: unknown;
   readonly value: unknown;
   readonly headers: readonly TracedHeader[];
@@ -61,12 +61,14 @@ export interface RecordsMessage extends TraceMessage {
   readonly records: readonly TracedRecord[];
   /** Whether the application gets them as a batch, which may have only one record. */
   readonly isBatch: boolean;
-  /** Whether a handler has already been called with them since they were read. */
-  readonly isRepeated: boolean;
+  /** How many of them the application gets for the first time since they were read, and not as a retry. */
+  readonly newCount: number;
 }
 
 export interface CommitMessage extends TraceMessage {
   readonly groupId: string;
+  /** True if the client commits on its own, so that the context of the start means nothing. */
+  readonly isAutomatic: boolean;
   readonly offsets: readonly {
     readonly topic: string;
     readonly partition: number;

@@ -19,6 +19,8 @@ import { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type AnyTopic, type RawTopic, rawTopic } from "../topics/topic.ts";
+import { ConsumerTracer } from "../tracing/consumer-tracer.ts";
+import { tracedClient } from "../tracing/traced-client.ts";
 import { AssignedPartitions } from "./assigned-partitions.ts";
 import { boundOf } from "./committed-end.ts";
 import {
@@ -103,6 +105,10 @@ export interface PositionLag extends TopicPartition {
 export class ConsumerClient<T extends AnyTopic = RawTopic>
   implements AsyncDisposable, AsyncIterable<RecordOf<T>>
 {
+  /** @internal Undefined if the environment has no tracing. */
+  readonly tracer: ConsumerTracer | undefined;
+  /** Undefined for a pipeline's consumer, whose records are reported when they are processed. */
+  readonly #loopTracer: ConsumerTracer | undefined;
   readonly #cluster: Cluster;
   readonly #topics: TopicTable<T>;
   readonly #check: PositionCheck;
@@ -172,7 +178,13 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
             },
           });
     this.#ranges = new OpenRanges({ env, settings, onInvalid, schemas });
-    this.#runs = new ConsumerRuns({ env, settings, assigned, ranges: this.#ranges, group: this.#group });
+    const client = tracedClient(settings.clientId, cluster.cache);
+    const tracer = env.tracing && new ConsumerTracer(env.tracing, client, groupId);
+    this.tracer = tracer;
+    this.#loopTracer = role.deferredTopicOf === undefined ? tracer : undefined;
+    if (this.#group !== null) this.#group.committer.tracer = tracer;
+    const group = this.#group;
+    this.#runs = new ConsumerRuns({ env, settings, assigned, ranges: this.#ranges, group, tracer });
     this.#signal = options.signal ?? null;
     if (this.#signal?.aborted) this.#abort();
     else this.#signal?.addEventListener("abort", this.#abort, { once: true });
@@ -439,6 +451,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     if (this.#runs.runner === null) this.#group?.dropRetryTopics();
     return new RecordIteration<RecordOf<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
+      this.#loopTracer,
     );
   }
 
@@ -450,6 +463,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     if (this.#runs.runner === null) this.#group?.dropRetryTopics();
     return new BatchIteration<ConsumerBatch<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
+      this.#loopTracer,
     );
   }
 
@@ -489,7 +503,10 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
         ends.add(reader, found[index]!.offset, this.#cluster.cache.topic(reader.topic)?.topicId ?? null);
       return ends;
     };
-    return new RecordIteration<RecordOf<T>>(this.#assigned.source({ signal, findEnds, settle }));
+    return new RecordIteration<RecordOf<T>>(
+      this.#assigned.source({ signal, findEnds, settle }),
+      this.#loopTracer,
+    );
   }
 
   /**

@@ -2,6 +2,7 @@
 // hands out records. However it ends, the next iteration rereads any records that it took but did not return.
 import { DecodingBudget } from "../../base/decoding-budget.ts";
 import { asError } from "../errors.ts";
+import type { ConsumerTracer } from "../tracing/consumer-tracer.ts";
 import type { RecordList } from "./indexed-records.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
@@ -38,14 +39,16 @@ export interface BatchSource {
 
 abstract class Iteration<Item> implements AsyncIterableIterator<Item> {
   protected readonly source: BatchSource;
+  protected readonly tracer: ConsumerTracer | undefined;
   /** Since the iteration last let the event loop turn. */
   protected readonly budget: DecodingBudget = new DecodingBudget();
   #state: "new" | "open" | "over" = "new";
   /** The partition of the last record or batch that was handed out. */
   #lastReader: PartitionReader | null = null;
 
-  constructor(source: BatchSource) {
+  constructor(source: BatchSource, tracer?: ConsumerTracer) {
     this.source = source;
+    this.tracer = tracer;
   }
 
   [Symbol.asyncIterator](): this {
@@ -198,7 +201,9 @@ export class RecordIteration<Item> extends Iteration<Item> {
       if (value === null) reader.skipTo(nextOffset, batch.leaderEpoch);
       else this.handOut(batch, nextOffset);
       if (isLast) this.#endBatch(batch);
-      if (value !== null) return { value, done: false };
+      if (value === null) continue;
+      if (this.tracer?.tracesReceive) this.tracer.received(reader, [value], false);
+      return { value, done: false };
     }
   }
 
@@ -245,6 +250,7 @@ export class BatchIteration<Item> extends Iteration<Item> {
       else reader.skipTo(nextOffset, leaderEpoch);
       if (batch.isCut && isLast) reader.rewind();
       if (records.length === 0) continue;
+      if (this.tracer?.tracesReceive) this.tracer.received(reader, records as unknown[], true);
       const { topic, partition } = reader;
       return { value: { topic, partition, records, nextOffset, highWatermark } as Item, done: false };
     }

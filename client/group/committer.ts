@@ -7,8 +7,10 @@ import type { ConsumerSettings } from "../consumer/consumer-options.ts";
 import type { PartitionReader } from "../consumer/partition-reader.ts";
 import { asError, brokerError, ClientError, CommitRefusedError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
+import { currentCall } from "../run/current-call.ts";
 import type { Sleeper } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "../topic-partition.ts";
+import type { ConsumerTracer } from "../tracing/consumer-tracer.ts";
 import { type CommitOptions, type CommittedOffsets, isBetweenGenerations } from "./committed-offsets.ts";
 import { actionFor, type ErrorAction, type MemberIdentity } from "./membership.ts";
 import {
@@ -35,6 +37,7 @@ interface CommitterDeps {
 
 export class OffsetCommitter {
   readonly positions = new CommitPositions();
+  tracer: ConsumerTracer | undefined;
   readonly #deps: CommitterDeps;
   /** Partitions that are left out of commits, each for as long as it has this position id. */
   readonly #withheld = new WeakMap<PartitionReader, number>();
@@ -299,8 +302,11 @@ export class OffsetCommitter {
     };
     const onCommitted = (list: readonly CommitEntry[]): void =>
       this.positions.acknowledge(list, positionIdOf);
+    const commit = () => offsets.commit(remembered, { ...options, onRefused, onCommitted });
     try {
-      const committed = await offsets.commit(remembered, { ...options, onRefused, onCommitted });
+      const committed = await (this.tracer?.tracesCommit
+        ? this.tracer.commit({ offsets: entries(), isAutomatic: !options.isFixed && !currentCall() }, commit)
+        : commit());
       if (committed.length > 0)
         emitEvent(settings.onEvent, { kind: "offsetsCommitted", groupId, partitions: committed.length });
       return committed;

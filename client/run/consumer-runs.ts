@@ -10,6 +10,7 @@ import { ClientError } from "../errors.ts";
 import type { GroupSession } from "../group/group-session.ts";
 import type { TransactionOffsets } from "../group/offset-commit.ts";
 import type { TopicPartition } from "../topic-partition.ts";
+import type { ConsumerTracer } from "../tracing/consumer-tracer.ts";
 import type { CurrentCall, OffsetClaim } from "./current-call.ts";
 import type { TopicPattern } from "./retry-topics.ts";
 import { RunClients } from "./run-clients.ts";
@@ -26,6 +27,7 @@ interface ConsumerRunsDeps {
   readonly ranges: OpenRanges;
   /** Null if the consumer has no group, and so commits nothing. */
   readonly group: GroupSession | null;
+  readonly tracer: ConsumerTracer | undefined;
 }
 
 export class ConsumerRuns<R> {
@@ -49,7 +51,7 @@ export class ConsumerRuns<R> {
   /** See `ConsumerClient.run`. */
   async run(options: RunOptions<R>): Promise<void> {
     if (this.#running !== null) throw new ClientError("ALREADY_READING", "run: another run is in progress");
-    const { env, settings, assigned, group } = this.#deps;
+    const { env, settings, assigned, group, tracer } = this.#deps;
     const clients = new RunClients(env, settings);
     const source = new ConsumerRunSource<R>(this.#deps);
     const topics: RunTopics = {
@@ -58,7 +60,10 @@ export class ConsumerRuns<R> {
       addRetryTopics: (retryTopics) => this.#addRetryTopics(retryTopics),
     };
     const { producer } = clients;
-    const runner = new Runner<R>({ env, source, producer, topics, onEvent: settings.onEvent }, options);
+    const runner = new Runner<R>(
+      { env, source, producer, topics, onEvent: settings.onEvent, tracer },
+      options,
+    );
     if (group !== null) {
       const { committer } = group;
       source.commits = new RunCommits({ groupId: settings.groupId!, committer, assigned, runner });

@@ -111,7 +111,8 @@ export class FailureHandler<R> {
       emitEvent(this.#onEvent, { kind: "recordRetried", ...failed, delayMs });
       return { kind: "retry", delayMs };
     }
-    return await this.#moveOrSkip(job, how.isSingle ? 1 : left, step, error, how.signal);
+    const move = () => this.#moveOrSkip(job, how.isSingle ? 1 : left, step, error, how.signal);
+    return await (job.scope ? job.scope(move) : move());
   }
 
   async #moveOrSkip(

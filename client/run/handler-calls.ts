@@ -3,6 +3,7 @@
 import { DecodingBudget } from "../../base/decoding-budget.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { asError, ClientError } from "../errors.ts";
+import type { ConsumerTracer, HandledRecords } from "../tracing/consumer-tracer.ts";
 import { type CurrentCall, type OffsetClaims, withCall } from "./current-call.ts";
 import type { RecordOrigin } from "./failure-headers.ts";
 import { type HandledPartition, type Job, offsetAfter, retryStateOf } from "./jobs.ts";
@@ -12,6 +13,7 @@ import type { Work, WorkQueue } from "./work-queue.ts";
 /** What the calls of one run have in common. */
 export interface CallHost<R> {
   readonly claims: OffsetClaims;
+  readonly tracer?: ConsumerTracer | undefined;
   readonly commit: () => Promise<void>;
   /** The first `count` records of the call's job are processed. */
   processed(call: HandlerCall<R>, count: number): void;
@@ -23,6 +25,7 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
   readonly commit: () => Promise<void>;
   readonly run: OffsetClaims;
   readonly job: Job<R>;
+  readonly tracer: ConsumerTracer | undefined;
   /** The index of its work item within the partition. */
   readonly index: number;
   /** How many records of the job were processed before this call. */
@@ -58,6 +61,7 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
     this.marked = job.processed;
     this.commit = host.commit;
     this.run = host.claims;
+    this.tracer = host.tracer;
     const isRetryTopic = job.partition.runTopic.level > 0;
     const before = isRetryTopic ? retryStateOf(job, job.records[job.processed]!).attempts : 0;
     this.attempt = before + job.attempts;
@@ -150,6 +154,12 @@ export class HandlerCall<R> implements RecordContext, CurrentCall {
 
   abort(): void {
     this.#controller?.abort();
+  }
+
+  /** Fails without calling the handler, because its record cannot be decoded. */
+  refuse(error: Error): { readonly error: Error } {
+    if (this.tracer?.tracesProcess) this.tracer.undecodable(handledRecords(this.job, false), this.job, error);
+    return { error };
   }
 }
 
@@ -245,14 +255,34 @@ export async function callHandler<R>(
   job: Job<R>,
   call: HandlerCall<R>,
 ): Promise<{ readonly error: unknown } | null> {
+  const handler = (): unknown =>
+    call instanceof BatchHandlerCall
+      ? settings.eachBatch!(call.batch(), call)
+      : settings.eachRecord!(job.records[job.processed]!.value as R, call);
   try {
-    await withCall(call, () =>
-      call instanceof BatchHandlerCall
-        ? settings.eachBatch!(call.batch(), call)
-        : settings.eachRecord!(job.records[job.processed]!.value as R, call),
-    );
+    await (call.tracer?.tracesProcess ? callTraced(call.tracer, call, handler) : withCall(call, handler));
     return null;
   } catch (error) {
     return { error };
   }
+}
+
+function callTraced<R>(
+  tracer: ConsumerTracer,
+  call: HandlerCall<R>,
+  handler: () => unknown,
+): Promise<unknown> {
+  const { job } = call;
+  const handled = handledRecords(job, call instanceof BatchHandlerCall);
+  return tracer.process(handled, job, () => withCall(call, handler));
+}
+
+function handledRecords<R>({ partition, records, processed }: Job<R>, isBatch: boolean): HandledRecords {
+  let newCount = 0;
+  const traced = records.slice(processed, isBatch ? undefined : processed + 1).map((record) => {
+    if (!record.wasTraced) newCount++;
+    record.wasTraced = true;
+    return (record.value ?? record.raw) as HandledRecords["records"][number];
+  });
+  return { topic: partition.topic, partition: partition.partition, records: traced, isBatch, newCount };
 }

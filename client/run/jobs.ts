@@ -3,6 +3,7 @@
 // once; a record that cannot be decoded is a job of its own, and goes through the failure policy alone.
 // Records beyond the decoding budget are single jobs too, which are decoded and joined when they begin.
 import { DecodingBudget } from "../../base/decoding-budget.ts";
+import type { Scope } from "../../base/ports/tracing.ts";
 import { asError } from "../errors.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type RetryState, readRetryHeaders, remainingDelayMs } from "./failure-headers.ts";
@@ -18,6 +19,8 @@ export interface JobRecord<R> {
   readonly index: number;
   /** Undefined until it is decoded; null if the consumer skips it. */
   value: R | null | undefined;
+  /** Tracers have been told about it. */
+  wasTraced?: boolean;
 }
 
 export interface Job<R> {
@@ -30,6 +33,8 @@ export interface Job<R> {
   /** How many times a handler was called starting with that record. */
   attempts: number;
   wasCalled?: boolean;
+  /** Of its last call, if that was traced. Its failed records are moved in it. */
+  scope?: Scope | null;
   /** The most records that any of its calls has committed. */
   committed?: number;
   /** By offset: attempts of records that have failed while earlier ones were unprocessed. */

@@ -2,6 +2,7 @@
 // records to write; the output of a failed call is discarded.
 
 import type { ClientEnv } from "../../base/ports/env.ts";
+import type { Scope } from "../../base/ports/tracing.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { ConsumerOptions } from "../consumer/consumer-options.ts";
 import {
@@ -15,6 +16,7 @@ import type { ProducerRecord } from "../producer/record.ts";
 import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
+import type { ConsumerTracer, HandledRecords } from "../tracing/consumer-tracer.ts";
 import { batchBytesOf, errorHeaders } from "./failure-headers.ts";
 import { nextStep, outageRetryMs } from "./failure-policy.ts";
 import type { PipelineSettings } from "./pipeline-options.ts";
@@ -35,6 +37,7 @@ interface HandlerDeps<T extends AnyTopic> {
   readonly topics: Pick<RunTopics, "ensureTopic" | "makeRoom">;
   readonly pattern: TopicPattern | null;
   readonly maxRequestBytes: number;
+  readonly tracer?: ConsumerTracer | undefined;
 }
 
 /**
@@ -45,7 +48,16 @@ const schemaWaitMs = 3_000;
 
 const waitForRegistry: Handled = { kind: "retry", delayMs: outageRetryMs };
 
+type AnyRecord = ConsumerRecord<unknown, unknown>;
+
+function handledRecord(record: AnyRecord, isNew: boolean): HandledRecords {
+  const { topic, partition } = record;
+  return { topic, partition, records: [record], isBatch: false, newCount: isNew ? 1 : 0 };
+}
+
 export class PipelineHandler<T extends AnyTopic> {
+  /** Of the last record, if it was traced. Its results and its dead letter are written in it. */
+  scope: Scope | null = null;
   readonly #deps: HandlerDeps<T>;
   readonly #failureTopics: FailureTopics;
   /** By partition: the record that is to be tried again. */
@@ -92,6 +104,8 @@ export class PipelineHandler<T extends AnyTopic> {
 
   /** Rejects with HandlerError if the pipeline should end, or with the reason why a result has no schema. */
   async handle(raw: DeferredRecord): Promise<Handled> {
+    const { settings, tracer } = this.#deps;
+    this.scope = null;
     const key = topicPartitionKey(raw);
     if (this.#awaited.has(key)) return waitForRegistry;
     const topics = this.#failureTopics;
@@ -106,8 +120,10 @@ export class PipelineHandler<T extends AnyTopic> {
       if (record === null) return { kind: "processed", results: [] };
       canRetry = true;
       attempts++;
-      await this.#deps.settings.eachRecord(record as never, output);
+      if (tracer?.tracesProcess) await this.#callTraced(tracer, record, attempts, output);
+      else await settings.eachRecord(record as never, output);
     } catch (thrown) {
+      if (!canRetry && tracer?.tracesProcess) tracer.undecodable(handledRecord(raw, true), this, thrown);
       return await this.#fail(raw, thrown, { attempts, canRetry });
     } finally {
       output.close();
@@ -121,6 +137,11 @@ export class PipelineHandler<T extends AnyTopic> {
     } catch (thrown) {
       return await this.#fail(raw, thrown, { attempts, canRetry });
     }
+  }
+
+  #callTraced(tracer: ConsumerTracer, record: AnyRecord, attempt: number, output: Output): Promise<unknown> {
+    const call = (): unknown => this.#deps.settings.eachRecord(record as never, output);
+    return tracer.process(handledRecord(record, attempt === 1), this, call);
   }
 
   async #arrivesSoon(key: string, missing: Promise<unknown>): Promise<boolean> {
@@ -155,7 +176,7 @@ export class PipelineHandler<T extends AnyTopic> {
     return new Output(env.clock, schemas, maxRequestBytes);
   }
 
-  #decode(raw: DeferredRecord): unknown {
+  #decode(raw: DeferredRecord): AnyRecord | null {
     const { settings } = this.#deps;
     const { onInvalid = null } = settings.consumer as Pick<ConsumerOptions<T>, "onInvalid">;
     return decodeConsumerRecord(raw.definition, raw.partition, raw, onInvalid);

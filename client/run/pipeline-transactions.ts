@@ -2,6 +2,7 @@
 // that follow them. A transaction commits while the next record is being processed: it never contains only
 // part of a record's results, and a slow handler does not keep it open.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
+import type { Scope } from "../../base/ports/tracing.ts";
 import { asError } from "../errors.ts";
 import type { GroupOffsets } from "../group/offset-commit.ts";
 import type { ProducerClient } from "../producer/producer.ts";
@@ -40,13 +41,13 @@ export class PipelineTransactions {
   }
 
   /** Nothing is committed before `processed` is called. Rejects with the transaction's error. */
-  async write(results: readonly ProducerRecord[]): Promise<void> {
+  async write(results: readonly ProducerRecord[], scope: Scope | null = null): Promise<void> {
     this.#isWriting = true;
     await this.#committing;
     if (this.#failure !== null) return;
     this.#open ??= this.#begin();
     for (const result of results) {
-      const accepted = this.#open.enqueue(result);
+      const accepted = scope === null ? this.#open.enqueue(result) : enqueueIn(scope, this.#open, result);
       if (accepted !== undefined) await accepted;
     }
   }
@@ -131,4 +132,12 @@ export class PipelineTransactions {
     this.#failure = null;
     return failure;
   }
+}
+
+function enqueueIn(
+  scope: Scope,
+  transaction: Transaction,
+  record: ProducerRecord,
+): Promise<void> | undefined {
+  return scope(() => transaction.enqueue(record));
 }

@@ -122,6 +122,7 @@ class Pipeline<T extends AnyTopic> {
       settings,
       schemas: this.#schemas,
       topics: this.#clients,
+      tracer: this.#consumer.tracer,
       pattern: Array.isArray(settings.from) ? null : patternOf(readSubscription(settings.from, String)),
       maxRequestBytes: readProducerOptions({ ...connection, ...settings.producer, bootstrap })
         .maxRequestBytes,
@@ -317,7 +318,7 @@ class Pipeline<T extends AnyTopic> {
       this.#abandonHandler = reject;
       this.#handler.handle(record as DeferredRecord).then(resolve, reject);
     });
-    if (handled.kind === "processed") await this.#transactions.write(handled.results);
+    if (handled.kind === "processed") await this.#transactions.write(handled.results, this.#handler.scope);
     else await this.#retryLater(record, handled.delayMs);
     return true;
   }

@@ -38,7 +38,7 @@ import { FailedRecordError, type RunOptions, type RunSettings, readRunOptions } 
 import type { RetryTopic, RunBatch, RunProducer, RunSource, RunTopics } from "./run-source.ts";
 import { type Work, WorkQueue } from "./work-queue.ts";
 
-interface RunDeps<R> {
+interface RunDeps<R> extends Pick<CallHost<R>, "tracer"> {
   readonly env: Pick<ClientEnv, "clock" | "random" | "log">;
   readonly source: RunSource<R>;
   readonly producer: RunProducer;
@@ -126,6 +126,7 @@ export class Runner<R> {
     this.#last = new LastCommits(env, deps.source, this.partitions);
     this.#host = {
       claims: deps.source,
+      tracer: deps.tracer,
       commit: async () => {
         this.partitions.coverAll();
         await deps.source.commit();
@@ -378,7 +379,7 @@ export class Runner<R> {
     partition.calls.add(call);
     partition.startedEnd = Math.max(partition.startedEnd, call.end);
     this.#deps.source.uncommitted(partition);
-    const failure = found === "value" ? await callHandler(this.#settings, job, call) : { error: found };
+    const failure = found === "value" ? await callHandler(this.#settings, job, call) : call.refuse(found);
     call.isOver = true;
     this.#endedCalls++;
     const wasFull = this.#decodedBytes >= limits.runHeldBytes;

@@ -38,7 +38,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   services: ["services", "cluster", "registry/core", "registry/decisions", "registry/http", "proto", "base"],
   client: ["proto", "base"],
   kafkajs: ["client", "proto", "base"],
-  otel: ["client", "base"],
+  otel: ["client", "proto", "base"],
   // What the command line and the console share.
   operations: ["client", "proto", "base"],
   streams: ["client", "registry", "proto", "base"],
