@@ -1,9 +1,11 @@
 // core: the client's own errors; those returned by a broker are BrokerErrors. There is one class with a code,
 // plus subclasses with extra fields. A message says what was attempted and what went wrong, and `help` says
 // what to do.
+import type { Address } from "../base/ports/network.ts";
 import { shareClass } from "../base/shared-identity.ts";
 import { BrokerError, type ErrorName, errorInfo } from "../proto/errors.ts";
 import { denialIn } from "./connection/denials.ts";
+import type { RequestInfo } from "./events.ts";
 
 const codes = {
   INVALID_OPTION: { retriable: false, help: "Correct the option that the message names." },
@@ -193,6 +195,41 @@ export class ClientError extends Error {
  * token service that is down. A new client reports it at once; one that has been running retries for a while.
  */
 export class SuspectedRefusal extends ClientError {}
+
+/** A connection has ended. `cause` is the socket's error, if there was one. */
+export class ConnectionLostError extends ClientError {
+  readonly address: Address;
+
+  constructor(message: string, address: Address, details: ClientErrorDetails) {
+    super("CONNECTION_LOST", message, details);
+    this.address = { host: address.host, port: address.port };
+  }
+}
+
+/** The request whose timeout ended a connection. */
+export class RequestTimeoutError extends ClientError {
+  readonly request: RequestInfo;
+
+  constructor(request: RequestInfo, timeoutMs: number) {
+    const text = `${request.api} to ${request.address}: no response within ${timeoutMs} ms`;
+    super("REQUEST_TIMED_OUT", text, { mayHaveBeenWritten: true });
+    this.request = request;
+  }
+}
+
+/** A login has failed. If the broker refused it with an error code, `cause` is that BrokerError. */
+export class LoginError extends ClientError {
+  /** In upper case. */
+  readonly mechanism: string;
+  /** The message without its introduction. */
+  readonly problem: string;
+
+  constructor(action: string, mechanism: string, problem: string, cause?: BrokerError) {
+    super("AUTHENTICATION_FAILED", `${action}: ${problem}`, { cause });
+    this.mechanism = mechanism;
+    this.problem = problem;
+  }
+}
 
 /**
  * A commit that would be wrong however often it is retried. The record is not at fault, so the run ends,

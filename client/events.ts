@@ -1,5 +1,5 @@
 // core: the events that a client reports to `onEvent`: connections, metadata, batches, groups and failed
-// records.
+// records. Requests are far more frequent, so they have their own option, `onRequest`.
 
 /** An event passed to `onEvent`. */
 export type ClientEvent =
@@ -125,8 +125,30 @@ export interface FailedRecordInfo {
 
 export type OnClientEvent = (event: ClientEvent) => void;
 
+/** A request that was sent to a broker. */
+export interface RequestInfo {
+  readonly address: string;
+  /** The name of the API, such as "Produce". */
+  readonly api: string;
+  readonly apiKey: number;
+  readonly version: number;
+  readonly correlationId: number;
+  /** How long the client held the request back before sending it. */
+  readonly queuedMs: number;
+  /** Time since it was sent. */
+  readonly durationMs: number;
+}
+
+/** An event passed to `onRequest`. */
+export type RequestEvent =
+  /** A request that has no response (`acks: 0`) is complete once it is sent. */
+  | ({ readonly kind: "completed"; readonly responseBytes: number } & RequestInfo)
+  | ({ readonly kind: "timedOut" } & RequestInfo)
+  /** The number of requests that one connection holds back has changed. */
+  | { readonly kind: "queueChanged"; readonly address: string; readonly queued: number };
+
 /** Calls the user's function. An error that it throws must not stop the client. */
-export function emitEvent(onEvent: OnClientEvent | null, event: ClientEvent): void {
+export function emitEvent<Event>(onEvent: ((event: Event) => void) | null, event: NoInfer<Event>): void {
   if (onEvent === null) return;
   try {
     onEvent(event);

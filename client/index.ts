@@ -103,6 +103,8 @@ export type {
   FailedRecordInfo,
   GroupEvent,
   OnClientEvent,
+  RequestEvent,
+  RequestInfo,
   RunEvent,
 } from "./events.ts";
 export type {
@@ -117,7 +119,7 @@ export type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from 
 export type * from "./old-names.ts";
 export { connectionFromProperties } from "./options/client-properties.ts";
 export type { SchemaRegistryOptions } from "./options/registry-options.ts";
-export type { OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
+export type { LoginExchange, OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
 export type { PartitionContext, Partitioner } from "./producer/producer-options.ts";
 export type {
   Delivery,

@@ -16,6 +16,8 @@ export class KafkaJSError extends Error {
   override name = "KafkaJSError";
   retriable: boolean;
   helpUrl: string | undefined;
+  /** The native client's error, which explains more. It is no `cause`, because that decides about restarts. */
+  declare readonly nativeError?: Error;
 
   constructor(reason: Reason, { retriable = true, cause }: { retriable?: boolean; cause?: unknown } = {}) {
     super(typeof reason === "string" ? reason : reason.message || String(reason), { cause });

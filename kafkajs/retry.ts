@@ -15,8 +15,8 @@ const defaults: RetrySettings =
 /** Bugs in the program, which no retry cures. */
 const programErrors = ["RangeError", "ReferenceError", "SyntaxError", "TypeError"];
 
-export function retrySettings(given: RetryOptions = {}): RetrySettings {
-  const set = Object.entries(given).filter(([, value]) => value !== undefined);
+export function retrySettings(given?: RetryOptions | null): RetrySettings {
+  const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined);
   return { ...defaults, ...Object.fromEntries(set) };
 }
 
@@ -29,6 +29,11 @@ export class RetrySchedule {
   constructor(options: RetryOptions | undefined) {
     this.#settings = retrySettings(options);
     this.#retryTime = this.#jittered(this.#settings.initialRetryTime);
+  }
+
+  /** The number of retries so far and the next delay, as kafkajs logs them. */
+  get progress(): { retryCount: number; retryTime: number } {
+    return { retryCount: this.#retryCount, retryTime: this.#retryTime };
   }
 
   /** Returns the delay before the next attempt, in ms, or throws the error with which the work ends. */
@@ -51,20 +56,23 @@ export class RetrySchedule {
 /**
  * Runs `work` until it succeeds. An error that `isFinal` accepts is thrown as it is. Otherwise it rejects with
  * KafkaJSNonRetriableError or KafkaJSNumberOfRetriesExceeded. Errors of the native client are translated.
+ * Once `signal` is aborted, it rejects with its reason instead of retrying.
  */
 export async function withRetries<T>(
   options: RetryOptions | undefined,
-  work: () => Promise<T>,
+  work: (progress: RetrySchedule["progress"]) => Promise<T>,
   isFinal: (error: Error) => boolean = () => false,
+  signal?: AbortSignal,
 ): Promise<T> {
   const schedule = new RetrySchedule(options);
   for (;;) {
     try {
-      return await work();
+      return await work(schedule.progress);
     } catch (thrown) {
+      signal?.throwIfAborted();
       const error = translateError(thrown);
       if (isFinal(error)) throw error;
-      await sleep(schedule.delayAfter(error));
+      await sleep(schedule.delayAfter(error), null, { signal }).catch(() => signal?.throwIfAborted());
     }
   }
 }

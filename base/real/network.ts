@@ -84,11 +84,8 @@ function connect(options: ConnectOptions): Promise<Socket> {
   if (options.tls !== undefined) return connectTls(options, options.tls);
   const { host, port, timeoutMs } = options;
   return new Promise((resolve, reject) => {
-    const opening = openingSocket(receiveSlab(), (onread) =>
-      tcpConnect({ host, port, noDelay: true, onread, highWaterMark: limits.socketHighWaterBytes } as never),
-    );
+    const opening = openPlainSocket({ host, port });
     const { node } = opening;
-    node.pause();
     const timer = setTimeout(() => {
       const text = `connect to ${host}:${port}: no answer within ${timeoutMs} ms`;
       node.destroy(Object.assign(new Error(text), { code: "ETIMEDOUT" }));
@@ -112,6 +109,21 @@ function connect(options: ConnectOptions): Promise<Socket> {
   });
 }
 
+export interface OpeningSocket {
+  readonly node: NodeSocket;
+  /** To be called once `node` has connected. */
+  readonly opened: (remote: Address) => Socket;
+}
+
+/** Starts to connect. The caller handles errors and the timeout. */
+export function openPlainSocket({ host, port }: Address): OpeningSocket {
+  const opening = openingSocket(receiveSlab(), (onread) =>
+    tcpConnect({ host, port, noDelay: true, onread, highWaterMark: limits.socketHighWaterBytes } as never),
+  );
+  opening.node.pause();
+  return opening;
+}
+
 /** `node` is a paused socket that was just accepted. It receives into `slab` if Node allows it. */
 function acceptedSocket(node: NodeSocket, remote: Address, slab: Buffer): Socket {
   let pooled: RealSocket | null = null;
@@ -128,10 +140,7 @@ function acceptedSocket(node: NodeSocket, remote: Address, slab: Buffer): Socket
 }
 
 /** `open` must return a new socket that receives with `onread`. */
-function openingSocket(
-  slab: Buffer,
-  open: (onread: OnReadOpts) => NodeSocket,
-): { node: NodeSocket; opened: (remote: Address) => Socket } {
+function openingSocket(slab: Buffer, open: (onread: OnReadOpts) => NodeSocket): OpeningSocket {
   let socket: RealSocket | null = null;
   const callback = (length: number): boolean => {
     socket?.deliver(slab.subarray(0, length));

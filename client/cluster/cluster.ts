@@ -31,6 +31,7 @@ const quietMs = 1_000;
 const refreshBackoffMinMs = 20;
 const refreshBackoffFactor = 1.15;
 const refreshBackoffMaxMs = 250;
+const rebootstrapIntervalMs = 1_000;
 /** The requests with which a client finds out which broker to send to. */
 const lookUpKeys: readonly number[] = [apis.Metadata.key, apis.FindCoordinator.key];
 
@@ -42,7 +43,8 @@ export class Cluster {
   readonly topicIds: TopicIds;
   readonly #env: ClientEnv;
   readonly #options: ConnectionOptions;
-  readonly #bootstrap: readonly Address[];
+  /** Changed in place, because `addresses` shares it. */
+  readonly #bootstrap: Address[];
   /** Names of the topics that each refresh requests. */
   readonly #tracked = new Set<string>();
   readonly #listeners = new Set<() => void>();
@@ -52,6 +54,9 @@ export class Cluster {
   readonly #lastCoordinatorKeys = new Map<string, string>();
   #isRefreshRequested = false;
   #isRefreshing = false;
+  /** False if only the metadata's age asks for a refresh: an idle client must not recreate deleted topics. */
+  #isRefreshNeeded = false;
+  #nextRebootstrapMs = Number.NEGATIVE_INFINITY;
   /** Resolves at the end of the current or next refresh. */
   #nextRefresh = Promise.withResolvers<void>();
   #lastRefreshMs = Number.NEGATIVE_INFINITY;
@@ -121,8 +126,9 @@ export class Cluster {
     this.#startRefresh();
   }
 
-  #startRefresh(): void {
+  #startRefresh(isNeeded = true): void {
     if (this.isClosed) return;
+    this.#isRefreshNeeded ||= isNeeded;
     this.#isRefreshRequested = true;
     if (this.#isRefreshing) return;
     this.#isRefreshing = true;
@@ -214,6 +220,7 @@ export class Cluster {
       return await firstSuccess(this.#env.clock, attempts, nextBrokerAfterMs);
     } catch (error) {
       if (this.isClosed) throw closedError();
+      void this.#rebootstrap();
       const failures = error instanceof AggregateError ? error.errors : [];
       const permanent = failures.find((failure) => !isRetriable(failure));
       if (permanent !== undefined) throw permanent;
@@ -240,6 +247,22 @@ export class Cluster {
     this.connections.close();
     this.#nextRefresh.reject(closedError());
     this.#listeners.clear();
+  }
+
+  /** Callers do not wait for it: their retries use the new addresses. Never rejects. */
+  async #rebootstrap(): Promise<void> {
+    const { rebootstrap, connectTimeoutMs } = this.#options;
+    const { clock, log } = this.#env;
+    if (!rebootstrap || clock.monotonicMs() < this.#nextRebootstrapMs) return;
+    // A call that never returns must not prevent the next one.
+    this.#nextRebootstrapMs = clock.monotonicMs() + Math.max(connectTimeoutMs, rebootstrapIntervalMs);
+    try {
+      const addresses = parseBootstrap(await rebootstrap());
+      this.#bootstrap.splice(0, this.#bootstrap.length, ...addresses);
+    } catch (error) {
+      log.warn({ reason: asError(error).message }, "cannot get new bootstrap addresses");
+    }
+    this.#nextRebootstrapMs = clock.monotonicMs() + rebootstrapIntervalMs;
   }
 
   #topicProblem(
@@ -293,7 +316,9 @@ export class Cluster {
     const round = this.#nextRefresh;
     try {
       const topics = [...this.#tracked].map((name) => ({ name }));
-      const body = { topics, allowAutoTopicCreation: false };
+      const allowAutoTopicCreation = this.#isRefreshNeeded && this.#options.allowAutoTopicCreation;
+      this.#isRefreshNeeded = false;
+      const body = { topics, allowAutoTopicCreation };
       const timeoutMs = Math.min(metadataTimeoutMs, this.#options.requestTimeoutMs);
       const response = await this.toAny(apis.Metadata, body, { timeoutMs });
       const trusted = this.topicIds.isDisputed(response) ? await this.topicIds.confirmed(response) : response;
@@ -360,7 +385,10 @@ export class Cluster {
     this.#ageTimer?.cancel();
     // After a failure, the callers that need metadata request the next refresh.
     if (this.#tracked.size === 0 || this.#lastProblem !== null) return;
-    this.#ageTimer = this.#env.clock.after(this.#options.metadataMaxAgeMs, () => this.requestRefresh());
+    this.#ageTimer = this.#env.clock.after(this.#options.metadataMaxAgeMs, () => {
+      this.#choice.doubt();
+      this.#startRefresh(false);
+    });
   }
 
   #candidates(): Address[] {

@@ -1,8 +1,9 @@
 // shell: one connection to one broker. Requests are sent without waiting for earlier responses, which arrive
 // in the same order. Any error ends the connection and rejects all its requests.
 //
-// Requests are held back while the broker throttles the client, and while the login is renewed. Renewal
-// starts with the first request after most of the session has passed, so an idle connection has no timer.
+// Requests are held back while the broker throttles the client, while `maxRequestsPerConnection` are in
+// flight, and while the login is renewed. Renewal starts with the first request after most of the session
+// has passed, so an idle connection has no timer.
 
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/ports/clock.ts";
@@ -16,12 +17,21 @@ import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { correlationIdOf, decodeResponse, encodeRequestParts } from "../../proto/kafka/frames.ts";
 import type { ApiVersionsResponse } from "../../proto/kafka/generated/messages.ts";
 import type { Input, VersionRange } from "../../proto/kafka/schema.ts";
-import { asError, brokerError, ClientError, hasClientCode } from "../errors.ts";
+import {
+  asError,
+  brokerError,
+  ClientError,
+  ConnectionLostError,
+  hasClientCode,
+  RequestTimeoutError,
+} from "../errors.ts";
+import { emitEvent, type RequestEvent, type RequestInfo } from "../events.ts";
 import { addressText } from "../options/connection-options.ts";
 import type { SaslOptions } from "../options/security-options.ts";
 import { noteDenials } from "./denials.ts";
 import { type LoginChannel, logIn, noLoginsText, requiredMechanisms } from "./login.ts";
 import { clientTlsOf, closedEarlyError, openSocket, type SocketSettings, tlsFailure } from "./open-socket.ts";
+import { type BrokerVersions, chooseVersion } from "./version-choice.ts";
 
 /** Sent to brokers with ApiVersions (KIP-511). */
 export const softwareName = "ottla";
@@ -31,6 +41,9 @@ export interface ConnectionSettings extends SocketSettings {
   readonly clientId: string;
   readonly requestTimeoutMs: number;
   readonly sasl?: SaslOptions | null;
+  readonly reauthenticateBeforeMs?: number;
+  readonly maxRequestsPerConnection?: number;
+  readonly onRequest?: ((event: RequestEvent) => void) | null;
 }
 
 export interface RequestOptions {
@@ -59,30 +72,17 @@ interface Caller {
   readonly reject: (error: Error) => void;
 }
 
-interface PendingRequest {
-  readonly api: ApiDefinition;
-  readonly version: number;
-  readonly correlationId: number;
-  readonly body: object | null;
+interface PendingRequest extends Omit<EncodedRequest, "parts"> {
   readonly caller: Caller;
+  readonly sentAtMs: number;
   timer: Timer;
 }
 
-/** What a broker returned for ApiVersions, by API key. */
-type BrokerVersions = ReadonlyMap<number, VersionRange>;
+type SentRequest = Omit<PendingRequest, "caller" | "timer"> & { readonly caller?: Caller };
 
 const apiVersionsVersion = 3;
 /** The longest that throttling postpones the timeout of a request. */
 const throttleWaitMaxMs = 300_000;
-
-/** Older versions lack fields that the client needs. */
-const lowestVersions: Readonly<Record<string, number>> = {
-  Produce: 3,
-  Fetch: 4,
-  ListOffsets: 1,
-  Metadata: 4,
-  SaslHandshake: 1,
-};
 
 export class Connection {
   readonly address: Address;
@@ -97,6 +97,7 @@ export class Connection {
   readonly #pending: PendingRequest[] = [];
   /** Not sent yet. The caller is null if there will be no response. */
   readonly #held: { request: EncodedRequest; caller: Caller | null }[] = [];
+  readonly #ended = Promise.withResolvers<Error>();
   #throttleTimer: Timer | null = null;
   #who: string;
   /** Monotonic, like the other times. */
@@ -238,7 +239,7 @@ export class Connection {
   /** Whether a request would be sent at once. Starts to renew the login if that is due. */
   isReady(nowMs: number): boolean {
     if (nowMs >= this.#renewAtMs && !this.#isRenewing && this.isOpen) void this.#renewLogin();
-    return !this.#isRenewing && this.#held.length === 0 && nowMs >= this.throttledUntilMs;
+    return !this.#isRenewing && this.#held.length === 0 && nowMs >= this.throttledUntilMs && this.#hasRoom();
   }
 
   /**
@@ -285,30 +286,50 @@ export class Connection {
   #submit(request: EncodedRequest, caller: Caller | null, nowMs: number): void {
     this.#lastUsedMs = nowMs;
     if (this.isReady(nowMs)) {
-      this.#write(request, caller);
+      this.#write(request, caller, nowMs);
       return;
     }
     this.#held.push({ request, caller });
+    if (this.#hasRoom()) this.#scheduleRelease(nowMs);
+    this.#reportQueue();
+  }
+
+  #hasRoom(): boolean {
+    return this.#pending.length < (this.#settings.maxRequestsPerConnection || Number.POSITIVE_INFINITY);
+  }
+
+  #scheduleRelease(nowMs: number): void {
     if (this.#isRenewing) return;
     // The broker may ask for any delay, but callers rely on an outcome in bounded time.
     const delayMs = Math.min(this.throttledUntilMs - nowMs, this.#settings.requestTimeoutMs);
     this.#throttleTimer ??= this.#env.clock.after(Math.max(0, delayMs), () => {
       this.#throttleTimer = null;
-      if (this.#env.clock.monotonicMs() >= this.#renewAtMs && !this.#isRenewing) void this.#renewLogin();
-      this.#releaseHeld();
+      this.#renewOrRelease();
     });
   }
 
-  #releaseHeld(): void {
-    if (this.#isRenewing) return;
-    for (const { request, caller } of this.#held.splice(0)) this.#write(request, caller);
+  #renewOrRelease(): void {
+    if (this.#env.clock.monotonicMs() >= this.#renewAtMs && !this.#isRenewing) void this.#renewLogin();
+    this.#releaseHeld();
   }
 
-  #write({ api, version, correlationId, body, parts }: EncodedRequest, caller: Caller | null): void {
+  #releaseHeld(): void {
+    while (!this.#isRenewing && this.#held.length > 0 && this.#hasRoom()) {
+      const { request, caller } = this.#held.shift()!;
+      this.#write(request, caller, this.#env.clock.monotonicMs());
+      this.#reportQueue();
+    }
+  }
+
+  #write(request: EncodedRequest, caller: Caller | null, sentAtMs: number): void {
+    const { api, version, correlationId, body, parts } = request;
     this.#socket.write(parts);
-    if (caller === null) return;
+    if (caller === null) {
+      if (this.#settings.onRequest) this.#reportCompleted({ ...request, sentAtMs }, 0);
+      return;
+    }
     const timer = this.#env.clock.after(caller.timeoutMs, () => this.#onTimeout(pending));
-    const pending: PendingRequest = { api, version, correlationId, body, caller, timer };
+    const pending: PendingRequest = { api, version, correlationId, body, caller, sentAtMs, timer };
     this.#pending.push(pending);
   }
 
@@ -323,11 +344,16 @@ export class Connection {
         cause: this.#endReason,
       });
     }
-    if (this.inFlight >= limits.requestsInFlightPerConnectionMax && !api.name.startsWith("Sasl")) {
+    const mayWait = Boolean(this.#settings.maxRequestsPerConnection);
+    if (
+      this.inFlight >= limits.requestsInFlightPerConnectionMax &&
+      !mayWait &&
+      !api.name.startsWith("Sasl")
+    ) {
       const text = `${action}: ${this.inFlight} requests are already in flight`;
       throw new ClientError("TOO_MANY_REQUESTS", text);
     }
-    const version = this.#chooseVersion(api as ApiDefinition, options.versions);
+    const version = chooseVersion(this.#versions, api as ApiDefinition, options.versions);
     const correlationId = this.#nextCorrelationId;
     this.#nextCorrelationId = (this.#nextCorrelationId + 1) & 0x7fffffff;
     const built = typeof body === "function" ? (body as (version: number) => Input<Req>)(version) : body;
@@ -346,25 +372,6 @@ export class Connection {
       body: isSearched ? (built as object) : null,
       parts,
     };
-  }
-
-  /** The highest version that client, broker and caller allow. Throws ClientError UNSUPPORTED_BY_BROKER. */
-  #chooseVersion(api: ApiDefinition, allowed: Partial<VersionRange> = {}): number {
-    const min = Math.max(api.request.versions.min, lowestVersions[api.name] ?? 0, allowed.min ?? 0);
-    const max = Math.min(api.request.versions.max, allowed.max ?? Number.POSITIVE_INFINITY);
-    const offered = this.#versions.get(api.key);
-    if (offered === undefined) {
-      throw new ClientError("UNSUPPORTED_BY_BROKER", `${api.name}: the broker does not support this request`);
-    }
-    const version = Math.min(max, offered.max);
-    if (version < min || version < offered.min) {
-      throw new ClientError(
-        "UNSUPPORTED_BY_BROKER",
-        `${api.name}: the broker supports versions ${offered.min} to ${offered.max}, ` +
-          `but the client needs ${min} to ${max}`,
-      );
-    }
-    return version;
   }
 
   async #getVersions(): Promise<void> {
@@ -391,15 +398,17 @@ export class Connection {
   }
 
   async #logIn(sasl: SaslOptions): Promise<void> {
-    const channel = this.#loginChannel();
+    const where = addressText(this.address);
     if (!this.#versions.has(apis.SaslHandshake.key))
-      throw new ClientError("AUTHENTICATION_FAILED", `log in to ${channel.where}: ${noLoginsText}`);
-    const { principal, lifetimeMs } = await logIn(this.#env, sasl, channel);
+      throw new ClientError("AUTHENTICATION_FAILED", `log in to ${where}: ${noLoginsText}`);
+    const { principal, lifetimeMs } = await logIn(this.#env, sasl, this.#loginChannel());
     this.#who = principal ?? "the user of the token";
     this.#renewAtMs = Number.POSITIVE_INFINITY;
     if (lifetimeMs <= 0) return;
     // The share is random, so that clients that started together do not renew together (KIP-368).
-    this.#renewAtMs = this.#env.clock.monotonicMs() + lifetimeMs * (0.85 + 0.1 * this.#env.random.float());
+    const usualMs = lifetimeMs * (0.85 + 0.1 * this.#env.random.float());
+    const latestMs = Math.max(lifetimeMs / 2, lifetimeMs - (this.#settings.reauthenticateBeforeMs ?? 0));
+    this.#renewAtMs = this.#env.clock.monotonicMs() + Math.min(usualMs, latestMs);
   }
 
   /** Login requests bypass the queue of requests that are held back. */
@@ -409,9 +418,9 @@ export class Connection {
       new Promise((resolve, reject) => {
         const requestedAtMs = this.#env.clock.monotonicMs();
         const caller = { timeoutMs, requestedAtMs, resolve: resolve as (value: unknown) => void, reject };
-        this.#write(this.#encode(api, body, {}), caller);
+        this.#write(this.#encode(api, body, {}), caller, requestedAtMs);
       });
-    return { where: addressText(this.address), timeoutMs, send };
+    return { address: this.address, timeoutMs, ended: this.#ended.promise, send };
   }
 
   /**
@@ -478,6 +487,30 @@ export class Connection {
     if (throttleTimeMs > 0) this.throttledUntilMs = this.#lastUsedMs + throttleTimeMs;
     pending.caller.resolve(body);
     if (this.#pending.length === 0) this.#noteDrained();
+    if (this.#held.length > 0 && this.#throttleTimer === null) {
+      if (this.#lastUsedMs < this.throttledUntilMs) this.#scheduleRelease(this.#lastUsedMs);
+      else this.#renewOrRelease();
+    }
+    if (this.#settings.onRequest) this.#reportCompleted(pending, frame.length);
+  }
+
+  #infoOf({ api, version, correlationId, sentAtMs, caller }: SentRequest): RequestInfo {
+    const queuedMs = sentAtMs - (caller?.requestedAtMs ?? sentAtMs);
+    const durationMs = this.#env.clock.monotonicMs() - sentAtMs;
+    const address = addressText(this.address);
+    return { address, api: api.name, apiKey: api.key, version, correlationId, queuedMs, durationMs };
+  }
+
+  #reportCompleted(request: SentRequest, responseBytes: number): void {
+    this.#report({ kind: "completed", ...this.#infoOf(request), responseBytes });
+  }
+
+  #reportQueue(): void {
+    this.#report({ kind: "queueChanged", address: addressText(this.address), queued: this.#held.length });
+  }
+
+  #report(event: RequestEvent): void {
+    emitEvent(this.#settings.onRequest ?? null, event);
   }
 
   #noteDrained(): void {
@@ -494,14 +527,18 @@ export class Connection {
       pending.timer = this.#env.clock.after(leftMs, () => this.#onTimeout(pending));
       return;
     }
-    const text = `${pending.api.name} to ${addressText(this.address)}: no response within ${timeoutMs} ms`;
-    this.#end(new ClientError("REQUEST_TIMED_OUT", text, { mayHaveBeenWritten: true }));
+    const request = this.#infoOf(pending);
+    this.#end(new RequestTimeoutError(request, timeoutMs));
+    this.#report({ kind: "timedOut", ...request });
   }
 
   #connectionLost(cause: Error | null): ClientError {
     const reason = cause === null ? "closed" : cause.message;
     const text = `connection to ${addressText(this.address)}: ${reason}`;
-    return new ClientError("CONNECTION_LOST", text, { cause: cause ?? undefined, mayHaveBeenWritten: true });
+    return new ConnectionLostError(text, this.address, {
+      cause: cause ?? undefined,
+      mayHaveBeenWritten: true,
+    });
   }
 
   #end(reason: Error): void {
@@ -513,13 +550,19 @@ export class Connection {
       pending.caller.reject(reason);
     }
     this.#throttleTimer?.cancel();
-    for (const { caller } of this.#held.splice(0)) caller?.reject(notSent(reason));
+    const held = this.#held.splice(0);
+    for (const { caller } of held) caller?.reject(notSent(reason));
     this.#noteDrained();
+    this.#ended.resolve(reason);
     this.onClose?.(reason);
+    if (held.length > 0) this.#reportQueue();
   }
 }
 
 function notSent(reason: Error): Error {
   if (!(reason instanceof ClientError) || !reason.mayHaveBeenWritten) return reason;
-  return new ClientError(reason.code, reason.message, { cause: reason.cause });
+  const details = { cause: reason.cause };
+  if (reason instanceof ConnectionLostError)
+    return new ConnectionLostError(reason.message, reason.address, details);
+  return new ClientError(reason.code, reason.message, details);
 }

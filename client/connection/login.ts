@@ -1,21 +1,31 @@
-// shell: logs in on a connection with SASL: PLAIN (RFC 4616), SCRAM (RFC 5802) or OAUTHBEARER (RFC 7628).
-// Errors name the user and the likely mistake, and never contain a password or token.
+// shell: logs in on a connection with SASL: PLAIN (RFC 4616), SCRAM (RFC 5802), OAUTHBEARER (RFC 7628) or
+// the program's own mechanism. Errors name the user and the likely mistake, and never contain a password or
+// token.
 import type { ClientEnv } from "../../base/ports/env.ts";
-import { ErrorCode, errorInfo } from "../../proto/errors.ts";
+import type { Address } from "../../base/ports/network.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
+import { BrokerError, ErrorCode, errorInfo } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import * as scram from "../../proto/security/scram.ts";
 import type { ScramMechanism } from "../../proto/security/scram-credential.ts";
-import { asError, ClientError } from "../errors.ts";
-import type { PasswordLogin, SaslOptions } from "../options/security-options.ts";
+import { asError, ClientError, LoginError, SuspectedRefusal } from "../errors.ts";
+import { addressText } from "../options/connection-options.ts";
+import {
+  type CustomLogin,
+  isCustomLogin,
+  type PasswordLogin,
+  type SaslOptions,
+} from "../options/security-options.ts";
 import { bearerToken, claimsOf, forgetToken, type TokenLogin } from "./bearer-token.ts";
 import { OptionCache } from "./option-cache.ts";
 
 export interface LoginChannel {
-  /** The broker's address, for messages. */
-  readonly where: string;
-  /** How long to wait for a token. */
+  readonly address: Address;
+  /** How long to wait for a token, or for a custom login. */
   readonly timeoutMs: number;
+  /** Settles with the reason when the connection ends. */
+  readonly ended: Promise<Error>;
   send<Req, Res>(api: ApiDefinition<Req, Res>, body: Input<Req>): Promise<Res>;
 }
 
@@ -34,6 +44,7 @@ const saltedPasswords = new OptionCache<{ input: string; salted: Promise<Uint8Ar
 
 /** Rejects with ClientError: AUTHENTICATION_FAILED, or the connection's own error. */
 export async function logIn(env: ClientEnv, sasl: SaslOptions, channel: LoginChannel): Promise<LoginSession> {
+  if (isCustomLogin(sasl)) return await new Login(env, sasl, channel).withCustom(sasl);
   if ("username" in sasl) return await new Login(env, sasl, channel).withPassword(sasl);
   return await new Login(env, sasl, channel).withToken(sasl);
 }
@@ -59,7 +70,7 @@ class Login {
     this.#channel = channel;
     this.#mechanism = sasl.mechanism.toUpperCase();
     const user = "username" in sasl ? ` as ${JSON.stringify(sasl.username)}` : "";
-    this.#action = `log in to ${channel.where}${user} with ${this.#mechanism}`;
+    this.#action = `log in to ${addressText(channel.address)}${user} with ${this.#mechanism}`;
   }
 
   async withPassword(sasl: PasswordLogin): Promise<LoginSession> {
@@ -103,13 +114,40 @@ class Login {
     return { principal: subject === null ? null : `User:${subject}`, lifetimeMs: this.#lifetimeMs };
   }
 
+  async withCustom(sasl: CustomLogin): Promise<LoginSession> {
+    await this.#handshake();
+    const { address, timeoutMs, ended } = this.#channel;
+    let failure: unknown = null;
+    const fail = (error: unknown): never => {
+      failure ??= error;
+      throw error;
+    };
+    const send = (message: Uint8Array, secret?: string): Promise<Uint8Array> =>
+      this.#exchangeBytes(message, "check the credentials", secret || null).catch(fail);
+    try {
+      const login = sasl.authenticate({ host: address.host, port: address.port, send });
+      await withTimeout(this.#env.clock, timeoutMs, Promise.race([login, ended.then(fail, fail)]), () =>
+        fail(new ClientError("CONNECT_FAILED", `${this.#action}: not finished within ${timeoutMs} ms`)),
+      );
+    } catch (cause) {
+      // The function may reword a refusal, but must not turn a lost connection into one.
+      if (failure !== null && (failure === cause || !(failure instanceof LoginError))) throw failure;
+      // Without a refusal, it has probably failed to get its credentials.
+      const Failure = failure === null ? SuspectedRefusal : ClientError;
+      throw new Failure("AUTHENTICATION_FAILED", `${this.#action}: ${asError(cause).message}`, { cause });
+    }
+    if (failure !== null) throw failure;
+    return { principal: null, lifetimeMs: this.#lifetimeMs };
+  }
+
   async #handshake(): Promise<void> {
     const body = { mechanism: this.#mechanism };
     const { errorCode, mechanisms } = await this.#channel.send(apis.SaslHandshake, body);
     if (errorCode === ErrorCode.NONE) return;
+    const cause = BrokerError.fromCode(errorCode);
     if (errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM && mechanisms.length > 0)
-      throw this.#failure(`this listener accepts only ${mechanisms.join(", ")}; change the mechanism`);
-    throw this.#failure(noLoginsText);
+      throw this.#failure(`this listener accepts only ${mechanisms.join(", ")}; change the mechanism`, cause);
+    throw this.#failure(noLoginsText, cause);
   }
 
   async #scram(sasl: PasswordLogin): Promise<void> {
@@ -156,22 +194,27 @@ class Login {
     }
   }
 
-  /** `secret` is part of the message. It is removed from the broker's explanation, which might echo it. */
   async #exchange(message: string, advice: string, secret: string | null): Promise<string> {
-    const response = await this.#channel.send(apis.SaslAuthenticate, { authBytes: Buffer.from(message) });
+    return Buffer.from(await this.#exchangeBytes(Buffer.from(message), advice, secret)).toString();
+  }
+
+  /** `secret` is part of the message. It is removed from the broker's explanation, which might echo it. */
+  async #exchangeBytes(authBytes: Uint8Array, advice: string, secret: string | null): Promise<Uint8Array> {
+    const response = await this.#channel.send(apis.SaslAuthenticate, { authBytes });
     if (response.errorCode === ErrorCode.NONE) {
       this.#lifetimeMs = Number(response.sessionLifetimeMs);
-      return Buffer.from(response.authBytes).toString();
+      return response.authBytes;
     }
     const { name, retriable } = errorInfo(response.errorCode);
     const given = response.errorMessage || name;
     const reason = secret !== null && given.includes(secret) ? name : given;
     if (retriable) throw new ClientError("CONNECT_FAILED", `${this.#action}: ${reason}`);
-    throw this.#failure(`the broker refused the login (${reason}); ${advice}`);
+    const cause = BrokerError.fromCode(response.errorCode, reason);
+    throw this.#failure(`the broker refused the login (${reason}); ${advice}`, cause);
   }
 
-  #failure(problem: string): ClientError {
-    return new ClientError("AUTHENTICATION_FAILED", `${this.#action}: ${problem}`);
+  #failure(problem: string, cause?: BrokerError): ClientError {
+    return new LoginError(this.#action, this.#mechanism, problem, cause);
   }
 }
 

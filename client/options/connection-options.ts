@@ -1,9 +1,10 @@
 // core: the options that producer, consumer and admin share, and the addresses in `bootstrap`.
+import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { hostText } from "../../base/text.ts";
 import { ClientError } from "../errors.ts";
-import type { OnClientEvent } from "../events.ts";
-import { type OptionRules, readOptions, text, whole } from "./read-options.ts";
+import type { OnClientEvent, RequestEvent } from "../events.ts";
+import { flag, type OptionRule, type OptionRules, readOptions, text, whole } from "./read-options.ts";
 import { type SchemaRegistryInput, schemaRegistryRule } from "./registry-options.ts";
 import { type SaslOptions, type SslOptions, saslRule, sslRule } from "./security-options.ts";
 
@@ -13,6 +14,12 @@ export interface ConnectionOptions {
    * client discovers the other brokers through them. The port defaults to 9092.
    */
   readonly bootstrap: string | readonly string[];
+  /**
+   * Returns addresses that replace `bootstrap`. It is called when no known broker responds, at most once a
+   * second.
+   * @default null
+   */
+  readonly rebootstrap: (() => string | readonly string[] | Promise<string | readonly string[]>) | null;
   /**
    * Name of this client in the brokers' logs, quotas and group descriptions (`client.id`).
    * @default "ottla"
@@ -28,6 +35,12 @@ export interface ConnectionOptions {
    * @default null
    */
   readonly sasl: SaslOptions | null;
+  /**
+   * Log in again at least this long before the broker ends a session, in ms, but not in the session's first
+   * half. In any case, the client does so when 85 to 95% of it have passed.
+   * @default 0
+   */
+  readonly reauthenticateBeforeMs: number;
   /**
    * The schema registry for the codecs of `ottla/schemas`: its URL, or `{ url, username, password }`. By
    * default the client uses the registry of Ottla's brokers, with `ssl` and `sasl`.
@@ -51,6 +64,12 @@ export interface ConnectionOptions {
    */
   readonly maxIdleMs: number;
   /**
+   * How many requests may await their responses on one connection; further ones wait in a queue. With 0 there
+   * is no such queue, and requests beyond 64 fail with TOO_MANY_REQUESTS.
+   * @default 0
+   */
+  readonly maxRequestsPerConnection: number;
+  /**
    * Delay before the first retry, in ms; it doubles with each retry (`retry.backoff.ms`; 100 in Kafka).
    * @default 50
    */
@@ -66,11 +85,23 @@ export interface ConnectionOptions {
    */
   readonly metadataMaxAgeMs: number;
   /**
+   * Ask the brokers to create a missing topic when the client needs it (`allow.auto.create.topics`). They do
+   * so only if `auto.create.topics.enable` is set.
+   * @default false
+   */
+  readonly allowAutoTopicCreation: boolean;
+  /**
    * Receives the client's events: connections, leader changes, retried and failed batches, and rebalances.
    * Errors that it throws are ignored.
    * @default null
    */
   readonly onEvent: OnClientEvent | null;
+  /**
+   * Receives an event for every request that completes, times out or has to wait. Errors that it throws are
+   * ignored.
+   * @default null
+   */
+  readonly onRequest: ((event: RequestEvent) => void) | null;
 }
 
 /**
@@ -79,6 +110,11 @@ export interface ConnectionOptions {
  */
 export type ConnectionConfig = Pick<ConnectionOptions, "bootstrap"> &
   Partial<Omit<ConnectionOptions, "bootstrap">>;
+
+const callback: OptionRule<null> = {
+  defaultValue: null,
+  problem: (value) => (value === null || typeof value === "function" ? null : "a function, or null"),
+};
 
 /** The one list of connection options. Read it when options are checked: tests add an option at run time. */
 export const connectionRules: OptionRules<ConnectionOptions> = {
@@ -89,20 +125,22 @@ export const connectionRules: OptionRules<ConnectionOptions> = {
         ? null
         : 'a string like "host:port,host:port", or an array of such strings',
   },
+  rebootstrap: callback,
   clientId: text("ottla"),
   ssl: sslRule,
   sasl: saslRule,
+  reauthenticateBeforeMs: whole(0, 86_400_000, 0),
   schemaRegistry: schemaRegistryRule,
-  requestTimeoutMs: whole(10, 3_600_000, 30_000),
+  requestTimeoutMs: whole(1, 3_600_000, 30_000),
   connectTimeoutMs: whole(10, 600_000, 10_000),
   maxIdleMs: whole(0, 86_400_000, 0),
+  maxRequestsPerConnection: whole(0, limits.requestsInFlightPerConnectionMax, 0),
   retryBackoffMs: whole(1, 60_000, 50),
   retryBackoffMaxMs: whole(1, 600_000, 500),
   metadataMaxAgeMs: whole(100, 86_400_000, 300_000),
-  onEvent: {
-    defaultValue: null,
-    problem: (value) => (value === null || typeof value === "function" ? null : "a function, or null"),
-  },
+  allowAutoTopicCreation: flag(false),
+  onEvent: callback,
+  onRequest: callback,
 };
 
 /** Extracts the connection options that are set, without checking them or adding defaults. */

@@ -2,6 +2,7 @@
 // checks never quote a value.
 import { nearestName } from "../../base/nearest-name.ts";
 import { isObject } from "../../base/objects.ts";
+import type { Address } from "../../base/ports/network.ts";
 import type { OptionRule } from "./read-options.ts";
 
 /** A Java key store or trust store. The format (JKS, PKCS12 or PEM) is detected from the content. */
@@ -89,8 +90,34 @@ export interface TokenFileLogin {
   readonly extensions?: Readonly<Record<string, string>> | undefined;
 }
 
+/** The broker's side of a login with a custom mechanism. */
+export interface LoginExchange extends Readonly<Address> {
+  /**
+   * Sends one SASL message and resolves with the broker's. Rejects if the broker refuses the login; should
+   * its explanation contain `secret`, that is left out of the error.
+   */
+  send(message: Uint8Array, secret?: string): Promise<Uint8Array>;
+}
+
+/** A SASL mechanism that the program implements itself. */
+export interface CustomLogin {
+  /** As the broker knows it, such as "AWS_MSK_IAM". */
+  readonly mechanism: string;
+  /** Called for every login, and must finish within `connectTimeoutMs`. What it throws becomes a `cause`. */
+  readonly authenticate: (exchange: LoginExchange) => Promise<void>;
+}
+
 /** How to log in. */
-export type SaslOptions = PasswordLogin | TokenProviderLogin | TokenEndpointLogin | TokenFileLogin;
+export type SaslOptions =
+  | PasswordLogin
+  | TokenProviderLogin
+  | TokenEndpointLogin
+  | TokenFileLogin
+  | CustomLogin;
+
+export function isCustomLogin(sasl: SaslOptions): sasl is CustomLogin {
+  return (sasl as Partial<CustomLogin>).authenticate !== undefined;
+}
 
 export const saslMechanisms = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"] as const;
 
@@ -229,6 +256,10 @@ const endpointFields: Readonly<Record<keyof TokenEndpointLogin, Field>> = {
 function saslProblem(sasl: unknown): string | null {
   if (sasl === null) return null;
   if (!isObject(sasl)) return "sasl should be an object like { mechanism, username, password }, or null";
+  if (sasl.authenticate !== undefined) {
+    const authenticate: Field = { shouldBe: "a function", fits: (value) => typeof value === "function" };
+    return fieldProblem("sasl", sasl, { mechanism: { ...text, isRequired: true }, authenticate });
+  }
   const mechanism = typeof sasl.mechanism === "string" ? sasl.mechanism.toLowerCase() : "";
   if (!saslMechanisms.some((one) => one === mechanism))
     return `sasl.mechanism should be one of ${saslMechanisms.map((one) => `"${one}"`).join(", ")}`;

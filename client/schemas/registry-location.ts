@@ -12,6 +12,7 @@ import { clientTlsOf } from "../connection/open-socket.ts";
 import { asError, brokerError, ClientError, hasBrokerCode } from "../errors.ts";
 import { type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { isBearerToken, registryUrlsOf, type SchemaRegistryOptions } from "../options/registry-options.ts";
+import { isCustomLogin } from "../options/security-options.ts";
 
 export interface RegistryAccess {
   readonly tls: ClientTls | null;
@@ -101,6 +102,8 @@ export class AdvertisedLocation implements RegistryLocation {
     const tls = url.startsWith("https:") ? clientTlsOf(this.#env, ssl) : null;
     const advice = "check the options ssl and sasl, and the user's rights";
     if (sasl === null) return { tls, authorization: null, advice };
+    if (isCustomLogin(sasl))
+      return { tls, authorization: null, advice: "HTTP has no such login; set the option schemaRegistry" };
     if (!mayShareLogin(this.#connection, url)) {
       const reason = "the cluster's login was not sent, because HTTP would expose it here";
       const remedy = "use verified TLS for the brokers and the registry, or set the option schemaRegistry";

@@ -51,7 +51,12 @@ export async function openSocket(
     if (problem !== null) throw new Error(problem);
     if (sasl === null || login === null) return;
     if (onread === undefined) socket.on("data", login.receive);
-    await logIn(env, sasl, { where: address, timeoutMs, send: login.sender(socket) });
+    await logIn(env, sasl, {
+      address: target,
+      timeoutMs,
+      ended: failure.promise,
+      send: login.sender(socket),
+    });
     socket.off("data", login.receive);
     isLoggingIn = false;
   };
