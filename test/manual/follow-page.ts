@@ -8,7 +8,14 @@ import { PageRunner } from "./page-runner.ts";
 import { blocksOf, isRun, type Page } from "./pages.ts";
 
 /** The packages that a page's project has besides Ottla. */
-export const tools = ["typescript", "@types/node", "vitest", "testcontainers", "zod"];
+export const tools = [
+  "typescript",
+  "@types/node",
+  "vitest",
+  "testcontainers",
+  "zod",
+  ...["api", "context-async-hooks", "core", "sdk-trace"].map((name) => `@opentelemetry/${name}`),
+];
 
 /** Brokers in this process start faster, but these commands start or need processes. */
 const needsProcesses = /ottla (chaos|start)|ottla dev .*--(secure|no-console)/;
