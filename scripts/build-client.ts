@@ -16,22 +16,26 @@ const versionCheck = `{
 
 const folder = join(root, "packages/ottla-client");
 const dist = join(folder, "dist");
-const entries = { index: "client/index.ts", "kafkajs/index": "kafkajs/index.ts" };
+/** The entries whose declarations are generated from the sources. */
+const declared = { index: "client/index.ts", otel: "otel/index.ts" };
+const entries = { ...declared, "kafkajs/index": "kafkajs/index.ts" };
 
 rmSync(dist, { recursive: true, force: true });
 const [esm, cjs, vendor] = await Promise.all([
   bundle({ dist, format: "esm", entries, chunks: "chunks", versionCheck }),
   bundle({ dist, format: "cjs", entries, chunks: "chunks", versionCheck }),
   bundleLibraries(dist, clientLibraries),
-  writeDeclarations([entries.index], join(dist, "types")),
+  writeDeclarations(Object.values(declared), join(dist, "types")),
 ]);
 writeKafkajsEntry(dist, { esm: "kafkajs/index.js", cjs: "kafkajs/index.cjs" });
 writeLicenses(dist, [...esm, ...cjs, ...vendor, kafkajsDeclarations]);
 // Both module systems can import CommonJS declarations, so one copy serves both.
 writeFileSync(join(dist, "types/package.json"), '{ "type": "commonjs" }\n');
-const types = `/// <reference lib="esnext.disposable" />
+for (const [name, source] of Object.entries(declared)) {
+  const types = `/// <reference lib="esnext.disposable" />
 /// <reference types="node" />
-export * from "./types/client/index.js";
+export * from "./types/${source.replace(/ts$/, "js")}";
 `;
-for (const file of ["index.d.ts", "index.d.cts"]) writeFileSync(join(dist, file), types);
+  for (const extension of ["d.ts", "d.cts"]) writeFileSync(join(dist, `${name}.${extension}`), types);
+}
 cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));

@@ -33,6 +33,7 @@ const library = {
   "cjs/testing": "testing/index.ts",
   "cjs/testcontainers": "testcontainers/index.ts",
   "cjs/kafkajs": "kafkajs/index.ts",
+  "cjs/otel": "otel/index.ts",
 };
 
 const dist = join(root, "dist");

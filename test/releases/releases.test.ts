@@ -17,7 +17,7 @@ import { missingSettings } from "./setting-names.ts";
 const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name);
-const tools = ["typescript", "@types/node", "vitest", "testcontainers"];
+const tools = ["typescript", "@types/node", "vitest", "testcontainers", "@opentelemetry/api"];
 const slow = { timeout: 200_000 };
 
 const recorded = (release: string, file: string): string =>
