@@ -69,6 +69,10 @@ const codes = {
     retriable: false,
     help: "`deliveryTimeoutMs` passed. If `mayHaveBeenWritten` is true, the record may be in the log.",
   },
+  RETRIES_EXCEEDED: {
+    retriable: false,
+    help: "`retryDelayMs` allowed no more retries. If `mayHaveBeenWritten` is true, the record may be in the log.",
+  },
   SEQUENCE_BROKEN: {
     retriable: false,
     help: "The record may be in the log. Resending it could duplicate it, so check the log first.",

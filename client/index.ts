@@ -120,7 +120,8 @@ export type * from "./old-names.ts";
 export { connectionFromProperties } from "./options/client-properties.ts";
 export type { SchemaRegistryOptions } from "./options/registry-options.ts";
 export type { LoginExchange, OAuthBearerToken, SaslOptions, SslOptions } from "./options/security-options.ts";
-export type { PartitionContext, Partitioner } from "./producer/producer-options.ts";
+export type { BatchDelivery, BatchOptions, OnBatchDelivered } from "./producer/atomic-group.ts";
+export type { PartitionContext, Partitioner, RetryDelay } from "./producer/producer-options.ts";
 export type {
   Delivery,
   HeadersInput,

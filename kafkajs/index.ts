@@ -3,3 +3,5 @@
 export * from "./constants.ts";
 export * from "./errors.ts";
 export { Kafka } from "./kafka.ts";
+export { CompressionCodecs } from "./producer/compression-codecs.ts";
+export { Partitioners } from "./producer/partitioners.ts";

@@ -4,6 +4,7 @@ import type { Random } from "../../base/ports/random.ts";
 import { ByteSpan, bytesOf } from "../../proto/batch/byte-span.ts";
 import type { TopicInfo } from "../cluster/metadata-cache.ts";
 import { ClientError } from "../errors.ts";
+import type { WriteSettings } from "./atomic-group.ts";
 import type { Batch } from "./batch.ts";
 import { PartitionQueue, type QueueSettings } from "./partition-queue.ts";
 import type { Partitioner } from "./producer-options.ts";
@@ -45,8 +46,28 @@ export class Accumulator {
 
   /** Like `append`, for a record that was first appended for a deleted topic. */
   reroute(record: PendingRecord, topic: TopicInfo, nowMs: number): void {
-    const { chooser, queues } = this.#topicState(topic.name);
-    const partition = chooser.choose(record, topic);
+    this.#activeQueue(topic, this.#topicState(topic.name).chooser.choose(record, topic)).append(
+      record,
+      nowMs,
+    );
+  }
+
+  /** Keeps the records of each partition in one batch. Throws like `append`, and then appends none. */
+  appendAtomic(
+    records: readonly PendingRecord[],
+    settings: WriteSettings,
+    topic: TopicInfo,
+    nowMs: number,
+  ): void {
+    const state = this.#topicState(topic.name);
+    const byPartition = Map.groupBy(records, (record) => state.chooser.choose(record, topic));
+    for (const [partition, own] of byPartition)
+      this.#activeQueue(topic, partition).appendAtomic(own, settings, nowMs);
+    if (records.some(({ key }) => key !== null)) state.keyedTopicId = topic.topicId;
+  }
+
+  #activeQueue(topic: TopicInfo, partition: number): PartitionQueue {
+    const { queues } = this.#topicState(topic.name);
     let queue = queues[partition];
     if (queue === undefined) {
       queue = new PartitionQueue({ topic: topic.name, partition }, this.#settings);
@@ -54,7 +75,7 @@ export class Accumulator {
     }
     if (queue.isEmpty) this.active.add(queue);
     queue.topicId = topic.topicId;
-    queue.append(record, nowMs);
+    return queue;
   }
 
   /** Call this when a batch is sent for the first time. */

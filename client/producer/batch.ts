@@ -7,7 +7,8 @@ import { batchHeaderBytes, writeInt16, writeInt32, writeInt64 } from "../../prot
 import { readRecords } from "../../proto/batch/read.ts";
 import { renewCrc } from "../../proto/batch/walk.ts";
 import { asError } from "../errors.ts";
-import { type OnDelivered, type PendingRecord, RecordGroup } from "./record.ts";
+import type { WriteSettings } from "./atomic-group.ts";
+import { type LogFacts, type OnDelivered, type PendingRecord, RecordGroup } from "./record.ts";
 
 /** After 2^31 - 1, sequence numbers continue at 0. */
 export const sequenceCount = 2 ** 31;
@@ -16,6 +17,13 @@ export interface ProducerIdentity {
   readonly producerId: number;
   readonly epoch: number;
 }
+
+export interface Written extends LogFacts {
+  /** -1 with acks 0, or if an earlier attempt wrote the batch and the broker does not know its offset. */
+  readonly baseOffset: number;
+}
+
+export const unacknowledged: Written = { baseOffset: -1, appendTimeMs: -1, logStartOffset: -1 };
 
 /** Receives the outcome of a record, or of consecutive records that belong together. */
 interface Report {
@@ -46,6 +54,11 @@ export class Batch {
   sentTo = -1;
   sentCount = 0;
   retryAtMs = 0;
+  /** For `RetryLimit`: the attempts that have counted, and when the next one does. */
+  failures = 0;
+  nextAttemptMs = 0;
+  /** Set if its records belong to `AtomicGroup`s. */
+  atomic: WriteSettings | null = null;
   /** True if the batch may be in the log after a failed attempt. Never becomes false again. */
   mayHaveBeenWritten = false;
   /** True if its records were reported as failed while it was in flight. */
@@ -78,6 +91,11 @@ export class Batch {
 
   get recordCount(): number {
     return this.#writer.count;
+  }
+
+  /** An atomic batch is split only between calls. */
+  get canSplit(): boolean {
+    return (this.atomic === null ? this.recordCount : this.#reports.length) > 1;
   }
 
   /** Returns false if the batch would exceed `bytesMax`. */
@@ -122,20 +140,20 @@ export class Batch {
 
   /**
    * Moves the records into two batches of about the same size, which share the sequence numbers of this one.
-   * It must have been encoded, and have at least two records.
+   * It must have been encoded, and `canSplit` must hold.
    */
   split(codecs: Codecs): readonly [Batch, Batch] {
-    assert(
-      this.#encoded !== null && this.recordCount > 1,
-      "a batch that is split was sent and has several records",
-    );
+    assert(this.#encoded !== null && this.canSplit, "a batch that is split was sent and has several parts");
+    const firstCalls = this.atomic === null ? [] : this.#reports.slice(0, this.#reports.length >> 1);
+    const firstCount = firstCalls.reduce((sum, call) => sum + call.records, 0);
     const records = this.takeRecords(codecs);
     const first = this.#emptyCopy();
     const second = this.#emptyCopy();
     const halfBytes = (this.byteLength + batchHeaderBytes) / 2;
     for (const [index, record] of records.entries()) {
       const mayBeFirst = second.recordCount === 0 && index < records.length - 1;
-      if (index === 0) first.add(record);
+      if (this.atomic !== null) (index < firstCount ? first : second).add(record);
+      else if (index === 0) first.add(record);
       else if (!mayBeFirst || !first.add(record, halfBytes)) second.add(record);
     }
     if (this.sequence >= 0) second.sequence = (this.sequence + first.recordCount) % sequenceCount;
@@ -163,14 +181,17 @@ export class Batch {
     copy.identity = this.identity;
     copy.sequence = this.sequence;
     copy.sentCount = this.sentCount;
+    copy.failures = this.failures;
+    copy.nextAttemptMs = this.nextAttemptMs;
+    copy.atomic = this.atomic;
     copy.sentTo = this.sentTo;
     copy.mayHaveBeenWritten = this.mayHaveBeenWritten;
     copy.lastError = this.lastError;
     return copy;
   }
 
-  /** `baseOffset` is -1 if unknown. `appendTimeMs` is -1 if the topic keeps the producer's timestamps. */
-  reportSuccess(baseOffset: number, appendTimeMs: number, onThrow: (error: Error) => void): void {
+  reportSuccess(written: Written, onThrow: (error: Error) => void): void {
+    const { baseOffset, appendTimeMs } = written;
     const { topic, partition } = this;
     let before = 0;
     for (const { timestamp: own, onDelivered, records } of this.#takeReports()) {
@@ -178,7 +199,7 @@ export class Batch {
       const timestamp = appendTimeMs < 0 ? own : appendTimeMs;
       before += records;
       callReport(() => {
-        if (onDelivered instanceof RecordGroup) onDelivered.written(partition, records, offset);
+        if (onDelivered instanceof RecordGroup) onDelivered.written(partition, records, offset, written);
         else onDelivered(null, { topic, partition, offset, timestamp });
       }, onThrow);
     }

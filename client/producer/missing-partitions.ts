@@ -55,7 +55,7 @@ export class MissingPartitions {
     const failed: [PendingRecord, Error][] = [];
     for (const batch of [...queue.batches]) {
       if (batch.connection !== null) break;
-      if (batch.hasNamedPartition || batch.mayHaveBeenWritten) continue;
+      if (batch.hasNamedPartition || batch.atomic !== null || batch.mayHaveBeenWritten) continue;
       queue.drop(batch);
       for (const record of batch.takeRecords(codecs)) {
         try {

@@ -20,6 +20,8 @@
 // Source: KIP-98, KIP-360, and Kafka's TransactionManager.
 import { assert } from "../../base/assert.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
+import { batchHeaderBytes } from "../../proto/batch/header.ts";
+import { canShareBatch, type WriteSettings } from "./atomic-group.ts";
 import { Batch, type ProducerIdentity, sequenceCount } from "./batch.ts";
 import type { PendingRecord } from "./record.ts";
 
@@ -122,7 +124,7 @@ export class PartitionQueue {
     const last = this.#batches.at(-1);
     let expectedBytes: number | undefined;
     if (last !== undefined && !last.isClosed) {
-      if (last.add(record, bytesMax)) return;
+      if (last.atomic === null && last.add(record, bytesMax)) return;
       last.isClosed = true;
       // After a full batch, the next one will probably fill up too, and growing it would copy it many times.
       if (2 * last.byteLength > bytesMax) expectedBytes = bytesMax;
@@ -133,17 +135,37 @@ export class PartitionQueue {
     this.#batches.push(batch);
   }
 
+  /** Adds all records to the open batch, or to a new one of any size. */
+  appendAtomic(records: readonly PendingRecord[], settings: WriteSettings, nowMs: number): void {
+    const bytes = records.reduce((sum, record) => sum + record.bytes, 0);
+    let batch = this.#batches.at(-1);
+    const fits = batch !== undefined && batch.byteLength + bytes <= this.#batchBytesMax(nowMs);
+    if (
+      !fits ||
+      batch?.isClosed !== false ||
+      batch.atomic === null ||
+      !canShareBatch(batch.atomic, settings)
+    ) {
+      if (batch !== undefined) batch.isClosed = true;
+      batch = new Batch(this, nowMs, nowMs + this.#settings.deliveryTimeoutMs, batchHeaderBytes + bytes);
+      batch.atomic = settings;
+      this.#batches.push(batch);
+    }
+    for (const record of records) batch.add(record);
+  }
+
   /** The next batch that can be sent on this connection, or null. */
   nextToSend(connection: object, nowMs: number, skipsLinger: boolean): Batch | null {
     let inFlight = 0;
     const inFlightMax = this.#isKnownToLeader(nowMs) ? this.#settings.maxInFlight : 1;
     for (const batch of this.#batches) {
       if (batch.connection !== null) {
-        if (batch.connection !== connection) return null;
+        if (batch.connection !== connection || batch.atomic !== null) return null;
         inFlight++;
         continue;
       }
       if (inFlight >= inFlightMax || batch.retryAtMs > nowMs) return null;
+      if (batch.atomic !== null && inFlight > 0) return null;
       if (this.#hasGap && (inFlight > 0 || batch.sequence < 0)) return null;
       if (batch.sequence < 0 && this.needsIdentity) return null;
       if (batch.sentCount > 0 || batch.isClosed || skipsLinger) return batch;
@@ -184,13 +206,14 @@ export class PartitionQueue {
   }
 
   /**
-   * Replaces a batch that the broker refused for its size by two smaller ones. They share its sequence
-   * numbers, so that later batches, which may be in flight, still follow. Returns false if the batch has a
-   * single record, or has already failed.
+   * Replaces a batch that the broker refused by two smaller ones. They share its sequence numbers, so that
+   * later batches, which may be in flight, still follow. Returns false if the batch cannot be split, or has
+   * already failed.
    */
-  split(batch: Batch, codecs: Codecs, nowMs: number): boolean {
-    if (batch.recordCount < 2 || batch.hasExpired) return false;
+  split(batch: Batch, codecs: Codecs, nowMs: number, isTooLarge = true): boolean {
+    if (!batch.canSplit || batch.hasExpired) return false;
     this.#batches.splice(this.#indexOf(batch), 1, ...batch.split(codecs));
+    if (!isTooLarge) return true;
     this.#smallerBytes = Math.min(this.#batchBytesMax(nowMs), Math.ceil(batch.byteLength / 2));
     this.#smallerUntilMs = nowMs + smallerForMs;
     return true;
@@ -201,6 +224,16 @@ export class PartitionQueue {
     batch.connection = null;
     batch.retryAtMs = retryAtMs;
     if (batch.hasExpired) this.#remove(batch);
+  }
+
+  /**
+   * The broker has refused an atomic batch. No later one was sent, so they can have its numbers, and it leaves
+   * no gap.
+   */
+  takeBackSequence(batch: Batch): void {
+    if (batch.sequence < 0 || batch.mayHaveBeenWritten || batch.hasExpired) return;
+    this.#nextSequence = batch.sequence;
+    for (const one of this.#batches.slice(this.#indexOf(batch))) one.sequence = -1;
   }
 
   /** Removes a batch that has failed. */

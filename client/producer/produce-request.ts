@@ -6,11 +6,21 @@ import type {
   ProduceResponse,
   ProduceResponsePartitionProduceResponse,
 } from "../../proto/kafka/generated/messages.ts";
-import type { Input } from "../../proto/kafka/schema.ts";
+import type { Input, VersionRange } from "../../proto/kafka/schema.ts";
 import type { LeaderHint } from "../cluster/metadata-cache.ts";
-import type { Batch } from "./batch.ts";
+import type { TopicPartition } from "../topic-partition.ts";
+import { type Batch, type ProducerIdentity, unacknowledged, type Written } from "./batch.ts";
 
 export const produceApi = apis.Produce;
+
+/** The transactions of the producer, as far as they concern records. */
+export interface SenderTransaction {
+  readonly transactionalId: string;
+  /** The versions of Produce that fit its protocol. */
+  readonly produceVersions: Partial<VersionRange>;
+  /** Returns null if the open transaction's batches cannot be sent yet. The sender is woken when they can. */
+  identityFor(partition: TopicPartition): ProducerIdentity | null;
+}
 
 export interface EncodedBatch {
   readonly batch: Batch;
@@ -56,8 +66,7 @@ export function leaderHint(
 }
 
 export type ProduceOutcome =
-  /** `baseOffset` is -1 if an earlier attempt wrote the batch, and the broker does not know its offset. */
-  | { readonly kind: "written"; readonly baseOffset: number; readonly appendTimeMs: number }
+  | ({ readonly kind: "written" } & Written)
   /** `wroteNothing`: this attempt certainly did not write the batch. */
   | { readonly kind: "retry"; readonly wroteNothing: boolean; readonly leaderMayHaveChanged: boolean }
   | { readonly kind: "sequenceError" }
@@ -101,10 +110,12 @@ export function produceOutcome(
 ): ProduceOutcome {
   const { errorCode } = response;
   switch (errorCode) {
-    case ErrorCode.NONE:
-      return { kind: "written", baseOffset: response.baseOffset, appendTimeMs: response.logAppendTimeMs };
+    case ErrorCode.NONE: {
+      const { baseOffset, logAppendTimeMs: appendTimeMs, logStartOffset } = response;
+      return { kind: "written", baseOffset, appendTimeMs, logStartOffset };
+    }
     case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
-      return { kind: "written", baseOffset: -1, appendTimeMs: -1 };
+      return { kind: "written", ...unacknowledged };
     case ErrorCode.MESSAGE_TOO_LARGE:
     case ErrorCode.RECORD_LIST_TOO_LARGE:
       return { kind: "tooLarge" };

@@ -23,6 +23,9 @@ export interface PartitionContext {
  */
 export type Partitioner = "sticky" | "roundRobin" | ((context: PartitionContext) => number);
 
+/** Gets the number of a batch's failed attempts. Returns the delay before the next in ms, or null to give up. */
+export type RetryDelay = (failures: number) => number | null;
+
 export interface ProducerSettings extends ConnectionOptions {
   /**
    * Which brokers must have a record before it counts as delivered (Kafka: `acks`): `"all"` or -1 for all
@@ -59,6 +62,14 @@ export interface ProducerSettings extends ConnectionOptions {
    * @default 120_000
    */
   readonly deliveryTimeoutMs: number;
+  /**
+   * Limits the number of retries (`retries`) and sets their delays. An attempt also fails if the leader cannot
+   * be reached. When the function returns null, the records fail with RETRIES_EXCEEDED. They wait at most
+   * `maxBlockMs` for their partition to get a leader.
+   * @default null (retries until `deliveryTimeoutMs`)
+   * @example (failures) => (failures <= 3 ? 100 * failures : null)
+   */
+  readonly retryDelayMs: RetryDelay | null;
   /**
    * Maximum Produce requests in flight per broker (`max.in.flight.requests.per.connection`). At most 5 with
    * `idempotent`.
@@ -126,6 +137,10 @@ const rules: OptionRules<Omit<ProducerSettings, keyof ConnectionOptions>> = {
   batchBytes: whole(1, 64 * 1024 * 1024, 65_536),
   compression: oneOf(["none", "gzip", "snappy", "lz4", "zstd"], "none"),
   deliveryTimeoutMs: whole(1, int32Max, 120_000),
+  retryDelayMs: {
+    defaultValue: null,
+    problem: (value) => (value === null || typeof value === "function" ? null : "a function, or null"),
+  },
   maxInFlight: whole(1, 32, 5),
   bufferBytes: whole(1, 4 * 1024 * 1024 * 1024, 32 * 1024 * 1024),
   maxBlockMs: whole(0, int32Max, 60_000),

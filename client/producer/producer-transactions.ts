@@ -3,7 +3,7 @@ import type { Clock } from "../../base/ports/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ClientError } from "../errors.ts";
 import { closedError } from "../timers.ts";
-import type { SenderTransaction } from "./sender.ts";
+import type { SenderTransaction } from "./produce-request.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
 import type { TransactionSession } from "./transaction-session.ts";
 

@@ -13,6 +13,13 @@ import type { RawPart } from "../topics/codecs.ts";
 import { type SendTrace, SendTracer } from "../tracing/send-tracer.ts";
 import { tracedClient } from "../tracing/traced-client.ts";
 import { Accumulator } from "./accumulator.ts";
+import {
+  AtomicGroup,
+  type BatchOptions,
+  batchOptionsReader,
+  type OnBatchDelivered,
+  type WriteSettings,
+} from "./atomic-group.ts";
 import { BufferPool } from "./buffer-pool.ts";
 import { encodeEarly } from "./early-record.ts";
 import { type ProducerOptions, type ProducerSettings, readProducerOptions } from "./producer-options.ts";
@@ -50,6 +57,8 @@ export class ProducerClient implements AsyncDisposable {
   readonly #settings: ProducerSettings;
   readonly #recordBytesMax: number;
   readonly #cluster: Cluster;
+  readonly #ownsCluster: boolean;
+  readonly #readBatchOptions: (given: BatchOptions) => WriteSettings;
   readonly #accumulator: Accumulator;
   readonly #memory: BufferPool;
   readonly #sender: Sender;
@@ -67,18 +76,22 @@ export class ProducerClient implements AsyncDisposable {
 
   /**
    * Connects with the first record, or at once if there are `expectedTopics`. Throws ClientError
-   * INVALID_OPTION. `recordBytesMax` lets a single record exceed `maxRequestBytes`, as a dead letter may.
+   * INVALID_OPTION. `recordBytesMax` lets a single record exceed `maxRequestBytes`, as a dead letter may. A
+   * `sharedCluster` provides the connections and the metadata; its owner closes it after the producer.
    */
   constructor(
     env: ClientEnv,
     options: ProducerOptions,
     expectedTopics: readonly string[] = [],
     recordBytesMax?: number,
+    sharedCluster?: Cluster,
   ) {
     this.#env = env;
     this.#settings = readProducerOptions(options);
     this.#recordBytesMax = recordBytesMax ?? this.#settings.maxRequestBytes;
-    this.#cluster = new Cluster(env, this.#settings);
+    this.#cluster = sharedCluster ?? new Cluster(env, this.#settings);
+    this.#ownsCluster = sharedCluster === undefined;
+    this.#readBatchOptions = batchOptionsReader(this.#settings);
     const client = tracedClient(this.#settings.clientId, this.#cluster.cache);
     this.#tracer = env.tracing && new SendTracer(env.tracing.send, client, this.#settings.maxRequestBytes);
     this.#accumulator = new Accumulator(this.#settings, env.random);
@@ -112,7 +125,8 @@ export class ProducerClient implements AsyncDisposable {
       clock: this.#env.clock,
       maxBlockMs: this.#settings.maxBlockMs,
       enqueue: (record, onDelivered) => this.#enqueue(record, onDelivered),
-      enqueueAll: (topic, records, onDelivered) => this.#enqueueAll(topic, records, onDelivered),
+      enqueueAll: (topic, records, onDelivered) => this.#enqueueAll(topic, records, null, onDelivered),
+      enqueueBatch: (...call) => this.#enqueueBatch(...call),
       flush: () => this.flush(),
       failRecords: (error) => this.#failRecords(error),
       idle: () => this.#sender.idle(),
@@ -255,7 +269,35 @@ export class ProducerClient implements AsyncDisposable {
     onDelivered?: OnAllDelivered,
   ): Promise<void> | undefined {
     this.#refuseOutsideTransaction();
-    return this.#enqueueAll(topic, records, onDelivered);
+    return this.#enqueueAll(topic, records, null, onDelivered);
+  }
+
+  /**
+   * Like `enqueueAll`, but the records of each partition stay in one batch, whatever its size. The broker
+   * writes all of them, consecutively, or none. Calls keep their order even without idempotence, and each can
+   * have its own `acks`, `compression` and `timeoutMs`.
+   *
+   * @example
+   * await producer.enqueueBatch("flights", legs, { compression: "zstd" }, (error) => console.log(error));
+   */
+  enqueueBatch<Key = RawPart, Value = RawPart>(
+    topic: ProducerRecord<Key, Value>["topic"],
+    records: readonly TopicRecord<Key, Value>[],
+    options: BatchOptions = {},
+    onDelivered?: OnBatchDelivered,
+  ): Promise<void> | undefined {
+    this.#refuseOutsideTransaction();
+    return this.#enqueueBatch(topic, records, options, onDelivered);
+  }
+
+  #enqueueBatch<Key, Value>(
+    topic: ProducerRecord<Key, Value>["topic"],
+    records: readonly TopicRecord<Key, Value>[],
+    options: BatchOptions,
+    onDelivered: OnBatchDelivered | undefined,
+  ): Promise<void> | undefined {
+    const atomic = this.#readBatchOptions(options);
+    return this.#enqueueAll(topic, records, atomic, onDelivered as OnAllDelivered | undefined);
   }
 
   #refuseOutsideTransaction(): void {
@@ -300,12 +342,13 @@ export class ProducerClient implements AsyncDisposable {
   #enqueueAll<Key, Value>(
     given: ProducerRecord<Key, Value>["topic"],
     records: readonly TopicRecord<Key, Value>[],
+    atomic: WriteSettings | null,
     onDelivered: OnAllDelivered | undefined,
     trace?: SendTrace,
   ): Promise<void> | undefined {
     if (trace === undefined && this.#tracer?.isActive && records.length > 0) {
       const call = { topic: given, count: records.length, record: null, onDelivered };
-      return this.#tracer.trace(call, this.#enqueueAll.bind(this, given, records));
+      return this.#tracer.trace(call, this.#enqueueAll.bind(this, given, records, atomic));
     }
     let topic = topicOfRecords(given);
     if (records.length === 0) {
@@ -313,7 +356,7 @@ export class ProducerClient implements AsyncDisposable {
       return undefined;
     }
     const window = this.#windows.at(-1)!;
-    const group = new RecordGroup(records.length, (error, deliveries) => {
+    const onResult: OnAllDelivered = (error, deliveries) => {
       try {
         trace?.end(error, deliveries);
         if (onDelivered !== undefined) onDelivered(error, deliveries);
@@ -321,7 +364,10 @@ export class ProducerClient implements AsyncDisposable {
       } finally {
         this.#countResult(window);
       }
-    });
+    };
+    const { length } = records;
+    const group =
+      atomic === null ? new RecordGroup(length, onResult) : new AtomicGroup(length, atomic, onResult);
     if (hasSchemas(topic)) {
       const bound = this.#schemas.bind(topic);
       if (bound.readyToEncode() !== undefined)
@@ -333,7 +379,7 @@ export class ProducerClient implements AsyncDisposable {
     const encoded = records.map((record) => {
       let one = encodeTopicRecord(topic, record, nowMs, group);
       if (trace !== undefined) one = trace.withHeaders(one);
-      checkRecordSize(one, this.#settings.maxRequestBytes);
+      checkRecordSize(one, atomic === null ? this.#settings.maxRequestBytes : this.#recordBytesMax);
       bytes += one.bytes;
       return one;
     });
@@ -424,9 +470,9 @@ export class ProducerClient implements AsyncDisposable {
     for (const records of this.#awaitingTopic.values()) this.#reject(records, closedError());
     this.#awaitingTopic.clear();
     const restMs = untilMs - clock.monotonicMs();
-    if (this.#settings.acks === 0 && restMs > 0)
+    if (restMs > 0 && this.#sender.hasUnacknowledged)
       await withTimeout(clock, restMs, this.#sender.drainUnacknowledged(restMs));
-    this.#cluster.close();
+    if (this.#ownsCluster) this.#cluster.close();
   }
 
   /**
@@ -450,11 +496,15 @@ export class ProducerClient implements AsyncDisposable {
 
   #append(topic: TopicInfo, records: readonly PendingRecord[]): void {
     const nowMs = this.#env.clock.monotonicMs();
-    for (const record of records) {
+    for (let start = 0, end = 1; start < records.length; start = end++) {
+      const group = records[start]!.onDelivered;
       try {
-        this.#accumulator.append(record, topic, nowMs);
+        if (group instanceof AtomicGroup) {
+          while (records[end]?.onDelivered === group) end++;
+          this.#accumulator.appendAtomic(records.slice(start, end), group.settings, topic, nowMs);
+        } else this.#accumulator.append(records[start]!, topic, nowMs);
       } catch (error) {
-        this.#reject([record], asError(error));
+        this.#reject(records.slice(start, end), asError(error));
       }
     }
     this.#sender.wake();

@@ -67,12 +67,20 @@ export interface PartitionDelivery {
 /** Called once, with the first error or null, and with what was written. */
 export type OnAllDelivered = (error: Error | null, deliveries: readonly PartitionDelivery[]) => void;
 
+/** What the broker reports about a batch that it has written. Each value is -1 if it is not known. */
+export interface LogFacts {
+  /** In Unix ms. Known if the topic has `message.timestamp.type=LogAppendTime`. */
+  readonly appendTimeMs: number;
+  readonly logStartOffset: number;
+}
+
 /** The records of one call, which share one delivery report. */
 export class RecordGroup {
+  readonly timestampMin: number = 0;
   readonly #onDelivered: OnAllDelivered;
   readonly #deliveries = new Map<number, PartitionDelivery>();
   #left: number;
-  #firstError: Error | null = null;
+  #error: Error | null = null;
 
   constructor(count: number, onDelivered: OnAllDelivered) {
     this.#left = count;
@@ -80,26 +88,35 @@ export class RecordGroup {
   }
 
   /** `firstOffset` is -1 if unknown. */
-  written(partition: number, records: number, firstOffset: number): void {
+  written(partition: number, records: number, firstOffset: number, facts: LogFacts): void {
     const before = this.#deliveries.get(partition);
     const lastOffset = firstOffset < 0 ? -1 : firstOffset + records - 1;
-    this.#deliveries.set(partition, {
+    const delivery = {
       partition,
       records: records + (before?.records ?? 0),
       firstOffset: before?.firstOffset ?? firstOffset,
       lastOffset,
-    });
+    };
+    this.#deliveries.set(partition, this.describe(delivery, facts));
     this.#reported(records);
   }
 
   failed(records: number, error: Error): void {
-    this.#firstError ??= error;
+    this.#error = this.#error === null ? error : this.worseOf(this.#error, error);
     this.#reported(records);
+  }
+
+  protected describe(delivery: PartitionDelivery, _facts: LogFacts): PartitionDelivery {
+    return delivery;
+  }
+
+  protected worseOf(first: Error, _later: Error): Error {
+    return first;
   }
 
   #reported(records: number): void {
     this.#left -= records;
-    if (this.#left === 0) this.#onDelivered(this.#firstError, [...this.#deliveries.values()]);
+    if (this.#left === 0) this.#onDelivered(this.#error, [...this.#deliveries.values()]);
   }
 }
 
@@ -165,7 +182,7 @@ export function encodeTopicRecord<Key, Value>(
     key: key instanceof ByteSpan ? key : encodePart(topic, "key", key),
     value: value instanceof ByteSpan ? value : encodePart(topic, "value", value),
     headers: record.headers === undefined ? noHeaders : headersOf(topic, record.headers, { key, value }),
-    timestamp: readTimestamp(topic.name, record.timestamp, nowMs),
+    timestamp: readTimestamp(topic.name, record.timestamp, nowMs, onDelivered),
     partition,
     onDelivered,
     bytes: 0,
@@ -195,10 +212,16 @@ export function checkRecordSize({ topic, bytes }: PendingRecord, maxRequestBytes
   throw new ClientError("RECORD_TOO_LARGE", text);
 }
 
-function readTimestamp(topic: string, given: number | Date | undefined, nowMs: number): number {
+function readTimestamp(
+  topic: string,
+  given: number | Date | undefined,
+  nowMs: number,
+  report: PendingRecord["onDelivered"],
+): number {
   if (given === undefined) return Math.floor(nowMs);
   const timestamp = typeof given === "number" ? given : given.getTime();
-  if (Number.isSafeInteger(timestamp) && timestamp >= 0) return timestamp;
+  const min = report instanceof RecordGroup ? report.timestampMin : 0;
+  if (Number.isSafeInteger(timestamp) && timestamp >= min) return timestamp;
   const text = `send to ${topic}: timestamp ${timestamp} should be whole milliseconds since 1970`;
   throw new ClientError("INVALID_RECORD", text);
 }

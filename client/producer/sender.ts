@@ -7,17 +7,30 @@ import type {
   ProduceResponse,
   ProduceResponsePartitionProduceResponse,
 } from "../../proto/kafka/generated/messages.ts";
-import type { VersionRange } from "../../proto/kafka/schema.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { Connection } from "../connection/connection.ts";
-import { denialText, isOwnDenialText } from "../connection/denials.ts";
 import { asError, brokerError, ClientError, isRefusal, isRetriable, mayHaveBeenWritten } from "../errors.ts";
-import { type BatchInfo, emitEvent } from "../events.ts";
+import { emitEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
-import type { TopicPartition } from "../topic-partition.ts";
 import type { Accumulator } from "./accumulator.ts";
-import type { Batch, ProducerIdentity } from "./batch.ts";
+import {
+  canShareRequest,
+  codesOfBadRecords,
+  defaultWriteSettings,
+  type WriteSettings,
+} from "./atomic-group.ts";
+import { type Batch, unacknowledged, type Written } from "./batch.ts";
+import {
+  actionOf,
+  ambiguousError,
+  batchFacts,
+  closedBatchError,
+  deletedTopicError,
+  denialOf,
+  expiredError,
+  refusedError,
+} from "./batch-errors.ts";
 import { Identity } from "./identity.ts";
 import {
   type InFlightRequest,
@@ -34,9 +47,11 @@ import {
   produceApi,
   produceOutcome,
   produceRequest,
+  type SenderTransaction,
 } from "./produce-request.ts";
 import type { ProducerSettings } from "./producer-options.ts";
 import type { PendingRecord } from "./record.ts";
+import { RetryLimit } from "./retry-limit.ts";
 
 interface SenderEvents {
   /** The records of a batch have their results, and their memory can be released. */
@@ -47,15 +62,6 @@ interface SenderEvents {
   skipsLinger(): boolean;
   /** While it returns false, no batch is sent or retried. */
   maySend(): boolean;
-}
-
-/** The transactions of the producer, as far as they concern records. */
-export interface SenderTransaction {
-  readonly transactionalId: string;
-  /** The versions of Produce that fit its protocol. */
-  readonly produceVersions: Partial<VersionRange>;
-  /** Returns null if the open transaction's batches cannot be sent yet. The sender is woken when they can. */
-  identityFor(partition: TopicPartition): ProducerIdentity | null;
 }
 
 const readyPollMs = 5;
@@ -70,6 +76,8 @@ export class Sender {
   readonly #identity: Identity;
   readonly #inFlight: InFlightRequests;
   readonly #deletedTopics: DeletedTopics;
+  readonly #defaults: WriteSettings;
+  readonly #retryLimit: RetryLimit | null;
   /** Ids of brokers to which a connection is being opened. */
   readonly #connecting = new Set<number>();
   /** By broker id: why the last attempt to connect failed. */
@@ -104,6 +112,9 @@ export class Sender {
     this.#events = events;
     this.#inFlight = new InFlightRequests(cluster);
     this.#deletedTopics = new DeletedTopics(settings.unknownTopicMs);
+    this.#defaults = defaultWriteSettings(settings);
+    const { retryDelayMs: delayMs, maxBlockMs } = settings;
+    this.#retryLimit = delayMs && new RetryLimit({ delayMs, maxBlockMs, fail: this.#fail.bind(this) });
     this.#timer = new DueTimer(env.clock, () => {
       if (!this.#isClosed) this.#drain();
     });
@@ -122,6 +133,13 @@ export class Sender {
       if (cluster.lastProblem === null) missingPartitions.afterRefresh(env.clock.monotonicMs());
       // A partition without a known leader needs metadata, which the client cannot get.
       this.#failIfRefused(cluster.refusal, (leader) => cluster.cache.broker(leader) === null);
+      this.#retryLimit?.afterRefresh(
+        [...accumulator.active].filter(
+          (queue) => queue.needsIdentity || cluster.cache.broker(this.#leaderOf(queue)) === null,
+        ),
+        cluster.lastProblem ?? this.#identity.lastProblem,
+        env.clock.monotonicMs(),
+      );
       this.wake();
     });
   }
@@ -157,13 +175,8 @@ export class Sender {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer.close();
-    for (const queue of this.#accumulator.active) {
-      for (const batch of queue.batches) {
-        const details = { mayHaveBeenWritten: batch.mayHaveBeenWritten || batch.connection !== null };
-        const error = new ClientError("CLOSED", `${actionOf(batch)}: the producer was closed`, details);
-        this.#reportFailure(batch, error);
-      }
-    }
+    for (const queue of this.#accumulator.active)
+      for (const batch of queue.batches) this.#reportFailure(batch, closedBatchError(batch));
     this.#accumulator.active.clear();
   }
 
@@ -209,6 +222,10 @@ export class Sender {
   idle(): Promise<void> {
     if (this.#inFlight.isEmpty) return Promise.resolve();
     return new Promise((resolve) => this.#waitingForIdle.push(resolve));
+  }
+
+  get hasUnacknowledged(): boolean {
+    return this.#unacknowledged.size > 0;
   }
 
   /** Waits until the brokers have read the records with acks 0, which closing a connection would discard. */
@@ -276,29 +293,35 @@ export class Sender {
       return Number.POSITIVE_INFINITY;
     }
     if (connection.throttledUntilMs > nowMs) return connection.throttledUntilMs;
-    // These records count as delivered once they are sent, so the connection must not hold them back.
-    const isUnacknowledged = this.#settings.acks === 0;
-    if (isUnacknowledged && !connection.isReady(nowMs)) return nowMs + readyPollMs;
     while (connection.isOpen && connection.inFlight < this.#settings.maxInFlight) {
-      // Without responses, this is the only sign that the broker throttles the client.
-      if (isUnacknowledged && connection.isBackedUp) return nowMs + readyPollMs;
       const batches: QueuedBatch[] = [];
+      let shared: WriteSettings | null = null;
       let bytes = 0;
       for (let index = 0; index < queues.length; index++) {
         const queue = queues[(this.#firstQueue + index) % queues.length]!;
         const batch = queue.nextToSend(connection, nowMs, skipsLinger);
         if (batch === null) continue;
+        const settings = batch.atomic ?? this.#defaults;
+        // Records with acks 0 count as delivered once they are sent, so the connection must not hold them
+        // back. Without responses, a backlog is the only sign that the broker throttles the client.
+        if (shared === null && settings.acks === 0 && (!connection.isReady(nowMs) || connection.isBackedUp))
+          return nowMs + readyPollMs;
+        shared ??= settings;
+        if (!canShareRequest(shared, settings)) continue;
         if (batches.length > 0 && bytes + batch.byteLength > this.#settings.maxRequestBytes) continue;
         bytes += batch.byteLength;
         batches.push({ queue, batch });
         queue.onSend(batch, connection);
         if (batch.sentCount === 1) this.#accumulator.onBatchSent(batch);
       }
-      if (batches.length === 0) break;
+      if (shared === null) break;
       this.#firstQueue = (this.#firstQueue + 1) & 0xffff;
-      this.#send(broker, connection, batches);
+      this.#send({ broker, connection, batches }, shared);
     }
-    return Number.POSITIVE_INFINITY;
+    // The requests of a producer that shares the connection do not wake this one when they end.
+    return connection.inFlight >= this.#settings.maxInFlight && this.#inFlight.isEmpty
+      ? nowMs + readyPollMs
+      : Number.POSITIVE_INFINITY;
   }
 
   #connect(broker: BrokerInfo): void {
@@ -311,6 +334,9 @@ export class Sender {
         (error: Error) => {
           this.#connectProblems.set(broker.id, error);
           if (!this.#isClosed) this.#failIfRefused(error, (leader) => leader === broker.id);
+          for (const queue of [...this.#accumulator.active])
+            if (this.#leaderOf(queue) === broker.id)
+              this.#retryLimit?.afterConnectFailure(queue, error, this.#env.clock.monotonicMs());
           this.#cluster.requestRefresh();
         },
       )
@@ -320,33 +346,36 @@ export class Sender {
       });
   }
 
-  #send(broker: BrokerInfo, connection: Connection, candidates: readonly QueuedBatch[]): void {
+  #send(
+    { broker, connection, batches: candidates }: InFlightRequest,
+    { acks, timeoutMs }: WriteSettings,
+  ): void {
+    let versionMin = 3;
     const encoded: EncodedBatch[] = [];
     const batches: QueuedBatch[] = [];
     for (const item of candidates) {
       const { batch } = item;
+      const { compression } = batch.atomic ?? this.#defaults;
+      if (compression === "zstd") versionMin = 7;
       try {
-        const bytes = batch.encode(this.#env.codecs, this.#settings.compression, this.#transaction !== null);
+        const bytes = batch.encode(this.#env.codecs, compression, this.#transaction !== null);
         encoded.push({ batch, bytes });
         batches.push(item);
       } catch (error) {
-        this.#fail(item, asError(error));
+        this.#fail(item.queue, batch, asError(error));
       }
     }
     if (batches.length === 0) return;
-    const { acks, compression, requestTimeoutMs } = this.#settings;
-    // The broker's timeout is a little shorter, so that its response arrives before the client gives up.
-    const timeoutMs = Math.ceil(requestTimeoutMs - Math.min(1_000, requestTimeoutMs / 4));
     const transactionalId = this.#transaction?.transactionalId ?? null;
-    const body = produceRequest(encoded, { acks: acks as number, timeoutMs, transactionalId });
-    const versions = { min: compression === "zstd" ? 7 : 3, ...this.#transaction?.produceVersions };
-    const options = { timeoutMs: requestTimeoutMs, versions };
+    const body = produceRequest(encoded, { acks, timeoutMs, transactionalId });
+    const versions = { min: versionMin, ...this.#transaction?.produceVersions };
+    const options = { timeoutMs: this.#settings.requestTimeoutMs, versions };
     const request: InFlightRequest = { broker, connection, batches };
     if (acks === 0) {
       try {
         connection.sendWithoutResponse(produceApi, body, options);
         this.#unacknowledged.set(broker.id, connection);
-        for (const item of batches) this.#complete(item, -1, -1);
+        for (const item of batches) this.#complete(item, unacknowledged);
         this.wake();
       } catch (error) {
         this.#onRequestFailed(request, asError(error));
@@ -370,7 +399,6 @@ export class Sender {
   #onResponse(request: InFlightRequest, response: ProduceResponse): void {
     this.#endRequest(request);
     if (this.#isClosed) return;
-    const nowMs = this.#env.clock.monotonicMs();
     const responses = partitionResponses(response);
     for (const item of request.batches) {
       const { batch, queue } = item;
@@ -382,7 +410,7 @@ export class Sender {
       const text = `${actionOf(batch)}: the response does not contain the partition`;
       batch.lastError = new ClientError("MALFORMED_ANSWER", text);
       batch.mayHaveBeenWritten = true;
-      queue.retry(batch, nowMs + this.#backoffMs(batch));
+      this.#retry(queue, batch);
     }
     this.wake();
   }
@@ -398,39 +426,39 @@ export class Sender {
     if (partitionResponse.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       this.#deletedTopics.exists(batch.topic);
     if (outcome.kind === "written") {
-      this.#complete(item, outcome.baseOffset, outcome.appendTimeMs);
+      this.#complete(item, outcome);
       return;
     }
     const action = `${actionOf(batch)} at broker ${broker.id}`;
     const { errorCode, errorMessage } = partitionResponse;
+    if (batch.atomic !== null && codesOfBadRecords.has(errorCode)) {
+      if (this.#split(item, outcome.kind === "tooLarge")) return;
+      if (outcome.kind !== "retry") queue.takeBackSequence(batch);
+    }
     if (outcome.kind === "refused") {
-      const isOfTopic = errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED;
-      const resource = isOfTopic ? batch.topic : (this.#transaction?.transactionalId ?? null);
-      const denial = isOwnDenialText(errorMessage)
-        ? null
-        : denialText(connection.who, "Produce", errorCode, resource);
+      const transactionalId = this.#transaction?.transactionalId ?? null;
+      const denial = denialOf(batch, partitionResponse, connection.who, transactionalId);
       const error = brokerError(action, errorCode, denial ?? outcome.message);
       if (batch.mayHaveBeenWritten) error.mayHaveBeenWritten = true;
-      this.#fail(item, error);
+      this.#fail(queue, batch, error);
       return;
     }
-    batch.lastError = brokerError(action, errorCode, errorMessage);
+    const error = brokerError(action, errorCode, errorMessage);
+    batch.lastError = error;
     if (outcome.kind === "tooLarge") {
-      if (!this.#split(item)) this.#fail(item, batch.lastError);
+      if (batch.mayHaveBeenWritten) error.mayHaveBeenWritten = true;
+      if (!this.#split(item, true)) this.#fail(queue, batch, error);
       return;
     }
     // Sequence gaps in a transaction need no repair, because the next transaction has a new epoch.
     if (outcome.kind === "sequenceError" && this.#transaction !== null && queue.batches[0] === batch) {
-      this.#fail(item, batch.lastError);
+      this.#fail(queue, batch, error);
       return;
     }
-    const retryAtMs = this.#env.clock.monotonicMs() + this.#backoffMs(batch);
     if (outcome.kind === "sequenceError") {
       const { topic, partition, sequence } = batch;
-      this.#env.log.debug(
-        { topic, partition, sequence, reason: batch.lastError.message },
-        "sequence refused",
-      );
+      this.#env.log.debug({ topic, partition, sequence, reason: error.message }, "sequence refused");
+      const retryAtMs = this.#env.clock.monotonicMs() + this.#backoffMs(batch);
       if (queue.onSequenceError(batch, retryAtMs) === "ambiguous") {
         this.#reportFailure(batch, ambiguousError(batch));
       }
@@ -440,15 +468,22 @@ export class Sender {
     const knowsNewLeader =
       outcome.leaderMayHaveChanged && this.#cluster.applyHint(leaderHint(batch, partitionResponse, response));
     if (outcome.leaderMayHaveChanged && !knowsNewLeader) this.#cluster.requestRefresh();
+    this.#retry(queue, batch, knowsNewLeader);
+  }
+
+  #retry(queue: PartitionQueue, batch: Batch, isDue = false): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (this.#retryLimit?.afterFailure(queue, batch, nowMs) === false) return;
+    const atMs = this.#retryLimit === null ? nowMs + this.#backoffMs(batch) : batch.nextAttemptMs;
     this.#reportRetry(batch);
-    queue.retry(batch, knowsNewLeader ? 0 : retryAtMs);
+    queue.retry(batch, isDue ? 0 : atMs);
   }
 
   /** Returns false if the batch cannot be split. */
-  #split({ batch, queue }: QueuedBatch): boolean {
-    if (!queue.split(batch, this.#env.codecs, this.#env.clock.monotonicMs())) return false;
+  #split({ batch, queue }: QueuedBatch, isTooLarge: boolean): boolean {
+    if (!queue.split(batch, this.#env.codecs, this.#env.clock.monotonicMs(), isTooLarge)) return false;
     const { topic, partition, recordCount: records, byteLength: bytes } = batch;
-    this.#env.log.debug({ topic, partition, records, bytes }, "splitting a batch that was too large");
+    this.#env.log.debug({ topic, partition, records, bytes }, "splitting a batch that was refused");
     this.#reportRetry(batch);
     return true;
   }
@@ -457,23 +492,20 @@ export class Sender {
   #onRequestFailed(request: InFlightRequest, error: Error): void {
     this.#endRequest(request);
     if (this.#isClosed) return;
-    const nowMs = this.#env.clock.monotonicMs();
-    for (const item of request.batches) {
-      const { batch, queue } = item;
+    for (const { batch, queue } of request.batches) {
       if (!isRetriable(error)) {
-        this.#fail(item, error);
+        this.#fail(queue, batch, error);
         continue;
       }
       if (mayHaveBeenWritten(error)) batch.mayHaveBeenWritten = true;
       batch.lastError = error;
-      this.#reportRetry(batch);
-      queue.retry(batch, nowMs + this.#backoffMs(batch));
+      this.#retry(queue, batch);
     }
     this.#cluster.requestRefresh();
     this.wake();
   }
 
-  #complete({ batch, queue }: QueuedBatch, baseOffset: number, appendTimeMs: number): void {
+  #complete({ batch, queue }: QueuedBatch, written: Written): void {
     const nowMs = this.#env.clock.monotonicMs();
     queue.onWritten(batch, nowMs);
     const { onEvent } = this.#settings;
@@ -486,11 +518,11 @@ export class Sender {
     }
     const bytes = batch.reservedBytes;
     batch.reservedBytes = 0;
-    batch.reportSuccess(baseOffset, appendTimeMs, this.#onReportThrew);
+    batch.reportSuccess(written, this.#onReportThrew);
     if (bytes > 0) this.#events.onReported(bytes);
   }
 
-  #fail({ batch, queue }: QueuedBatch, error: Error): void {
+  #fail(queue: PartitionQueue, batch: Batch, error: Error): void {
     queue.drop(batch);
     if (!batch.hasExpired) this.#reportFailure(batch, error);
     this.wake();
@@ -517,18 +549,10 @@ export class Sender {
 
   #expireBatches(queue: PartitionQueue, nowMs: number): void {
     for (const batch of queue.expired(nowMs)) {
-      const isInFlight = batch.connection !== null;
-      const cause = this.#lastProblemOf(batch);
-      const text =
-        `${actionOf(batch)}: not acknowledged within ${this.#settings.deliveryTimeoutMs} ms, ` +
-        `sent ${batch.sentCount} times${cause === null ? "" : `; last: ${cause.message}`}`;
-      const details = {
-        cause: cause ?? undefined,
-        mayHaveBeenWritten: batch.mayHaveBeenWritten || isInFlight,
-      };
-      if (isInFlight) queue.expireInFlight(batch);
+      const error = expiredError(batch, this.#settings.deliveryTimeoutMs, this.#lastProblemOf(batch));
+      if (batch.connection !== null) queue.expireInFlight(batch);
       else queue.drop(batch);
-      this.#reportFailure(batch, new ClientError("DELIVERY_TIMED_OUT", text, details));
+      this.#reportFailure(batch, error);
     }
   }
 
@@ -564,33 +588,4 @@ export class Sender {
     const backoffMs = retryBackoffMs * 2 ** Math.min(16, Math.max(0, batch.sentCount - 1));
     return Math.min(backoffMs, retryBackoffMaxMs) * (0.8 + 0.4 * this.#env.random.float());
   }
-}
-
-function actionOf(batch: Batch): string {
-  return `send to ${batch.topic}-${batch.partition}`;
-}
-
-function refusedError(batch: Batch, refusal: ClientError): ClientError {
-  const mayHaveBeenWritten = batch.mayHaveBeenWritten || batch.connection !== null;
-  return new ClientError(refusal.code, `${actionOf(batch)}: ${refusal.message}`, { mayHaveBeenWritten });
-}
-
-function deletedTopicError(batch: Batch): ClientError {
-  const mayHaveBeenWritten = batch.mayHaveBeenWritten || batch.connection !== null;
-  const text = `${actionOf(batch)}: the cluster no longer has the topic`;
-  return new ClientError("UNKNOWN_TOPIC", text, { mayHaveBeenWritten });
-}
-
-/** For a batch that may be in the log and cannot be sent again with its sequence number. */
-function ambiguousError(batch: Batch): ClientError {
-  return new ClientError(
-    "SEQUENCE_BROKEN",
-    `${actionOf(batch)}: an earlier batch failed, and this one, with sequence ` +
-      `${batch.sequence}, may already be in the log`,
-    { cause: batch.lastError, mayHaveBeenWritten: true },
-  );
-}
-
-function batchFacts({ topic, partition, recordCount, byteLength, sentCount }: Batch): BatchInfo {
-  return { topic, partition, records: recordCount, bytes: byteLength, attempts: sentCount };
 }

@@ -18,8 +18,8 @@ import type { TransactionOffsets } from "../group/offset-commit.ts";
 import type { Sleeper } from "../timers.ts";
 import { type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { ProducerIdentity } from "./batch.ts";
+import type { SenderTransaction } from "./produce-request.ts";
 import type { ProducerSettings } from "./producer-options.ts";
-import type { SenderTransaction } from "./sender.ts";
 import { type RequestScope, type Started, TransactionRequests } from "./transaction-requests.ts";
 
 const firstNewProduceVersion = 12;

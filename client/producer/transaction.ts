@@ -6,6 +6,7 @@ import { consumerOf, type GroupMetadata, type GroupOffsets, readCommit } from ".
 import { currentCall, type OffsetClaim, runOf } from "../run/current-call.ts";
 import { closedError } from "../timers.ts";
 import type { RawPart } from "../topics/codecs.ts";
+import { type BatchOptions, isCleanRefusal, type OnBatchDelivered } from "./atomic-group.ts";
 import type { Delivery, OnAllDelivered, OnDelivered, ProducerRecord, TopicRecord } from "./record.ts";
 import type { TransactionSession } from "./transaction-session.ts";
 
@@ -30,6 +31,12 @@ export interface TransactionHost {
     topic: ProducerRecord<Key, Value>["topic"],
     records: readonly TopicRecord<Key, Value>[],
     onDelivered: OnAllDelivered,
+  ): Promise<void> | undefined;
+  enqueueBatch<Key, Value>(
+    topic: ProducerRecord<Key, Value>["topic"],
+    records: readonly TopicRecord<Key, Value>[],
+    options: BatchOptions,
+    onDelivered: OnBatchDelivered,
   ): Promise<void> | undefined;
   /** Resolves when each record that was given so far has its result. */
   flush(): Promise<void>;
@@ -132,6 +139,26 @@ export class Transaction {
     return this.#enqueue(() =>
       this.#host.enqueueAll(topic, records, (error, deliveries) => {
         const reported = error === null ? null : this.#fail(error);
+        onDelivered?.(reported, deliveries);
+      }),
+    );
+  }
+
+  /**
+   * Like `producer.enqueueBatch`. If the broker refuses the records themselves, as too large or invalid, and
+   * `onDelivered` learns of it before `commit` is called, the transaction continues without them.
+   */
+  enqueueBatch<Key = RawPart, Value = RawPart>(
+    topic: ProducerRecord<Key, Value>["topic"],
+    records: readonly TopicRecord<Key, Value>[],
+    options: BatchOptions = {},
+    onDelivered?: OnBatchDelivered,
+  ): Promise<void> | undefined {
+    return this.#enqueue(() =>
+      this.#host.enqueueBatch(topic, records, options, (error, deliveries) => {
+        const continues =
+          error === null || (onDelivered !== undefined && this.isOpen && isCleanRefusal(error));
+        const reported = continues ? error : this.#fail(error);
         onDelivered?.(reported, deliveries);
       }),
     );

@@ -1,0 +1,203 @@
+// A producer from `connect` to `disconnect`: its native producers, and the calls that are in progress. The
+// native producers share the link's connections and metadata.
+import type { Logger, Message, ProducerConfig, RecordMetadata } from "kafkajs";
+import { withTimeout } from "../../base/with-timeout.ts";
+import type { Cluster } from "../../client/cluster/cluster.ts";
+import type { TopicInfo } from "../../client/cluster/metadata-cache.ts";
+import type { ClientEvent } from "../../client/events.ts";
+import type { BatchDelivery, BatchOptions } from "../../client/producer/atomic-group.ts";
+import { ProducerClient } from "../../client/producer/producer.ts";
+import type { ProducerOptions } from "../../client/producer/producer-options.ts";
+import { encodedTopic } from "../../client/producer/record.ts";
+import { closedError } from "../../client/timers.ts";
+import { translateError } from "../error-translation.ts";
+import type { ClusterLink, KafkaContext } from "../link/cluster-link.ts";
+import { RetrySchedule } from "../retry.ts";
+import { producerError, retryBudgetMs, retryDelays } from "./failures.ts";
+import { int32Max, type Partitioner, recordsOf } from "./messages.ts";
+
+export interface SessionDeps {
+  readonly kafka: KafkaContext;
+  readonly options: ProducerConfig;
+  readonly link: ClusterLink;
+  readonly logger: Logger;
+  readonly partitioner: Partitioner;
+}
+
+/** A native producer, or its transaction. */
+export type Target = Pick<ProducerClient, "enqueueBatch">;
+
+export interface Call {
+  readonly messages: ReadonlyMap<string, readonly Message[]>;
+  readonly options: BatchOptions;
+}
+
+/** In effect no limit, since retries are counted. */
+const longestMs = 2_000_000_000;
+/** Even without retries, a coordinator needs time to finish the previous transaction. */
+const blockMinMs = 5_000;
+/** How long `disconnect` waits for sends, and then for the connections. */
+const drainMs = 30_000;
+const closeMs = 2_000;
+
+export class Session {
+  readonly #deps: SessionDeps;
+  readonly #cluster: Cluster;
+  #plain: ProducerClient | null = null;
+  #transactional: ProducerClient | null = null;
+  /** By topic: the last call that waits for metadata. Later calls wait for it, which keeps their order. */
+  readonly #waiting = new Map<string, Promise<unknown>>();
+  readonly #inProgress = new Set<Promise<unknown>>();
+
+  /** The link must be connected. */
+  constructor(deps: SessionDeps) {
+    this.#deps = deps;
+    this.#cluster = deps.link.cluster;
+  }
+
+  /** For sends outside transactions, which kafkajs also allows with a `transactionalId`. */
+  get plain(): ProducerClient {
+    this.#plain ??= this.#createProducer({ idempotent: Boolean(this.#deps.options.idempotent) });
+    return this.#plain;
+  }
+
+  get transactional(): ProducerClient {
+    const { transactionalId, transactionTimeout } = this.#deps.options;
+    this.#transactional ??= this.#createProducer({
+      transactionalId: String(transactionalId),
+      transactionTimeoutMs: Math.min(Math.ceil(transactionTimeout ?? 60_000), int32Max),
+    });
+    return this.#transactional;
+  }
+
+  #createProducer(own: Partial<ProducerOptions>): ProducerClient {
+    const { kafka, options, link, logger } = this.#deps;
+    const connection = link.clientOptions((event: ClientEvent) => {
+      if (event.kind !== "batchRetried") return;
+      const { message } = translateError(event.error);
+      logger.error(`Failed to send messages: ${message}`, { retryCount: Math.max(0, event.attempts - 1) });
+    });
+    // kafkajs waits for a leader with the retries of the `Kafka` object, within those of the producer.
+    const budgetMs = retryBudgetMs(kafka.config.retry) + retryBudgetMs(options.retry);
+    const settings = {
+      ...connection,
+      requestTimeoutMs: Math.min(connection.requestTimeoutMs ?? 30_000, longestMs),
+      deliveryTimeoutMs: longestMs,
+      maxBlockMs: Math.ceil(Math.min(Math.max(budgetMs, blockMinMs), longestMs)),
+      retryDelayMs: retryDelays(options.retry),
+      maxInFlight: Math.min(Math.max(Math.ceil(options.maxInFlightRequests || 5) || 5, 1), 5),
+      batchBytes: 512 * 1024,
+      bufferBytes: 4 * 1024 ** 3,
+      ...own,
+    };
+    return new ProducerClient(link.env, settings, [], Number.POSITIVE_INFINITY, this.#cluster);
+  }
+
+  /** Makes `close` wait for this work. */
+  track<T>(work: Promise<T>): Promise<T> {
+    const forget = (): boolean => this.#inProgress.delete(work);
+    this.#inProgress.add(work);
+    work.then(forget, forget);
+    return work;
+  }
+
+  send(target: Target, call: Call): Promise<RecordMetadata[]> {
+    const topics: TopicInfo[] = [];
+    for (const name of call.messages.keys()) {
+      const topic = this.#waiting.has(name) ? null : this.#cluster.cache.topic(name);
+      if (topic === null || topic.partitions.length === 0) return this.track(this.#sendLater(target, call));
+      topics.push(topic);
+    }
+    return this.track(this.#write(target, call, topics));
+  }
+
+  async #sendLater(target: Target, call: Call): Promise<RecordMetadata[]> {
+    const names = [...call.messages.keys()];
+    const earlier = names.map((name) => this.#waiting.get(name));
+    const turn = Promise.withResolvers<void>();
+    for (const name of names) this.#waiting.set(name, turn.promise);
+    try {
+      const [found] = await Promise.allSettled([this.#lookUp(names), ...earlier]);
+      if (found.status === "rejected") throw found.reason;
+      // Not awaited: the next call has its turn as soon as these messages are queued.
+      return this.#write(target, call, found.value);
+    } finally {
+      turn.resolve();
+      for (const name of names) if (this.#waiting.get(name) === turn.promise) this.#waiting.delete(name);
+    }
+  }
+
+  /** Stops at `close`, after which the link would connect again. */
+  async #lookUp(names: readonly string[]): Promise<TopicInfo[]> {
+    const { link, options } = this.#deps;
+    const schedule = new RetrySchedule(options.retry);
+    while (!this.#cluster.isClosed) {
+      try {
+        return await link.topics(names);
+      } catch (error) {
+        if (this.#cluster.isClosed) break;
+        await this.#cluster.sleeper.sleep(schedule.delayAfter(translateError(error))).catch(() => {});
+      }
+    }
+    throw producerError(closedError(), options.retry);
+  }
+
+  /** Queues the messages before it returns. */
+  async #write(target: Target, call: Call, topics: readonly TopicInfo[]): Promise<RecordMetadata[]> {
+    const { partitioner, options, logger } = this.#deps;
+    try {
+      // A wrong message in any topic fails the call before anything is written.
+      const records = topics.map((topic) => recordsOf(topic, call.messages.get(topic.name)!, partitioner));
+      const writes = topics.map(
+        ({ name }, index) =>
+          new Promise<readonly BatchDelivery[]>((resolve, reject) => {
+            const report = (error: Error | null, deliveries: readonly BatchDelivery[]): void =>
+              error === null ? resolve(deliveries) : reject(error);
+            target.enqueueBatch(encodedTopic(name), records[index]!, call.options, report)?.catch(reject);
+          }),
+      );
+      // The buffers are copied, and need not stay in memory until the response.
+      records.length = 0;
+      if (writes.length > 1) await Promise.allSettled(writes);
+      const deliveries = await Promise.all(writes);
+      return call.options.acks === 0 ? [] : resultsOf(topics, deliveries);
+    } catch (thrown) {
+      const error = producerError(thrown, options.retry);
+      logger.error(error.message);
+      throw error;
+    }
+  }
+
+  /** Waits for the calls in progress. Those that take too long reject. Never rejects. */
+  async close(): Promise<void> {
+    await withTimeout(this.#deps.link.env.clock, drainMs, Promise.allSettled(this.#inProgress));
+    await Promise.all([this.#plain, this.#transactional].map((one) => one?.close({ timeoutMs: closeMs })));
+  }
+}
+
+/** In kafkajs' order: by leader, then by topic and partition. */
+function resultsOf(
+  topics: readonly TopicInfo[],
+  deliveries: readonly (readonly BatchDelivery[])[],
+): RecordMetadata[] {
+  const byLeader = new Map<number, RecordMetadata[]>();
+  for (const [index, { name: topicName, partitions }] of topics.entries()) {
+    const leaderOf = ({ partition }: BatchDelivery): number => partitions[partition]?.leader ?? -1;
+    const sorted = deliveries[index]!.toSorted(
+      (a, b) => leaderOf(a) - leaderOf(b) || a.partition - b.partition,
+    );
+    for (const delivery of sorted) {
+      const results = byLeader.get(leaderOf(delivery)) ?? [];
+      byLeader.set(leaderOf(delivery), results);
+      results.push({
+        topicName,
+        partition: delivery.partition,
+        errorCode: 0,
+        baseOffset: String(delivery.firstOffset),
+        logAppendTime: String(delivery.appendTimeMs),
+        logStartOffset: String(delivery.logStartOffset),
+      });
+    }
+  }
+  return [...byLeader.values()].flat();
+}
