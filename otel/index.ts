@@ -1,4 +1,4 @@
-// The entry point `ottla/otel`: OpenTelemetry spans and metrics for the native client. It patches nothing. The
+// The entry point `ottla/otel`: OpenTelemetry spans and metrics for the native client. It patches nothing:
 // clients publish their operations on tracing channels (base/ports/tracing.ts), and this folder subscribes.
 import { type Context, context } from "@opentelemetry/api";
 import { sharedValue } from "../base/shared-identity.ts";

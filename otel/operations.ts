@@ -1,7 +1,7 @@
 // Turns each kind of operation into a span and measurements.
 //
 // The client's loops, timers and sockets inherit the context of whichever call started them. So the active
-// context is a parent only where the application itself is the caller, and the client's own work runs in none.
+// context is a parent only where the application itself is the caller, and the client's own work has none.
 import {
   type Attributes,
   type Context,

@@ -13,6 +13,7 @@ import {
   string,
   topic,
 } from "../client/index.ts";
+import { Kafka, logLevel } from "../kafkajs/index.ts";
 import { avro } from "../registry/index.ts";
 import { Streams } from "../streams/index.ts";
 import { headerTexts, idOf, inSpan, TestSdk, traceparentOf } from "../test/support/otel-sdk.ts";
@@ -279,7 +280,7 @@ describe("a run", () => {
     const topics = [topic("numbers", { value: json() })];
     await using consumer = cluster.consumer({ groupId: "numbers", offsetReset: "earliest", topics });
     await consumer.subscribe();
-    const running = consumer.run({ eachBatch: (_batch, { commit }) => commit(), onError: deadLetter() });
+    const running = consumer.run({ eachBatch: () => consumer.commit(), onError: deadLetter() });
     await sdk.waitFor("send numbers-dlq", 1);
     await consumer.close();
     await running;
@@ -289,6 +290,7 @@ describe("a run", () => {
     expect(batch!.links.map((link) => link.context.spanId)).toEqual(
       sdk.named("send numbers").slice(0, 2).map(idOf),
     );
+    expect(sdk.pathsOf("commit numbers")[0]).toBe("process numbers > commit numbers");
     expect(undecodable!.attributes["error.type"]).toBe("UNDECODABLE_RECORD");
     expect(sdk.pathsOf("send numbers-dlq")).toEqual([
       "{ > send numbers > process numbers > send numbers-dlq",
@@ -365,6 +367,15 @@ it("Streams keeps the context in stateless operators and joins, and has none in 
     expect(headers.flat().filter((text) => text.startsWith("traceparent"))).toEqual([]);
   }
   expect(sdk.ended.map(({ name }) => name)).toEqual(["send words", "send words", "startup"]);
+});
+
+it("the kafkajs replacement is left to the kafkajs instrumentation", async () => {
+  await createTopics("kafkajs");
+  const producer = new Kafka({ brokers: [cluster.bootstrap], logLevel: logLevel.NOTHING }).producer();
+  await producer.connect();
+  await producer.send({ topic: "kafkajs", messages: [{ value: "a" }] }).finally(producer.disconnect);
+  expect(await headersIn("kafkajs")).toEqual([[]]);
+  expect(sdk.ended).toEqual([]);
 });
 
 describe("instrument", () => {

@@ -1,5 +1,5 @@
 // adapter: publishes a client's operations on tracing channels of `node:diagnostics_channel`. Every operation
-// has the events of a traced promise: `start` and `end`, `error` if it fails, then `asyncStart` and `asyncEnd`.
+// has the events of a traced promise: `start`, `end`, `error` if it fails, `asyncStart` and `asyncEnd`.
 import { type TracingChannel, tracingChannel } from "node:diagnostics_channel";
 import type { TraceChannel, TraceMessage, Tracing } from "../ports/tracing.ts";
 
