@@ -68,7 +68,7 @@ export class AdminCall {
   /** Retries what the rule names, and failures to reach a broker. Other errors are only translated. */
   async retrying<T>({ codes, isChange, warning }: RetryRule, attempt: () => Promise<T>): Promise<T> {
     const schedule = new RetrySchedule(this.#retry);
-    for (let retryCount = 0; ; retryCount++) {
+    for (;;) {
       try {
         return await attempt();
       } catch (thrown) {
@@ -80,9 +80,8 @@ export class AdminCall {
             ? !(error instanceof KafkaJSGroupCoordinatorNotFound)
             : error instanceof KafkaJSProtocolError && codes.includes(error.code));
         if (!isRetried || this.cluster.isClosed) throw error;
-        const retryTime = schedule.delayAfter(error);
-        if (warning) this.logger?.warn(warning, { error: error.message, retryCount, retryTime });
-        await this.cluster.sleeper.sleep(retryTime).catch(() => Promise.reject(error));
+        if (warning) this.logger?.warn(warning, { error: error.message, ...schedule.progress });
+        await this.cluster.sleeper.sleep(schedule.delayAfter(error)).catch(() => Promise.reject(error));
       }
     }
   }
