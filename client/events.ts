@@ -45,8 +45,16 @@ export type ClientEvent =
 
 /** An event about a consumer's group membership. */
 export type GroupEvent =
+  /** A member of a classic group has given up the partitions that it must, and asks to join again. */
+  | {
+      readonly kind: "groupRejoining";
+      readonly groupId: string;
+      readonly memberId: string;
+      readonly reason: string;
+    }
   /**
-   * The consumer joined a generation, or has a new member epoch. `assignor` is null if the broker assigns.
+   * The consumer joined a generation, or has a new member epoch. `assignor` and `leaderId` are null if the
+   * broker assigns.
    */
   | {
       readonly kind: "groupJoined";
@@ -56,6 +64,7 @@ export type GroupEvent =
       readonly protocol: "classic" | "consumer";
       readonly assignor: string | null;
       readonly isLeader: boolean;
+      readonly leaderId: string | null;
     }
   /** "partitionsLost" means that the group reassigned them before the consumer could commit. */
   | {
@@ -86,8 +95,25 @@ export type GroupEvent =
       readonly partition: number;
       readonly offset: number;
     }
-  | { readonly kind: "offsetsCommitted"; readonly groupId: string; readonly partitions: number }
+  | {
+      readonly kind: "offsetsCommitted";
+      readonly groupId: string;
+      /** The length of `offsets`. */
+      readonly partitions: number;
+      readonly offsets: readonly {
+        readonly topic: string;
+        readonly partition: number;
+        readonly offset: number;
+      }[];
+    }
   | { readonly kind: "commitFailed"; readonly groupId: string; readonly error: Error };
+
+/** An event passed to `onActivity`. */
+export type ConsumerActivity =
+  | { readonly kind: "fetchStarted"; readonly broker: number }
+  | { readonly kind: "fetchAnswered"; readonly broker: number; readonly durationMs: number }
+  /** The group has confirmed that the consumer is a member. */
+  | { readonly kind: "heartbeat"; readonly memberId: string; readonly generationOrMemberEpoch: number };
 
 /** What happened to a record after its `consumer.run` handler failed. */
 export type RunEvent =

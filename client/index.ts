@@ -100,6 +100,7 @@ export {
 export type {
   BatchInfo,
   ClientEvent,
+  ConsumerActivity,
   FailedRecordInfo,
   GroupEvent,
   OnClientEvent,
@@ -112,6 +113,8 @@ export type {
   AssignorInput,
   AssignorMember,
   PreviousAssignment,
+  RawAssignor,
+  RawAssignorInput,
 } from "./group/assignors/assignor.ts";
 export type { AssignorName } from "./group/assignors/known-assignors.ts";
 export type { BrokerPattern, OnPartitions, SubscriptionInput } from "./group/group-options.ts";

@@ -227,7 +227,7 @@ export class AssignedPartitions {
   ): Promise<FetchedBatch | null> {
     for (;;) {
       if (this.#isClosed || signal?.aborted) return null;
-      this.#throwFailure();
+      this.throwFailure();
       const batch = this.#take(ends);
       if (batch !== null) return batch;
       if (this.#isAllRead(ends)) {
@@ -236,14 +236,21 @@ export class AssignedPartitions {
         this.#env.wakeFetcher();
         continue;
       }
-      this.#waiting++;
-      this.onWait?.();
-      await this.#changed.wait();
-      this.#waiting--;
+      await this.waitForChange(true);
     }
   }
 
-  #throwFailure(): void {
+  /** Resolves at the next `notify`. `isPolling` is false if the application is busy with records meanwhile. */
+  async waitForChange(isPolling: boolean): Promise<void> {
+    if (!isPolling) return await this.#changed.wait();
+    this.#waiting++;
+    this.onWait?.();
+    await this.#changed.wait();
+    this.#waiting--;
+  }
+
+  /** Throws the error that `fail` has set, if any. */
+  throwFailure(): void {
     if (this.#failure === null) return;
     const { error, isOnce } = this.#failure;
     if (isOnce) this.#failure = null;

@@ -96,6 +96,13 @@ export class BatchBuffer {
     this.endEpoch = epoch;
   }
 
+  /** The next batch as the broker stores it, or null if none is left. */
+  peek(): Uint8Array | null {
+    const chunk = this.#chunks[0];
+    if (chunk === undefined) return null;
+    return chunk.bytes.subarray(chunk.at, chunk.at + wholeBatchBytes(chunk.bytes, chunk.at));
+  }
+
   /**
    * Returns the next batch with its records in [from, end), or null if none is left. An unreadable batch
    * stays in the buffer.

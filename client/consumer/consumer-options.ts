@@ -2,6 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import type { RecordFormatError } from "../errors.ts";
 import { ClientError } from "../errors.ts";
+import type { ConsumerActivity } from "../events.ts";
 import { checkGroupOptions, type GroupSettings, groupRules } from "../group/group-options.ts";
 import { type ConnectionOptions, connectionRules } from "../options/connection-options.ts";
 import {
@@ -77,6 +78,12 @@ export interface ConsumerSettings extends ConnectionOptions, GroupSettings {
    * @default 5_000
    */
   readonly unknownTopicMs: number;
+  /**
+   * Receives an event for each fetch and heartbeat, for example to feed a liveness probe. Errors that it
+   * throws are ignored.
+   * @default null
+   */
+  readonly onActivity: ((activity: ConsumerActivity) => void) | null;
 }
 
 export type ConsumerOptions<T extends AnyTopic> = Partial<Omit<ConsumerSettings, "bootstrap">> &
@@ -136,6 +143,10 @@ const rules: OptionRules<Omit<ConsumerSettings, keyof ConnectionOptions>> = {
   checkCrcs: flag(true),
   apiTimeoutMs: whole(1, 3_600_000, 60_000),
   unknownTopicMs: whole(0, 3_600_000, 5_000),
+  onActivity: {
+    defaultValue: null,
+    problem: (value) => (value === null || typeof value === "function" ? null : "a function, or null"),
+  },
 };
 
 /** Throws ClientError INVALID_OPTION. */

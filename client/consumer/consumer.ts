@@ -35,6 +35,7 @@ import { type ConsumerBatch, type RecordOf, TopicTable } from "./consumer-record
 import { RecordFetchers } from "./fetchers.ts";
 import { BatchIteration, RecordIteration, type UndecodedBatch, UndecodedIteration } from "./iteration.ts";
 import { ManualAssignment } from "./manual-assignment.ts";
+import { PartitionFeed } from "./partition-feed.ts";
 import { type MayReset, PositionCheck } from "./position-check.ts";
 import { OpenRanges, RecordRange } from "./range.ts";
 import { planRange, type RangeQuery } from "./range-query.ts";
@@ -473,6 +474,13 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    */
   undecodedBatches(receive: (batch: UndecodedBatch) => void): AsyncIterableIterator<UndecodedBatch> {
     return new UndecodedIteration(this.#assigned.source({ signal: undefined, findEnds: null }), receive);
+  }
+
+  /** @internal Instead of an iteration, for a caller that schedules partitions and commits by itself. */
+  feed(): PartitionFeed {
+    const wakeFetcher = (): void => this.#fetcher.wake();
+    const group = this.#requireGroup("feed");
+    return new PartitionFeed({ assigned: this.#assigned, check: this.#check, group, wakeFetcher });
   }
 
   [Symbol.asyncIterator](): AsyncIterator<RecordOf<T>> {

@@ -11,6 +11,7 @@ import type { BrokerInfo } from "../cluster/metadata-cache.ts";
 import type { ConnectionPurpose } from "../connection/connection-pool.ts";
 import { denialText, isDenialCode } from "../connection/denials.ts";
 import { brokerError, hasClientCode, isRefusal, isRetriable } from "../errors.ts";
+import { emitEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
 import {
@@ -208,6 +209,7 @@ export class RecordFetcher {
       timeoutMs: this.#settings.requestTimeoutMs + maxWaitMs,
       versions: plan.maxVersion === undefined ? {} : { max: plan.maxVersion },
     };
+    emitEvent(this.#settings.onActivity, { kind: "fetchStarted", broker: id });
     connection.request(apis.Fetch, plan.body, options).then(
       (response) => this.#arrived(id, plan, response, connection.who),
       (error: Error) => this.#lost(id, plan, error),
@@ -247,6 +249,8 @@ export class RecordFetcher {
     const { sentMs } = this.#inFlight.get(id)!;
     this.#inFlight.delete(id);
     if (this.#isClosed) return;
+    const durationMs = this.#env.clock.monotonicMs() - sentMs;
+    emitEvent(this.#settings.onActivity, { kind: "fetchAnswered", broker: id, durationMs });
     if (response.errorCode !== ErrorCode.NONE) {
       this.#refused(id, plan, response.errorCode);
       return;

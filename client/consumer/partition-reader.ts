@@ -382,14 +382,14 @@ export class PartitionReader {
   /**
    * Returns the next batch with readable records, or null if none is buffered. The position skips batches
    * without any, and stays before the returned batch until it is handed out. Throws the partition's failure,
-   * including BrokerError CORRUPT_MESSAGE or ProtocolError for an unreadable batch.
+   * including BrokerError CORRUPT_MESSAGE or ProtocolError for an unreadable batch. `evenIfEmpty` skips none.
    */
-  take(): TakenBatch | null {
+  take(evenIfEmpty = false): TakenBatch | null {
     if (this.#failure !== null) throw this.#failure;
     try {
       while (!this.isAtEnd) {
         const batch = this.#buffer.take(this.#position, this.end);
-        if (batch === null || batch.indexed.length > 0) return batch;
+        if (batch === null || batch.indexed.length > 0 || evenIfEmpty) return batch;
         this.skipTo(batch.nextOffset, batch.leaderEpoch);
       }
       return null;
@@ -397,6 +397,11 @@ export class PartitionReader {
       this.fail(asError(error));
       throw error;
     }
+  }
+
+  /** See `BatchBuffer.peek`. */
+  peek(): Uint8Array | null {
+    return this.#buffer.peek();
   }
 
   /** Moves the position past records that are not handed out. */

@@ -24,7 +24,14 @@ import {
   topicPartitionKey,
   withoutPartitions,
 } from "../topic-partition.ts";
-import { type Assignor, type AssignorMember, isCooperative } from "./assignors/assignor.ts";
+import {
+  type Assignor,
+  type AssignorMember,
+  isCooperative,
+  isRaw,
+  type RawAssignor,
+  type RawAssignorInput,
+} from "./assignors/assignor.ts";
 import { actionFor, type ErrorAction } from "./membership.ts";
 
 interface ClassicMemberSettings {
@@ -32,7 +39,7 @@ interface ClassicMemberSettings {
   readonly groupInstanceId: string | null;
   /** No other consumer has that id, now or later. */
   readonly isInstanceIdGenerated?: boolean;
-  readonly assignors: readonly Assignor[];
+  readonly assignors: readonly (Assignor | RawAssignor)[];
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
   readonly rackId: string | null;
@@ -46,6 +53,14 @@ export type JoinOutcome =
       readonly members: readonly AssignorMember[];
       readonly assignor: Assignor;
       /** The group keeps its assignment; the leader only watches the topics. */
+      readonly isAssigned: boolean;
+    }
+  | {
+      readonly kind: "rawLeader";
+      readonly members: RawAssignorInput["members"];
+      /** Those of the subscriptions that can be decoded. */
+      readonly topics: readonly string[];
+      readonly assignor: RawAssignor;
       readonly isAssigned: boolean;
     }
   | { readonly kind: "follower" }
@@ -64,6 +79,9 @@ export class ClassicMemberState {
   #generationId = -1;
   #assignorName: string | null = null;
   #isLeader = false;
+  #leaderId: string | null = null;
+  /** Those of the last join. */
+  #topics: readonly string[] = [];
   #lastAssignment: readonly TopicPartition[] = [];
   #lastGenerationId = -1;
 
@@ -89,8 +107,12 @@ export class ClassicMemberState {
     return this.#isLeader;
   }
 
+  get leaderId(): string | null {
+    return this.#leaderId;
+  }
+
   /** The one that the group has chosen. */
-  get #assignor(): Assignor | undefined {
+  get #assignor(): Assignor | RawAssignor | undefined {
     return this.#settings.assignors.find(({ name }) => name === this.#assignorName);
   }
 
@@ -108,6 +130,7 @@ export class ClassicMemberState {
     const past = { lastAssignment: this.#lastAssignment, lastGenerationId };
     const ownedPartitions = groupByTopic(isCooperative(assignors) ? owned : []);
     const sorted = [...topics].sort();
+    this.#topics = topics;
     return {
       groupId,
       sessionTimeoutMs,
@@ -118,13 +141,15 @@ export class ClassicMemberState {
       protocolType: consumerProtocolType,
       protocols: assignors.map((assignor) => ({
         name: assignor.name,
-        metadata: encodeSubscription({
-          topics: sorted,
-          userData: assignor.userData(past),
-          ownedPartitions,
-          generationId: lastGenerationId,
-          rackId,
-        }),
+        metadata: isRaw(assignor)
+          ? assignor.subscription(topics)
+          : encodeSubscription({
+              topics: sorted,
+              userData: assignor.userData(past),
+              ownedPartitions,
+              generationId: lastGenerationId,
+              rackId,
+            }),
       })),
     };
   }
@@ -140,6 +165,7 @@ export class ClassicMemberState {
     this.#memberId = response.memberId;
     this.#generationId = response.generationId;
     this.#assignorName = response.protocolName;
+    this.#leaderId = response.leader;
     this.#isLeader = response.leader === response.memberId;
     if (!this.#isLeader) return { kind: "follower" };
     const assignor = this.#assignor;
@@ -147,6 +173,15 @@ export class ClassicMemberState {
       const names = this.#settings.assignors.map((item) => item.name).join(", ");
       const text = `${what}: the group chose the assignor ${response.protocolName}, this member has ${names}`;
       return { kind: "fail", error: new ClientError("INVALID_OPTION", text) };
+    }
+    if (isRaw(assignor)) {
+      const members = response.members.map(({ memberId, metadata }) => ({
+        memberId,
+        subscription: metadata,
+      }));
+      const ofOthers = members.flatMap(({ subscription }) => decodeSubscription(subscription)?.topics ?? []);
+      const topics = [...this.#topics, ...ofOthers];
+      return { kind: "rawLeader", members, topics, assignor, isAssigned: response.skipAssignment };
     }
     const members: AssignorMember[] = [];
     for (const { memberId, groupInstanceId, metadata } of response.members) {
@@ -163,9 +198,10 @@ export class ClassicMemberState {
     return { kind: "leader", members, assignor, isAssigned: response.skipAssignment };
   }
 
-  /** `assignment` is null for followers. */
-  syncRequest(version: number, assignment: GroupAssignment | null) {
+  /** `assignment` is null for followers, and has bytes if a raw assignor made it. */
+  syncRequest(version: number, assignment: GroupAssignment | ReadonlyMap<string, Uint8Array> | null) {
     const { groupId, groupInstanceId } = this.#settings;
+    const assignor = this.#assignor as Assignor | undefined;
     return {
       groupId,
       generationId: this.#generationId,
@@ -174,10 +210,12 @@ export class ClassicMemberState {
       ...(version >= 5 ? { protocolType: consumerProtocolType, protocolName: this.#assignorName } : {}),
       assignments: [...(assignment ?? [])].map(([memberId, partitions]) => ({
         memberId,
-        assignment: encodeAssignment({
-          assignedPartitions: groupByTopic(partitions),
-          userData: this.#assignor?.assignmentData?.(memberId) ?? null,
-        }),
+        assignment: ArrayBuffer.isView(partitions)
+          ? partitions
+          : encodeAssignment({
+              assignedPartitions: groupByTopic(partitions),
+              userData: assignor?.assignmentData?.(memberId) ?? null,
+            }),
       })),
     };
   }
@@ -194,8 +232,12 @@ export class ClassicMemberState {
     const partitions = flattenTopics(assignment.assignedPartitions);
     this.#lastAssignment = partitions;
     this.#lastGenerationId = this.#generationId;
-    this.#assignor?.onAssignment?.(partitions, assignment.userData);
-    return { kind: "assigned", partitions };
+    const assignor = this.#assignor;
+    assignor?.onAssignment?.(partitions, assignment.userData);
+    if (assignor === undefined || !isRaw(assignor)) return { kind: "assigned", partitions };
+    const subscribed = partitions.filter(({ topic }) => this.#topics.includes(topic));
+    const once = new Map(subscribed.map((partition) => [topicPartitionKey(partition), partition]));
+    return { kind: "assigned", partitions: [...once.values()] };
   }
 
   /** With `asksForInterval`, the request asks an Ottla broker for its preferred heartbeat interval. */

@@ -89,6 +89,8 @@ export class ClassicMembership implements Membership {
   #isRebalancing = false;
   /** Null if there is no reason to rejoin. */
   #joinReason: string | null = "first join";
+  /** The last attempt to join has succeeded. */
+  #hasJoined = false;
   #isLost = false;
   /** Resolves when the partitions are lost, or the member is stopped. */
   #lost: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -292,9 +294,11 @@ export class ClassicMembership implements Membership {
     const { revokeTimeoutMs } = this.#times;
     let assigned: readonly TopicPartition[];
     this.#phase = "joining";
+    if (this.#hasJoined) events.rejoining(reason);
+    this.#hasJoined = false;
     try {
       const joined = await this.#join(reason);
-      if (joined.kind !== "leader" && joined.kind !== "follower") return joined;
+      if ("error" in joined) return joined;
       const sentAt = this.#now();
       const synced = await this.#sync(joined);
       if (synced.kind !== "assigned") return synced;
@@ -304,7 +308,9 @@ export class ClassicMembership implements Membership {
       this.#phase = "idle";
       this.#heartbeatDue.wake();
     }
-    events.joined({ assignor: this.#state.assignorName, isLeader: this.#state.isLeader });
+    const { assignorName: assignor, isLeader, leaderId } = this.#state;
+    this.#hasJoined = true;
+    events.joined({ assignor, isLeader, leaderId });
     const { revoked, added } = assignmentChange(partitions.all, assigned);
     await partitions.revoke(revoked, revokeTimeoutMs, this.#lost.promise);
     if (!this.#canContinue) return noAction;
@@ -333,13 +339,18 @@ export class ClassicMembership implements Membership {
     return Math.max(this.#times.requestTimeoutMs, this.#times.rebalanceTimeoutMs + joinGraceMs);
   }
 
-  async #sync(joined: Extract<JoinOutcome, { kind: "leader" | "follower" }>): Promise<SyncOutcome> {
-    let assignment: GroupAssignment | null = null;
+  async #sync(joined: Exclude<JoinOutcome, { error: Error }>): Promise<SyncOutcome> {
+    let assignment: GroupAssignment | ReadonlyMap<string, Uint8Array> | null = null;
     this.#partitionCounts = null;
     if (joined.kind === "leader") {
       const counts = await this.#countPartitions(joined.members.flatMap((member) => member.topics));
       if (!joined.isAssigned) assignment = assignPartitions(joined, counts);
       this.#partitionCounts = counts;
+    } else if (joined.kind === "rawLeader") {
+      const { members, assignor, topics, isAssigned } = joined;
+      const partitionCounts = await this.#countPartitions(topics);
+      if (!isAssigned) assignment = await assignor.assign({ members, partitionCounts });
+      this.#partitionCounts = partitionCounts;
     }
     const body = (version: number) => this.#state.syncRequest(version, assignment);
     const options = { timeoutMs: this.#joinTimeoutMs };
@@ -382,6 +393,7 @@ export class ClassicMembership implements Membership {
       const isCurrent = this.#isMember && this.#state.generationId === generationId;
       const isRenewed = action.kind === "none" || action.kind === "rejoin";
       if (isRenewed && isCurrent && this.#canContinue) this.#confirmedAt = sentAt;
+      if (action.kind === "none" && isCurrent) this.#deps.events.confirmed();
       if (action.kind === "none") backoff.reset();
       else if (isCurrent || action.kind === "findCoordinator") this.#memberRefused(action);
       if (action.kind === "findCoordinator" || action.kind === "retry") {

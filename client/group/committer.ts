@@ -137,6 +137,16 @@ export class OffsetCommitter {
     ownership.check();
   }
 
+  /** Like `commitOffsets`, but also for partitions of other members, as the coordinator allows. */
+  async commitUnchecked(commits: readonly OffsetCommit[]): Promise<void> {
+    const entries = this.withTopicIds(commits, "commit");
+    const options = { timeoutMs: this.#deps.settings.apiTimeoutMs, isFixed: true };
+    await this.#commit(
+      () => this.#withoutReplaced(entries).map((entry) => this.#withLeaderEpoch(entry)),
+      options,
+    );
+  }
+
   /** See `ConsumerClient.withTopicIds`. */
   withTopicIds(commits: readonly OffsetCommit[], call: string): CommitEntry[] {
     const entries = commits.map((one) => {
@@ -307,8 +317,15 @@ export class OffsetCommitter {
       const committed = await (this.tracer?.tracesCommit
         ? this.tracer.commit({ offsets: entries(), isAutomatic: !options.isFixed && !currentCall() }, commit)
         : commit());
-      if (committed.length > 0)
-        emitEvent(settings.onEvent, { kind: "offsetsCommitted", groupId, partitions: committed.length });
+      if (committed.length > 0 && settings.onEvent !== null) {
+        const stored = committed.map(({ topic, partition, offset }) => ({ topic, partition, offset }));
+        emitEvent(settings.onEvent, {
+          kind: "offsetsCommitted",
+          groupId,
+          partitions: stored.length,
+          offsets: stored,
+        });
+      }
       return committed;
     } catch (error) {
       emitEvent(settings.onEvent, { kind: "commitFailed", groupId, error: asError(error) });

@@ -222,7 +222,8 @@ export class ConsumerMembership implements Membership {
       if (action.kind !== "none") return action;
       this.#wasMember = true;
       if (response.heartbeatIntervalMs > 0) this.#intervalMs = response.heartbeatIntervalMs;
-      if (this.#state.epoch !== before) events.joined({ assignor: null, isLeader: false });
+      if (this.#state.epoch !== before) events.joined({ assignor: null, isLeader: false, leaderId: null });
+      events.confirmed();
       return action;
     } catch (error) {
       this.#state.failed();

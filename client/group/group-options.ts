@@ -3,7 +3,7 @@ import { ClientError } from "../errors.ts";
 import { flag, type OptionRule, type OptionRules, oneOf, quote, whole } from "../options/read-options.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
-import type { Assignor } from "./assignors/assignor.ts";
+import type { Assignor, RawAssignor } from "./assignors/assignor.ts";
 import {
   type AssignorName,
   isAssignor,
@@ -41,7 +41,7 @@ export interface GroupSettings {
    * (`partition.assignment.strategy`). All members of a group need one in common.
    * @default null: "range", then "cooperativeSticky", as in Kafka's clients
    */
-  readonly assignors: readonly (AssignorName | Assignor)[] | null;
+  readonly assignors: readonly (AssignorName | Assignor | RawAssignor)[] | null;
   /**
    * Consumer protocol: the assignor that the broker uses, `"uniform"` or `"range"` (`group.remote.assignor`).
    * @default null: the broker chooses

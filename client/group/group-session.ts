@@ -31,6 +31,7 @@ import {
   type Subscription,
 } from "./group-options.ts";
 import type { MemberIdentity, Membership, MembershipEvents } from "./membership.ts";
+import { membershipEvents } from "./membership-events.ts";
 import { type GroupMetadata, withConsumer } from "./offset-commit.ts";
 import { OwnedPartitions } from "./owned-partitions.ts";
 import { StartOffsets, type StartRole } from "./start-offsets.ts";
@@ -90,6 +91,7 @@ export class GroupSession {
   readonly #coordinator: CoordinatorConnection;
   readonly #topics: TopicLookup;
   readonly #starts: StartOffsets;
+  readonly #events: MembershipEvents;
   /** Retry topics of runs, and the topics whose definitions decode their records. */
   readonly #retryTopics = new Map<string, string>();
   /** Partitions of dropped retry topics, which are paused until the group revokes them. */
@@ -160,6 +162,10 @@ export class GroupSession {
     this.#coordinator = coordinator;
     this.#topics = topics;
     this.#starts = starts;
+    const onJoined = (): void => {
+      this.#joinedAtMs = env.clock.monotonicMs();
+    };
+    this.#events = membershipEvents({ log: env.log, settings, groupId, identity, onJoined });
     this.offsets = offsets;
     this.committer = committer;
     this.partitions = new OwnedPartitions({
@@ -539,23 +545,6 @@ export class GroupSession {
   get #topicCheckMs(): number {
     return Math.min(topicCheckMs, this.#deps.settings.metadataMaxAgeMs);
   }
-
-  readonly #events: MembershipEvents = {
-    joined: (how) => {
-      const { groupId, settings, env } = this.#deps;
-      const { memberId, generationOrMemberEpoch, protocol } = this.identity;
-      if (protocol === null) return;
-      this.#joinedAtMs = env.clock.monotonicMs();
-      const facts = { groupId, memberId, generationOrMemberEpoch, protocol, ...how };
-      emitEvent(settings.onEvent, { kind: "groupJoined", ...facts });
-      env.log.info(facts, "joined the group");
-    },
-    left: (reason) => {
-      const { groupId, settings, env } = this.#deps;
-      emitEvent(settings.onEvent, { kind: "groupLeft", groupId, reason });
-      env.log.info({ group: groupId, reason }, "left the group");
-    },
-  };
 
   /** Suspends the member when the application has not polled for `maxPollIntervalMs`, until it does. */
   async #watchPolls(): Promise<void> {

@@ -35,7 +35,10 @@ export interface Membership {
 
 export interface MembershipEvents {
   /** Called for each new generation or member epoch. */
-  joined(how: { assignor: string | null; isLeader: boolean }): void;
+  joined(how: { assignor: string | null; isLeader: boolean; leaderId: string | null }): void;
+  rejoining(reason: string): void;
+  /** The coordinator has accepted a heartbeat. */
+  confirmed(): void;
   /** The member left voluntarily. */
   left(reason: string): void;
 }

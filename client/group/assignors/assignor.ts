@@ -54,9 +54,36 @@ export interface Assignor {
   onAssignment?(partitions: readonly TopicPartition[], data: Uint8Array | null): void;
 }
 
+/**
+ * An assignor that encodes subscriptions and assignments itself, and may take its time. Use it to share a
+ * group with clients that have their own format, or to consult another service. It is always eager.
+ */
+export interface RawAssignor {
+  /** All members of a group must share at least one assignor name. */
+  readonly name: string;
+  /** Returns the bytes that this member sends to the leader. */
+  subscription(topics: readonly string[]): Uint8Array;
+  /**
+   * Returns assignments by member id, in the consumer protocol's format. They are not checked.
+   * `partitionCounts` has the leader's topics, and those of subscriptions in the usual format.
+   */
+  assign(input: RawAssignorInput): Promise<ReadonlyMap<string, Uint8Array>>;
+  /** Called with this member's assignment. The member reads only the topics that it has subscribed to. */
+  onAssignment?(partitions: readonly TopicPartition[], data: Uint8Array | null): void;
+}
+
+export interface RawAssignorInput {
+  readonly members: readonly { readonly memberId: string; readonly subscription: Uint8Array }[];
+  readonly partitionCounts: ReadonlyMap<string, number>;
+}
+
+export function isRaw(assignor: Assignor | RawAssignor): assignor is RawAssignor {
+  return !("rebalance" in assignor);
+}
+
 /** Only a member whose assignors are all cooperative keeps its partitions while it rejoins. */
-export function isCooperative(assignors: readonly Assignor[]): boolean {
-  return assignors.every((assignor) => assignor.rebalance === "cooperative");
+export function isCooperative(assignors: readonly (Assignor | RawAssignor)[]): boolean {
+  return assignors.every((assignor) => !isRaw(assignor) && assignor.rebalance === "cooperative");
 }
 
 /** As in Kafka: static members first, by group.instance.id, then the others by member id. */

@@ -1,6 +1,13 @@
 // core: the assignors that options can name: Kafka's "range" and "roundrobin", and the sticky ones.
 import type { TopicPartition } from "../../topic-partition.ts";
-import { type Assignor, type AssignorMember, sortMembers, topicsToAssign } from "./assignor.ts";
+import {
+  type Assignor,
+  type AssignorMember,
+  isRaw,
+  type RawAssignor,
+  sortMembers,
+  topicsToAssign,
+} from "./assignor.ts";
 import { cooperativeStickyAssignor, stickyAssignor } from "./sticky-assignors.ts";
 
 /**
@@ -67,14 +74,17 @@ export function isAssignorName(value: unknown): value is AssignorName {
   return typeof value === "string" && Object.hasOwn(knownAssignors, value);
 }
 
-export function isAssignor(value: unknown): value is Assignor {
+export function isAssignor(value: unknown): value is Assignor | RawAssignor {
   if (typeof value !== "object" || value === null) return false;
   const { name, rebalance, userData, assign } = value as Partial<Assignor>;
   const hasName = typeof name === "string" && name !== "";
   const hasKind = rebalance === "eager" || rebalance === "cooperative";
-  return hasName && hasKind && typeof userData === "function" && typeof assign === "function";
+  const hasData = isRaw(value as Assignor)
+    ? typeof (value as RawAssignor).subscription === "function"
+    : hasKind && typeof userData === "function";
+  return hasName && hasData && typeof assign === "function";
 }
 
-export function assignorsOf(given: readonly (AssignorName | Assignor)[]): Assignor[] {
+export function assignorsOf<Own extends object>(given: readonly (AssignorName | Own)[]): (Assignor | Own)[] {
   return given.map((item) => (typeof item === "string" ? knownAssignors[item] : item));
 }
