@@ -1,0 +1,312 @@
+// A consumer from `run` until it stops or crashes: one native consumer, and the partitions that it is given.
+import type { ConsumerRunConfig, TopicPartitions } from "kafkajs";
+import { sleep, untilAborted, withTimeout } from "../../base/with-timeout.ts";
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
+import type { PartitionFeed } from "../../client/consumer/partition-feed.ts";
+import type { ClientEvent } from "../../client/events.ts";
+import type { OffsetCommit } from "../../client/group/offset-commit.ts";
+import { groupByTopic, type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { ErrorCode } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
+import { protocolError, translateError } from "../error-translation.ts";
+import { RetrySchedule } from "../retry.ts";
+import { rawAssignors } from "./assigners.ts";
+import { Commits, flattenOffsets } from "./commits.ts";
+import type { ConsumerParts } from "./consumer-parts.ts";
+import { GroupReports, type Joined } from "./group-reports.ts";
+import { HandlerCalls } from "./handler-calls.ts";
+import { nativeOptions } from "./native-options.ts";
+import { OwnedPartition } from "./owned-partition.ts";
+import type { Pauses, PauseTarget } from "./pauses.ts";
+import { Scheduler } from "./scheduler.ts";
+
+/** How long stopping and joining wait for commits. */
+const commitWaitMs = 5_000;
+
+export class Runner {
+  /** Resolves at the first join, or when the run stops. */
+  readonly joined: Promise<void>;
+  readonly #parts: ConsumerParts;
+  readonly #controls: RunControls;
+  readonly #topics: readonly string[];
+  readonly #client: ConsumerClient;
+  readonly #feed: PartitionFeed;
+  readonly #commits: Commits;
+  readonly #calls: HandlerCalls;
+  readonly #scheduler: Scheduler;
+  readonly #reports: GroupReports;
+  readonly #owned = new Map<string, OwnedPartition>();
+  readonly #stopped = new AbortController();
+  readonly #firstJoin = Promise.withResolvers<void>();
+  readonly #outage = Promise.withResolvers<never>();
+  readonly #explicitCommits = new Set<Promise<void>>();
+  /** The last assignment, including topics that this member does not read. */
+  #assignment: readonly TopicPartition[] = [];
+  #lastJoin: Joined | null = null;
+  #isJoining = true;
+  #isProbing = false;
+  #isClosing = false;
+  #onReturned: () => void = () => {};
+
+  /** The link must be connected. */
+  constructor(parts: ConsumerParts, config: ConsumerRunConfig, controls: RunControls) {
+    const { link, events, options, subscriptions } = parts;
+    const { clock } = link.env;
+    const logger = parts.kafka.logger.namespace("Runner");
+    const native = nativeOptions(options);
+    const owned = this.#owned;
+    this.joined = this.#firstJoin.promise;
+    this.#parts = parts;
+    this.#controls = controls;
+    this.#topics = [...subscriptions.keys()];
+    this.#reports = new GroupReports(parts);
+    const settings = {
+      ...link.clientOptions((event) => this.#onEvent(event)),
+      ...native,
+      assignors: rawAssignors(parts, this.#topics, (partitions) => {
+        this.#assignment = partitions;
+      }),
+      onActivity: this.#reports.activity,
+      onAssigned: (partitions: readonly TopicPartition[]) => this.#commitStarts(partitions),
+      onRevoked: () => this.#giveUp(),
+    };
+    const client = new ConsumerClient(link.env, settings, {
+      offsetResetOf: (topic) => (subscriptions.get(topic) ? "earliest" : "latest"),
+    });
+    const feed = client.feed();
+    const commits = new Commits({ client, committer: feed.committer, events, owned, config });
+    const onProgress = (): void => feed.polled();
+    const onReturned = (): void => this.#onReturned();
+    const calls = new HandlerCalls({
+      config,
+      commits,
+      events,
+      logger,
+      clock,
+      run: this,
+      onProgress,
+      onReturned,
+    });
+    this.#client = client;
+    this.#feed = feed;
+    this.#commits = commits;
+    this.#calls = calls;
+    this.#scheduler = new Scheduler({
+      feed,
+      owned,
+      calls,
+      commits,
+      clock,
+      logger,
+      retry: options.retry,
+      concurrency: Math.max(1, Number(config.partitionsConsumedConcurrently) || 1),
+      batchBytes: Math.min(native.partitionBytes, native.fetchBytes),
+      stopped: this.#stopped.signal,
+      rejoin: (reason) => client.rejoin(reason),
+    });
+  }
+
+  get isRunning(): boolean {
+    return !this.#stopped.signal.aborted;
+  }
+
+  /** Resolves when `stop` is called. Rejects with the error that crashes the consumer, which must then stop. */
+  async run(): Promise<void> {
+    const { kafka, options } = this.#parts;
+    const forget = kafka.onTransactionCommit((groupId, topics) => {
+      if (groupId !== options.groupId) return;
+      const rows = flattenOffsets(topics);
+      this.#commits.noteCommitted(rows.map((row) => ({ ...row, offset: Number(row.offset) })));
+    });
+    this.#feed.subscribe(this.#topics);
+    await Promise.race([this.#scheduler.run(), this.#outage.promise]).finally(forget);
+  }
+
+  /** Waits for the handlers, commits and leaves the group. Never rejects. */
+  async stop(): Promise<void> {
+    const { link, logger, options } = this.#parts;
+    const { clock } = link.env;
+    this.#stopped.abort();
+    this.#firstJoin.resolve();
+    this.#feed.wake();
+    const warning = clock.after(nativeOptions(options).sessionTimeoutMs, () => {
+      logger.warn("Still waiting for a handler; a handler must not await stop or disconnect");
+    });
+    while (this.#calls.running > 0) await new Promise<void>((resolve) => (this.#onReturned = resolve));
+    warning.cancel();
+    await withTimeout(clock, commitWaitMs, this.#finish(false), () => {
+      logger.warn("Stopping without a last commit; the group will read some messages again");
+    });
+    this.#isClosing = true;
+    await this.#client.close();
+    this.#drop();
+  }
+
+  seek({ topic, partition, offset }: OffsetCommit): void {
+    const key = topicPartitionKey({ topic, partition });
+    const owned = this.#owned.get(key);
+    if (owned !== undefined) owned.seekTo = offset;
+    else if (this.#isJoining) this.#controls.seeks.set(key, offset);
+    this.#feed.wake();
+  }
+
+  pause(targets: readonly PauseTarget[]): void {
+    this.#controls.pause(targets);
+  }
+
+  resume(targets: readonly PauseTarget[]): void {
+    this.#controls.resume(targets);
+  }
+
+  applyPauses(): void {
+    for (const owned of this.#owned.values()) owned.isPaused = this.#controls.pauses.has(owned);
+    this.#feed.wake();
+  }
+
+  paused(): TopicPartitions[] {
+    const { pauses } = this.#controls;
+    return groupByTopic(
+      this.#assignment.filter((one) => this.#topics.includes(one.topic) && pauses.has(one)),
+    );
+  }
+
+  async commitOffsets(entries: readonly OffsetCommit[]): Promise<void> {
+    const commit = this.#commitOffsets(entries);
+    this.#explicitCommits.add(commit);
+    await commit.finally(() => this.#explicitCommits.delete(commit));
+  }
+
+  async #commitOffsets(entries: readonly OffsetCommit[]): Promise<void> {
+    const { logger, options } = this.#parts;
+    try {
+      if (this.#lastJoin === null) await this.joined;
+      // The partition's new owner may have committed a later offset.
+      if (entries.some((entry) => this.#scheduler.isStillHandled(topicPartitionKey(entry))))
+        throw protocolError(ErrorCode.UNKNOWN_MEMBER_ID);
+      await this.#commits.commitGiven(entries);
+    } catch (error) {
+      // The native consumer has retried already, so this throws.
+      if (this.isRunning) new RetrySchedule({ ...options.retry, retries: 0 }).delayAfter(error as Error);
+      logger.warn(`Commit failed while stopping: ${(error as Error).message}`);
+    }
+  }
+
+  #onEvent(event: ClientEvent): void {
+    switch (event.kind) {
+      case "groupRejoining":
+        this.#isJoining = true;
+        if (this.isRunning) this.#reports.rejoining(event.memberId);
+        return;
+      case "groupJoined":
+        this.#lastJoin = event;
+        this.#reports.synced(event, this.#assignment, this.#topics);
+        if (!this.#assignment.some(({ topic }) => this.#topics.includes(topic))) this.#take([]);
+        return;
+      case "partitionsAssigned":
+        this.#take(event.partitions);
+        return;
+      case "partitionsRevoked":
+      case "partitionsLost":
+        this.#drop();
+        return;
+      case "connectFailed":
+      case "metadataFailed":
+        if (!this.#isProbing) this.#probe().catch(this.#outage.reject);
+    }
+  }
+
+  #take(partitions: readonly TopicPartition[]): void {
+    const { seeks } = this.#controls;
+    for (const partition of partitions) {
+      const owned = new OwnedPartition(this.#feed, partition);
+      owned.seekTo = seeks.get(owned.key) ?? null;
+      this.#owned.set(owned.key, owned);
+    }
+    seeks.clear();
+    this.#isJoining = false;
+    this.applyPauses();
+    this.#scheduler.assignmentChanged();
+    if (this.isRunning) this.#reports.joined(this.#lastJoin!, partitions);
+    this.#firstJoin.resolve();
+  }
+
+  #drop(): void {
+    for (const owned of this.#owned.values()) {
+      owned.state = "gone";
+      if (owned.seekTo !== null) this.#controls.seeks.set(owned.key, owned.seekTo);
+    }
+    this.#owned.clear();
+    this.#isJoining = true;
+    this.#scheduler.assignmentChanged();
+  }
+
+  /**
+   * Stores where partitions start that are read from the end. Otherwise each restart or rebalance before the
+   * first commit would move on to the new end, and skip the messages in between.
+   */
+  async #commitStarts(partitions: readonly TopicPartition[]): Promise<void> {
+    const { link, subscriptions, logger } = this.#parts;
+    const { committer } = this.#feed;
+    if (!this.#calls.autoCommit) return;
+    const starts = partitions
+      .filter((one) => !subscriptions.get(one.topic) && committer.positions.acknowledged(one) < 0)
+      .map((one) => ({ ...one, offset: this.#client.position(one) }))
+      .filter(({ offset }) => offset >= 0);
+    if (starts.length === 0) return;
+    const committed = committer.commitOffsets(starts).catch(({ message }: Error) => {
+      if (this.isRunning) logger.warn(`The start offsets were not committed: ${message}`);
+    });
+    await withTimeout(link.env.clock, commitWaitMs, committed);
+  }
+
+  async #giveUp(): Promise<void> {
+    if (this.#isClosing) return;
+    for (const owned of this.#owned.values()) owned.state = "revoking";
+    await this.#finish(true);
+  }
+
+  /** Waits for the jobs of the partitions, and commits what they have left. Never rejects. */
+  async #finish(commitsAll: boolean): Promise<void> {
+    const [first] = this.#owned.values();
+    await this.#scheduler.drained();
+    await Promise.allSettled(this.#explicitCommits);
+    // The group has not waited any longer, and any partitions that the member has are new ones.
+    if (first === undefined || first.state === "gone" || !this.#calls.autoCommit) return;
+    try {
+      await this.#scheduler.finishSeeks();
+      if (commitsAll || this.#commits.isOwed) await this.#commits.commitResolved();
+    } catch (error) {
+      const text = `The last commit failed; the group will read some messages again: ${(error as Error).message}`;
+      this.#parts.logger.warn(text);
+    }
+  }
+
+  /**
+   * The native consumer outlasts the failure of any broker, and would also wait for the whole cluster. If no
+   * broker answers within `retry`, this rejects, so that the consumer crashes as kafkajs does.
+   */
+  async #probe(): Promise<void> {
+    const { link, options } = this.#parts;
+    const { signal } = this.#stopped;
+    const schedule = new RetrySchedule(options.retry);
+    this.#isProbing = true;
+    while (this.isRunning) {
+      try {
+        await untilAborted(signal, link.cluster.toAny(apis.Metadata, { topics: [] }));
+        break;
+      } catch (error) {
+        if (this.isRunning) await sleep(link.env.clock, schedule.delayAfter(translateError(error)), signal);
+      }
+    }
+    this.#isProbing = false;
+  }
+}
+
+/** What a program can set from the moment that it calls `run`, before there is a runner. */
+export interface RunControls {
+  readonly pauses: Pauses;
+  /** Offsets by key, for partitions that the next join may bring. */
+  readonly seeks: Map<string, number>;
+  pause(targets: readonly PauseTarget[]): void;
+  resume(targets: readonly PauseTarget[]): void;
+}
