@@ -24,6 +24,22 @@ describe("the cluster", () => {
     expect(fake.count("Metadata")).toBe(1);
   });
 
+  it.each([false, true])("with allowAutoTopicCreation %s never creates topics while idle", async (allow) => {
+    const { fake, cluster, world } = setUp({}, { allowAutoTopicCreation: allow, metadataMaxAgeMs: 1_000 });
+    await world.run(cluster.topic("t", wait));
+    await world.runFor(1_500);
+    const requests = fake.requests.filter(({ api }) => api === "Metadata");
+    expect(requests.map(({ body }) => body.allowAutoTopicCreation)).toEqual([allow, false]);
+  });
+
+  it("asks for new addresses when no broker responds, even after a call has failed or hung", async () => {
+    const answers = [() => Promise.reject(new Error("down")), () => new Promise(() => {}), () => "b1:9092"];
+    const rebootstrap = () => answers.shift()!();
+    const { cluster, world } = setUp({}, { bootstrap: "b1:1", rebootstrap, connectTimeoutMs: 2_000 });
+    expect(await world.run(cluster.topic("t", wait))).toMatchObject({ name: "t" });
+    expect(answers).toEqual([]);
+  });
+
   it("does not wait for a bootstrap broker that does not respond or is down", async () => {
     const { fake, cluster, world } = setUp({ brokers: 3 });
     fake.crash(1);

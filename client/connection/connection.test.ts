@@ -4,8 +4,9 @@ import { virtualEnv } from "../../base/virtual/world.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 import { decodeRequestHeader, encodeApiVersionsFallback, encodeResponse } from "../../proto/kafka/frames.ts";
-import { FakeCluster, type FakeOptions } from "../../test/support/fakes/fake-cluster.ts";
+import { FakeCluster, type FakeOptions, type Fault } from "../../test/support/fakes/fake-cluster.ts";
 import { ClientError } from "../errors.ts";
+import type { RequestEvent } from "../events.ts";
 import { addressText, parseBootstrap } from "../options/connection-options.ts";
 import { Connection } from "./connection.ts";
 
@@ -30,6 +31,37 @@ describe("a connection", () => {
     await world.run(Promise.all(requests));
     expect(order).toEqual([1, 2, 3, 4]);
     expect(connection.inFlight).toBe(0);
+  });
+
+  it("holds back requests beyond its limit, and reports each request", async () => {
+    const cluster = new FakeCluster();
+    const events: RequestEvent[] = [];
+    const limited = {
+      ...settings,
+      maxRequestsPerConnection: 1,
+      onRequest: (one: RequestEvent) => events.push(one),
+    };
+    const connection = await cluster.world.run(
+      Connection.open(cluster.client, { host: "b1", port: 9092 }, limited),
+    );
+    const faults: Fault[] = [
+      { kind: "delay", ms: 300 },
+      { kind: "silence", carriedOut: false },
+    ];
+    cluster.fault = () => faults.shift()!;
+    const outcomes = await cluster.world.run(Promise.allSettled([1, 2, 3].map(() => request(connection))));
+    expect(outcomes).toMatchObject([
+      { status: "fulfilled" },
+      { reason: { code: "REQUEST_TIMED_OUT", mayHaveBeenWritten: true } },
+      { reason: { mayHaveBeenWritten: false } },
+    ]);
+    expect(events.flatMap((one) => (one.kind === "queueChanged" ? [one.queued] : []))).toEqual([1, 2, 1, 0]);
+    const delay = expect.toSatisfy((ms) => ms >= 300);
+    expect(events.filter(({ kind }) => kind !== "queueChanged")).toMatchObject([
+      { kind: "completed", api: "ApiVersions", address: "b1:9092", correlationId: 0 },
+      { kind: "completed", api: "Metadata", apiKey: 3, queuedMs: 0, durationMs: delay },
+      { kind: "timedOut", correlationId: 2, queuedMs: delay },
+    ]);
   });
 
   it("uses the highest version that client and broker support", async () => {

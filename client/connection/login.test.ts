@@ -9,7 +9,7 @@ import { FakeCluster } from "../../test/support/fakes/fake-cluster.ts";
 import { AdminClient } from "../admin/admin.ts";
 import { ConsumerClient } from "../consumer/consumer.ts";
 import { type ConnectionConfig, readConnection } from "../options/connection-options.ts";
-import type { SaslOptions } from "../options/security-options.ts";
+import type { LoginExchange, SaslOptions } from "../options/security-options.ts";
 import { ProducerClient } from "../producer/producer.ts";
 import { Connection } from "./connection.ts";
 import { refusalGraceMs } from "./connection-pool.ts";
@@ -42,7 +42,67 @@ function fixture(sessionLifetimeMs = 0) {
 const metadata = (connection: Connection) => connection.request(apis.Metadata, { topics: [] });
 const bytes = (text: string) => ({ authBytes: Buffer.from(text) });
 
+describe("a custom login", () => {
+  const custom = (authenticate: (exchange: LoginExchange) => Promise<void>) => ({
+    sasl: { mechanism: "own", authenticate },
+  });
+
+  it("exchanges its messages with the broker after the handshake", async () => {
+    const { fake, open, login } = fixture();
+    login.reply = (message) => bytes(`${message}!`);
+    await open(
+      custom(async ({ host, port, send }) => void (await send(await send(Buffer.from(`${host}:${port}`))))),
+    );
+    expect(fake.requests[1]).toMatchObject({ api: "SaslHandshake", body: { mechanism: "OWN" } });
+    expect(login.messages).toEqual(["b1:9092", "b1:9092!"]);
+  });
+
+  it("fails if the broker refuses it, even if the function ignores that", async () => {
+    const { open, login } = fixture();
+    login.reply = (message) => ({ errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED, errorMessage: message });
+    const careless = custom(
+      async ({ send }) => void (await send(Buffer.from("s3cret"), "s3cret").catch(() => {})),
+    );
+    const error = await open(careless).catch((reason) => reason);
+    expect(error).toMatchObject({ code: "AUTHENTICATION_FAILED" });
+    expect(`${error.message} ${error.cause.message}`).not.toContain("s3cret");
+  });
+
+  it("can be retried if it hangs or loses its connection, whatever the function throws", async () => {
+    const { fake, open } = fixture();
+    const transient = { code: "CONNECT_FAILED", retriable: true };
+    await expect(open(custom(() => new Promise(() => {})))).rejects.toMatchObject(transient);
+    fake.fault = ({ api }) => (api === "SaslAuthenticate" ? { kind: "cutBefore" } : null);
+    const rewording = custom(async ({ send }) => {
+      await send(Buffer.from("hello")).catch(() => Promise.reject(new Error("refused")));
+    });
+    await expect(open(rewording)).rejects.toMatchObject(transient);
+  });
+});
+
 describe("a login is renewed", () => {
+  it.each([
+    [3_000, 7_000],
+    [60_000, 5_000],
+  ])("%i ms before its end if that is asked for, but not in its first half", async (beforeMs, dueMs) => {
+    const { world, open, login } = fixture(10_000);
+    const connection = await open({ sasl: plain, reauthenticateBeforeMs: beforeMs });
+    await world.runFor(dueMs - 200);
+    await world.run(metadata(connection));
+    expect(login.messages).toHaveLength(1);
+    await world.runFor(200);
+    await world.run(metadata(connection));
+    expect(login.messages).toHaveLength(2);
+  });
+
+  it("while requests wait for their turn, none of which is lost", async () => {
+    const { fake, world, open, login } = fixture(1_000);
+    const connection = await open({ sasl: plain, maxRequestsPerConnection: 1 });
+    fake.fault = ({ api }) => (api === "Metadata" ? { kind: "delay", ms: 100 } : null);
+    await world.run(Promise.all(Array.from({ length: 30 }, () => metadata(connection))));
+    expect(login.messages.length).toBeGreaterThan(2);
+  });
+
   it("between requests, which keep their order, and not before 85% of the session", async () => {
     const { fake, world, open } = fixture(10_000);
     const connection = await open({ sasl: plain });
