@@ -85,8 +85,8 @@ export interface ConnectionOptions {
    */
   readonly metadataMaxAgeMs: number;
   /**
-   * Ask the brokers to create a missing topic when the client needs it (`allow.auto.create.topics`). They do
-   * so only if `auto.create.topics.enable` is set.
+   * Ask the brokers to create a missing topic that the client sends to or is assigned; subscribing creates
+   * none (`allow.auto.create.topics`). The brokers must have `auto.create.topics.enable`.
    * @default false
    */
   readonly allowAutoTopicCreation: boolean;

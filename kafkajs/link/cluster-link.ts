@@ -174,11 +174,12 @@ export class ClusterLink {
     signal.throwIfAborted();
     const options = readConnection("new Kafka", this.clientOptions());
     const seeds = parseBootstrap(options.bootstrap);
+    const seed = seeds[progress.retryCount % seeds.length]!;
     const cluster = new Cluster(this.env, options);
     const close = (): void => cluster.close();
     signal.addEventListener("abort", close);
     try {
-      await cluster.connections.tryAddress(seeds[progress.retryCount % seeds.length]!, "control");
+      await cluster.connections.tryAddress(seed, "control");
       signal.throwIfAborted();
       this.#cluster = cluster;
       return cluster;
@@ -186,6 +187,7 @@ export class ClusterLink {
       close();
       signal.throwIfAborted();
       const error = translateError(thrown);
+      if (error instanceof KafkaJSConnectionError) error.broker ??= `${seed.host}:${seed.port}`;
       const advice = "Failed to connect to seed broker, trying another broker from the list: ";
       const message = `${error instanceof KafkaJSConnectionError ? advice : ""}${error.message}`;
       this.#logger.namespace("BrokerPool").error(message, progress);

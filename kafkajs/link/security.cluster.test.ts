@@ -31,7 +31,9 @@ afterAll(() => node[Symbol.asyncDispose]());
 
 const user = { username: "admin", password: adminPassword };
 const withTls = (ssl: unknown) => ({ brokers: [node.addresses.SSL], ssl });
+// With its default threshold, kafkajs would renew these short sessions at once, which brokers refuse.
 const withLogin = (sasl: object) => ({
+  reauthenticationThreshold: 1_500,
   brokers: [node.addresses.SASL_SSL],
   ssl: { ca },
   sasl: sasl as never,
@@ -81,7 +83,7 @@ describe("like kafkajs, it connects", () => {
 });
 
 describe("like kafkajs, it fails", () => {
-  const wrong = { ...user, password: "wrong" };
+  const wrong = { ...user, password: "a-guess" };
   it.each<[string, () => object]>([
     ["an untrusted certificate", () => withTls(true)],
     ["another host's certificate", () => withTls({ ca, ...identity, servername: "other" })],
