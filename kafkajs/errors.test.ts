@@ -1,4 +1,4 @@
-// test: the error classes and the protocol's errors beside those of kafkajs, and the translation of native ones.
+// test: error classes and codes beside those of kafkajs, and the translation of native errors.
 import { describe, expect, it } from "vitest";
 import { brokerError, ClientError, ConnectionLostError, OffsetOutOfRangeError } from "../client/errors.ts";
 import { ErrorCode } from "../proto/errors.ts";

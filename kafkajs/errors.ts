@@ -16,7 +16,7 @@ export class KafkaJSError extends Error {
   override name = "KafkaJSError";
   retriable: boolean;
   helpUrl: string | undefined;
-  /** The native client's error, which explains more. It is no `cause`, because that decides about restarts. */
+  /** The native client's error, which explains more. Unlike `cause`, it has no effect on restarts. */
   declare readonly nativeError?: Error;
 
   constructor(reason: Reason, { retriable = true, cause }: { retriable?: boolean; cause?: unknown } = {}) {

@@ -54,9 +54,9 @@ export class RetrySchedule {
 }
 
 /**
- * Runs `work` until it succeeds. An error that `isFinal` accepts is thrown as it is. Otherwise it rejects with
- * KafkaJSNonRetriableError or KafkaJSNumberOfRetriesExceeded. Errors of the native client are translated.
- * Once `signal` is aborted, it rejects with its reason instead of retrying.
+ * Runs `work` until it succeeds. An error that `isFinal` accepts is thrown as it is. Otherwise it rejects
+ * with KafkaJSNonRetriableError or KafkaJSNumberOfRetriesExceeded. Errors of the native client are
+ * translated. Once `signal` is aborted, it rejects with its reason instead of retrying.
  */
 export async function withRetries<T>(
   options: RetryOptions | undefined,

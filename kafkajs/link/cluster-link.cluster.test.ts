@@ -162,6 +162,16 @@ describe("topics", () => {
     await vi.waitFor(() => link.topics(["fresh"]), 10_000);
   });
 
+  it("keeps a topic fresh after a failed lookup, if it has found it before", async () => {
+    await cluster.createTopic("returning");
+    const { link } = linkTo({ brokers }, { metadataMaxAge: 0, allowAutoTopicCreation: false });
+    await link.topics(["returning"]);
+    await cluster.admin().deleteTopics(["returning"]);
+    await vi.waitFor(() => expect(link.topics(["returning"])).rejects.toMatchObject({ code: 3 }), 10_000);
+    await cluster.createTopic("returning", { partitions: 5 });
+    await vi.waitUntil(() => link.cluster.cache.topic("returning")?.partitions.length === 5, 10_000);
+  });
+
   it("shares one request among concurrent callers, keeps their order, and needs none later", async () => {
     const { link, events } = linkTo({ brokers });
     const requests: string[] = [];

@@ -212,7 +212,8 @@ export class ClusterLink {
     const end = (isFound: boolean): void => {
       lookups.delete(name);
       if (isFound) known.add(name);
-      else cluster.untrack(name);
+      // Native clients that share the cluster may still have records for a topic that it once found.
+      else if (cluster.cache.topic(name) === null) cluster.untrack(name);
     };
     lookup.then(
       () => end(true),

@@ -31,8 +31,8 @@ export function visible(error: unknown): object | undefined {
 }
 
 /**
- * The outcomes of `call` on kafkajs and on the replacement. Each gets its own options, because kafkajs changes
- * `sasl`.
+ * The outcomes of `call` on kafkajs and on the replacement. Each gets its own options, because kafkajs
+ * changes `sasl`.
  */
 export async function onBoth<T>(config: () => object, call: (admin: Admin) => Promise<T>) {
   const [theirs, ours] = await Promise.all(
