@@ -1,7 +1,10 @@
 // test: the spans, metrics and headers of real clients, with OpenTelemetry's real SDK.
 import { hasSubscribers, tracingChannel } from "node:diagnostics_channel";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { context, propagation, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { limits } from "../base/limits.ts";
 import {
   type ConsumerRecord,
@@ -351,8 +354,10 @@ it("Streams keeps the context in stateless operators and joins, and has none in 
     .toStream()
     .mapValues(String)
     .to(topic("counts", { key: string(), value: string() }));
+  const stateFolder = mkdtempSync(join(tmpdir(), "ottla-otel-"));
+  onTestFinished(() => rmSync(stateFolder, { recursive: true, force: true }));
   const running = await inSpan("startup", () =>
-    app.start({ ...cluster.connection, offsetReset: "earliest" }),
+    app.start({ ...cluster.connection, stateFolder, offsetReset: "earliest" }),
   );
   try {
     await until("the results", async () => (await recordsOf("loud")).length === 2, { intervalMs: 50 });
