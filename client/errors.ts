@@ -71,7 +71,7 @@ const codes = {
   },
   RETRIES_EXCEEDED: {
     retriable: false,
-    help: "`retryDelayMs` allowed no more retries. If `mayHaveBeenWritten` is true, the record may be in the log.",
+    help: "`retryDelayMs` ended the retries. If `mayHaveBeenWritten` is true, the record may be in the log.",
   },
   SEQUENCE_BROKEN: {
     retriable: false,
