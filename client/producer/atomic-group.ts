@@ -34,8 +34,8 @@ export interface BatchDelivery extends PartitionDelivery, LogFacts {}
 export type OnBatchDelivered = (error: Error | null, deliveries: readonly BatchDelivery[]) => void;
 
 export class AtomicGroup extends RecordGroup {
-  /** These records may be copies of others, and -1 stands for a record without a timestamp. */
-  override readonly timestampMin: number = -1;
+  /** Other clients write negative timestamps: -1 for none, and dates before 1970. */
+  override readonly timestampMin: number = Number.MIN_SAFE_INTEGER;
   readonly settings: WriteSettings;
 
   constructor(count: number, settings: WriteSettings, onDelivered: OnBatchDelivered) {
@@ -49,10 +49,15 @@ export class AtomicGroup extends RecordGroup {
     return { partition, records, firstOffset, lastOffset, appendTimeMs, logStartOffset };
   }
 
-  /** A clean refusal must not hide an error after which records may be in the log. */
+  /** An error that calls for less caution must not hide one that calls for more. */
   protected override worseOf(first: Error, later: Error): Error {
+    if (mayBeInLog(later) && !mayBeInLog(first)) return later;
     return isCleanRefusal(first) && !isCleanRefusal(later) ? later : first;
   }
+}
+
+function mayBeInLog(error: Error): boolean {
+  return (error instanceof ClientError || error instanceof BrokerError) && error.mayHaveBeenWritten === true;
 }
 
 export function defaultWriteSettings(producer: ProducerSettings): WriteSettings {

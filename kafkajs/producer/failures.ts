@@ -37,7 +37,7 @@ export function isFenced(error: unknown): boolean {
 
 /** Translates an error of the native producer. */
 export function producerError(error: unknown, options: RetryOptions | undefined): Error {
-  // Brokers report fencing with this code in the protocol versions that kafkajs uses.
+  // The cause of a fencing can also be an expired id, which kafkajs programs do not expect.
   if (isFenced(error)) return protocolError(ErrorCode.INVALID_PRODUCER_EPOCH);
   if (!(error instanceof ClientError)) return translateError(error);
   switch (error.code) {
@@ -49,9 +49,7 @@ export function producerError(error: unknown, options: RetryOptions | undefined)
     case "TIMED_OUT": {
       const retry = retrySettings(options);
       const retryCount = Math.max(0, Number(retry.retries) || 0);
-      const last = hasClientCode(error.cause, "NO_LEADER")
-        ? protocolError(ErrorCode.LEADER_NOT_AVAILABLE)
-        : translateError(error.cause ?? error);
+      const last = translateError(error.cause ?? error);
       return new KafkaJSNumberOfRetriesExceeded(last, {
         retryCount,
         retryTime: delayMs(retry, retryCount + 1),

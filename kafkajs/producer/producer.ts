@@ -50,6 +50,7 @@ export function createProducer(kafka: KafkaContext, options: ProducerConfig): Pr
   const transactions = new Transactions({
     kafka,
     options,
+    link,
     session: openSession,
     readCall: (batch) => readCall(batch, true),
   });

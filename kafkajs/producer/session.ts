@@ -4,6 +4,7 @@ import type { Logger, Message, ProducerConfig, RecordMetadata } from "kafkajs";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Cluster } from "../../client/cluster/cluster.ts";
 import type { TopicInfo } from "../../client/cluster/metadata-cache.ts";
+import { hasClientCode } from "../../client/errors.ts";
 import type { ClientEvent } from "../../client/events.ts";
 import type { BatchDelivery, BatchOptions } from "../../client/producer/atomic-group.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
@@ -12,9 +13,9 @@ import { encodedTopic } from "../../client/producer/record.ts";
 import { closedError } from "../../client/timers.ts";
 import { translateError } from "../error-translation.ts";
 import type { ClusterLink, KafkaContext } from "../link/cluster-link.ts";
-import { RetrySchedule } from "../retry.ts";
+import { RetrySchedule, retrySettings } from "../retry.ts";
 import { producerError, retryBudgetMs, retryDelays } from "./failures.ts";
-import { int32Max, type Partitioner, recordsOf } from "./messages.ts";
+import { type EncodedRecord, int32Max, type Partitioner, recordsOf } from "./messages.ts";
 
 export interface SessionDeps {
   readonly kafka: KafkaContext;
@@ -30,6 +31,17 @@ export type Target = Pick<ProducerClient, "enqueueBatch">;
 export interface Call {
   readonly messages: ReadonlyMap<string, readonly Message[]>;
   readonly options: BatchOptions;
+  /** Its messages are partitioned for the second time, because their topic was deleted. */
+  readonly isRepeated?: boolean;
+}
+
+/** What became of a call's messages for one topic. */
+interface Outcome {
+  readonly topic: TopicInfo;
+  readonly records: readonly EncodedRecord[];
+  readonly deliveries: readonly BatchDelivery[];
+  /** Null if all were written. */
+  readonly error: unknown;
 }
 
 /** In effect no limit, since retries are counted. */
@@ -86,6 +98,7 @@ export class Session {
       maxBlockMs: Math.ceil(Math.min(Math.max(budgetMs, blockMinMs), longestMs)),
       retryDelayMs: retryDelays(options.retry),
       maxInFlight: Math.min(Math.max(Math.ceil(options.maxInFlightRequests || 5) || 5, 1), 5),
+      unknownTopicMs: 2_000,
       batchBytes: 512 * 1024,
       bufferBytes: 4 * 1024 ** 3,
       ...own,
@@ -147,20 +160,20 @@ export class Session {
     const { partitioner, options, logger } = this.#deps;
     try {
       // A wrong message in any topic fails the call before anything is written.
-      const records = topics.map((topic) => recordsOf(topic, call.messages.get(topic.name)!, partitioner));
-      const writes = topics.map(
-        ({ name }, index) =>
-          new Promise<readonly BatchDelivery[]>((resolve, reject) => {
-            const report = (error: Error | null, deliveries: readonly BatchDelivery[]): void =>
-              error === null ? resolve(deliveries) : reject(error);
-            target.enqueueBatch(encodedTopic(name), records[index]!, call.options, report)?.catch(reject);
-          }),
+      const encoded = topics.map((topic) => recordsOf(topic, call.messages.get(topic.name)!, partitioner));
+      const outcomes = await Promise.all(
+        topics.map((topic, index) => enqueue(target, topic, encoded[index]!, call.options)),
       );
-      // The buffers are copied, and need not stay in memory until the response.
-      records.length = 0;
-      if (writes.length > 1) await Promise.allSettled(writes);
-      const deliveries = await Promise.all(writes);
-      return call.options.acks === 0 ? [] : resultsOf(topics, deliveries);
+      const results = call.options.acks === 0 ? [] : resultsOf(outcomes);
+      const failed = outcomes.filter(({ error }) => error !== null);
+      if (failed.length === 0) return results;
+      const mayRepeat =
+        target === this.#plain && !call.isRepeated && retrySettings(options.retry).retries > 0;
+      const final = failed.find(({ error }) => !mayRepeat || !isTopicGone(error));
+      if (final !== undefined) throw final.error;
+      const messages = new Map(failed.map((one) => [one.topic.name, unwritten(one, call)]));
+      const repeated = this.#sendLater(target, { messages, options: call.options, isRepeated: true });
+      return repeated.then((later) => [...results, ...later]);
     } catch (thrown) {
       const error = producerError(thrown, options.retry);
       logger.error(error.message);
@@ -175,17 +188,41 @@ export class Session {
   }
 }
 
+/** Never rejects. */
+function enqueue(
+  target: Target,
+  topic: TopicInfo,
+  records: readonly EncodedRecord[],
+  options: BatchOptions,
+): Promise<Outcome> {
+  return new Promise((resolve) => {
+    const report = (error: unknown, deliveries: readonly BatchDelivery[] = []): void =>
+      resolve({ topic, records, deliveries, error });
+    try {
+      target.enqueueBatch(encodedTopic(topic.name), records, options, report)?.catch(report);
+    } catch (error) {
+      report(error);
+    }
+  });
+}
+
+/** The topic was deleted, and may have been created again with fewer partitions. */
+function isTopicGone(error: unknown): boolean {
+  return hasClientCode(error, "UNKNOWN_TOPIC") && !error.mayHaveBeenWritten;
+}
+
+function unwritten({ topic, records, deliveries }: Outcome, call: Call): Message[] {
+  const written = new Set(deliveries.map(({ partition }) => partition));
+  return call.messages.get(topic.name)!.filter((_, index) => !written.has(records[index]!.partition!));
+}
+
 /** In kafkajs' order: by leader, then by topic and partition. */
-function resultsOf(
-  topics: readonly TopicInfo[],
-  deliveries: readonly (readonly BatchDelivery[])[],
-): RecordMetadata[] {
+function resultsOf(outcomes: readonly Outcome[]): RecordMetadata[] {
   const byLeader = new Map<number, RecordMetadata[]>();
-  for (const [index, { name: topicName, partitions }] of topics.entries()) {
+  for (const { topic, deliveries } of outcomes) {
+    const { name: topicName, partitions } = topic;
     const leaderOf = ({ partition }: BatchDelivery): number => partitions[partition]?.leader ?? -1;
-    const sorted = deliveries[index]!.toSorted(
-      (a, b) => leaderOf(a) - leaderOf(b) || a.partition - b.partition,
-    );
+    const sorted = deliveries.toSorted((a, b) => leaderOf(a) - leaderOf(b) || a.partition - b.partition);
     for (const delivery of sorted) {
       const results = byLeader.get(leaderOf(delivery)) ?? [];
       byLeader.set(leaderOf(delivery), results);

@@ -1,6 +1,7 @@
 // kafkajs' transactions, on those of the native producer.
 import assert from "node:assert";
 import type { ProducerBatch, RecordMetadata, Transaction } from "kafkajs";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { Transaction as NativeTransaction } from "../../client/producer/transaction.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { protocolError } from "../error-translation.ts";
@@ -9,7 +10,7 @@ import { isFenced, producerError } from "./failures.ts";
 import { asBatch } from "./messages.ts";
 import type { Call, Session, SessionDeps } from "./session.ts";
 
-interface TransactionDeps extends Pick<SessionDeps, "kafka" | "options"> {
+interface TransactionDeps extends Pick<SessionDeps, "kafka" | "options" | "link"> {
   /** Connects if necessary. */
   session(): Promise<Session>;
   /** Throws for a wrong call, and unless the producer is connected. */
@@ -18,6 +19,8 @@ interface TransactionDeps extends Pick<SessionDeps, "kafka" | "options"> {
 
 /** The names appear in kafkajs' messages. */
 type State = "TRANSACTING" | "COMMITTING" | "ABORTING" | "READY";
+
+const sendsBeforeAbortMs = 5_000;
 
 export class Transactions {
   readonly #deps: TransactionDeps;
@@ -108,7 +111,7 @@ export class Transactions {
     };
     const abort = async (): Promise<void> => {
       // A send that was not awaited would otherwise reject, and end the process.
-      await Promise.allSettled(sends);
+      await withTimeout(this.#deps.link.env.clock, sendsBeforeAbortMs, Promise.allSettled(sends));
       await native.abort();
     };
     return {
