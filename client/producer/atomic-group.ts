@@ -1,9 +1,9 @@
-// core: the records of a call to `enqueueBatch`. Those of one partition stay in one batch, so the broker writes
-// all of them or none.
+// core: the records of a call to `enqueueBatch`. Those of one partition stay in one batch, so the broker
+// writes all of them or none.
 //
-// Calls with equal options may share a batch. If the broker refuses its records, it is split between the calls
-// until the one at fault is alone. Only one such batch of a partition is in flight, so neither a split nor a
-// retry reorders records, even without idempotence.
+// Calls with equal options may share a batch. If the broker refuses its records, it is split between the
+// calls until the one at fault is alone. Only one such batch of a partition is in flight, so neither a split
+// nor a retry reorders records, even without idempotence.
 import type { CompressionName } from "../../base/ports/codecs.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { ClientError, hasClientCode } from "../errors.ts";

@@ -227,8 +227,8 @@ export class PartitionQueue {
   }
 
   /**
-   * The broker has refused an atomic batch. No later one was sent, so they can have its numbers, and it leaves
-   * no gap.
+   * The broker has refused an atomic batch. No later one was sent, so they can have its numbers, and it
+   * leaves no gap.
    */
   takeBackSequence(batch: Batch): void {
     if (batch.sequence < 0 || batch.mayHaveBeenWritten || batch.hasExpired) return;

@@ -23,7 +23,7 @@ export interface PartitionContext {
  */
 export type Partitioner = "sticky" | "roundRobin" | ((context: PartitionContext) => number);
 
-/** Gets the number of a batch's failed attempts. Returns the delay before the next in ms, or null to give up. */
+/** Gets the number of failed attempts. Returns the delay before the next one in ms, or null to give up. */
 export type RetryDelay = (failures: number) => number | null;
 
 export interface ProducerSettings extends ConnectionOptions {
@@ -63,9 +63,9 @@ export interface ProducerSettings extends ConnectionOptions {
    */
   readonly deliveryTimeoutMs: number;
   /**
-   * Limits the number of retries (`retries`) and sets their delays. An attempt also fails if the leader cannot
-   * be reached. When the function returns null, the records fail with RETRIES_EXCEEDED. They wait at most
-   * `maxBlockMs` for their partition to get a leader.
+   * Limits the number of retries (`retries`) and sets their delays. An attempt also fails if the leader
+   * cannot be reached. When the function returns null, the records fail with RETRIES_EXCEEDED. They wait at
+   * most `maxBlockMs` for their partition to get a leader.
    * @default null (retries until `deliveryTimeoutMs`)
    * @example (failures) => (failures <= 3 ? 100 * failures : null)
    */

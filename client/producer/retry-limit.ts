@@ -1,7 +1,7 @@
 // core: the option `retryDelayMs`, which limits retries by their number instead of by time.
 //
-// Each batch has a schedule of attempts. An attempt also fails if the leader cannot be reached. A batch may be
-// sent ahead of its schedule, as when there is a new leader; if that fails, it does not count. So a quick
+// Each batch has a schedule of attempts. An attempt also fails if the leader cannot be reached. A batch may
+// be sent ahead of its schedule, as when there is a new leader; if that fails, it does not count. So a quick
 // reaction never makes the producer give up sooner.
 import { ClientError } from "../errors.ts";
 import type { Batch } from "./batch.ts";

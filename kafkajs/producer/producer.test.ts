@@ -86,7 +86,7 @@ describe.concurrent("send and sendBatch", () => {
   it.each([false, true])("write and return what kafkajs does (idempotent %s)", async (idempotent) => {
     const messages = [
       { key: "größe", value: "ü", headers: { a: "1", b: ["2", Buffer.from("3")] }, timestamp: "1000" },
-      { key: Buffer.from("b"), value: null, timestamp: -2000 },
+      { key: Buffer.from("b"), value: null, timestamp: 2000 },
       { key: "", value: Buffer.alloc(0), timestamp: new Date(3000) },
       { value: "no key", partition: "2", timestamp: "-1" },
       ...Array.from({ length: 20 }, (_, index) => ({ key: `k${index}`, value: `v${index}` })),

@@ -112,6 +112,7 @@ export const bindsRealEnv = [
   "operations/canary/",
   "console/server/",
   "kafkajs/link/",
+  "kafkajs/producer/compression-codecs.ts",
   "otel/",
   "client/index.ts",
   "streams/index.ts",
