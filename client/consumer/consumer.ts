@@ -419,6 +419,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   pause(partitions: readonly TopicPartition[]): void {
     for (const reader of partitions.map((partition) => this.#assigned.get(partition, "pause")))
       reader.pause();
+    this.#fetcher.wake();
     this.#runs.runner?.pauseChanged(partitions);
   }
 

@@ -82,6 +82,8 @@ export class ReadReplicas {
 export interface FetchShare {
   /** To be fetched now. */
   readonly readers: PartitionReader[];
+  /** Those that are paused and have records in the buffer. */
+  readonly paused: PartitionReader[];
   bufferedBytes: number;
   /** True if some partitions are omitted until their buffered records have been read. */
   isPartial: boolean;
@@ -109,15 +111,34 @@ export function shareByBroker(
     const broker = options.brokerFor(reader);
     let share = shares.get(broker);
     if (share === undefined) {
-      share = { readers: [], bufferedBytes: 0, isPartial: false };
+      share = { readers: [], paused: [], bufferedBytes: 0, isPartial: false };
       shares.set(broker, share);
     }
     share.bufferedBytes += reader.bufferedBytes;
+    if (reader.isPaused) share.paused.push(reader);
     if (!isDue) continue;
     if (reader.bufferedBytes < options.partitionBytes) share.readers.push(reader);
     else share.isPartial = true;
   }
   return shares;
+}
+
+/**
+ * Drops buffered records of paused partitions if they leave too little room for the others, which would
+ * otherwise never be read again.
+ */
+export function evictPaused(
+  share: FetchShare,
+  bytes: { readonly room: number; readonly partition: number },
+): void {
+  const pausedBytesMax = bytes.room - Math.min(bytes.partition, bytes.room / 2);
+  let pausedBytes = share.paused.reduce((sum, reader) => sum + reader.bufferedBytes, 0);
+  for (const reader of share.paused) {
+    if (pausedBytes <= pausedBytesMax) return;
+    pausedBytes -= reader.bufferedBytes;
+    share.bufferedBytes -= reader.bufferedBytes;
+    reader.rewind();
+  }
 }
 
 /** Chooses the readers and the byte limit for a fetch from one broker; null if there is no buffer space. */

@@ -15,6 +15,7 @@ import { emitEvent } from "../events.ts";
 import { DueTimer } from "../timers.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
 import {
+  evictPaused,
   type FetchPlan,
   type FetchShare,
   fitToRoom,
@@ -192,7 +193,9 @@ export class RecordFetcher {
       this.#timer.atLatest(connection.throttledUntilMs);
       return;
     }
-    const fitting = fitToRoom(share, { room: roomBytes, partition: this.#settings.partitionBytes });
+    const bytes = { room: roomBytes, partition: this.#settings.partitionBytes };
+    evictPaused(share, bytes);
+    const fitting = fitToRoom(share, bytes);
     if (fitting === null) return;
     const maxBytes = Math.min(this.#settings.fetchBytes, fitting.maxBytes);
     const maxWaitMs = share.isPartial

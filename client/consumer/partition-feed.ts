@@ -79,13 +79,10 @@ export class PartitionFeed {
     return failure;
   }
 
-  /** A paused partition is not fetched, and leaves its share of the buffer to the others. */
+  /** A paused partition is not fetched. */
   setPaused(reader: PartitionReader, isPaused: boolean): void {
-    if (isPaused === reader.isPaused) return;
-    if (isPaused) {
-      reader.pause();
-      reader.rewind();
-    } else reader.resume();
+    if (isPaused) reader.pause();
+    else reader.resume();
     this.#deps.wakeFetcher();
   }
 
