@@ -16,7 +16,7 @@ interface PackOptions {
   json?: boolean;
 }
 
-export interface InstallSteps {
+interface InstallSteps {
   /** Lines to add to pnpm-workspace.yaml first. */
   readonly workspaceYaml?: readonly string[];
   readonly commands: readonly string[];

@@ -22,6 +22,8 @@ export function standInFiles(provider: string): Record<string, string> {
     main: "index.js",
     types: "types/index.d.ts",
     peerDependencies: { [provider]: "*" },
+    // The project chooses where that package comes from. A required peer would be fetched from the registry.
+    peerDependenciesMeta: { [provider]: { optional: true } },
   };
   return {
     "package.json": `${JSON.stringify(manifest, null, 2)}\n`,

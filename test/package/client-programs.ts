@@ -36,6 +36,23 @@ export const exchange = `
   if (process.env.AS_TERMINAL) process.stderr.isTTY = true;
   main(process.argv.slice(2));`;
 
+/** CommonJS that takes the brokers and a topic name, and prints the operations of the spans of one send. */
+export const traced = `
+  const { INVALID_SPAN_CONTEXT, trace } = require("@opentelemetry/api");
+  const { Admin, Producer } = require("ottla-client");
+  const operations = [];
+  const startSpan = (name) => operations.push(name.split(" ")[0]) && trace.wrapSpanContext(INVALID_SPAN_CONTEXT);
+  trace.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) });
+  require("ottla-client/otel").instrument();
+  async function main([bootstrap, name]) {
+    const [admin, producer] = [new Admin({ bootstrap }), new Producer({ bootstrap })];
+    await admin.createTopics([{ name, partitions: 1, replicationFactor: 1 }]);
+    await producer.send({ topic: name, value: "x" });
+    await Promise.all([admin.close(), producer.close()]);
+    console.log(operations.join());
+  }
+  main(process.argv.slice(2));`;
+
 /** TypeScript, in which `a` and `b` are the two packages in either order. It prints nothing but "done". */
 export function mixed(a: string, b: string): string {
   return `

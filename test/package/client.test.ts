@@ -1,14 +1,17 @@
 // test: the package `ottla-client`, installed by npm: on Node 22, bundled, and beside `ottla`.
 import { execFile, spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { cpSync, globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import kafkajs from "kafkajs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { version } from "../../base/version.ts";
 import { Cluster } from "../../testing/index.ts";
-import { exchange, mixed } from "./client-programs.ts";
+import { exchange, mixed, traced } from "./client-programs.ts";
 import { InstalledProject, install, must, type PackageFolder, pack, root } from "./installed-project.ts";
+import { everyDeclaredName, everyImportForm, exchangePrograms } from "./kafkajs-programs.ts";
+import { switchToStandIn } from "./stand-in-project.ts";
 
 const slow = { timeout: 120_000 };
 
@@ -16,6 +19,7 @@ let folder: PackageFolder;
 let tarball: string;
 let project: string;
 let node22: string;
+let esbuild: string;
 
 beforeAll(() => {
   folder = pack();
@@ -26,6 +30,7 @@ beforeAll(() => {
   writeFileSync(join(project, "main.cjs"), `const client = require("ottla-client");${exchange}`);
   // The oldest supported version. Its install script fetches the binary for this platform.
   node22 = join(install(folder, "node@22.15.0", { runsScripts: true }), "node_modules/node/bin/node");
+  esbuild = join(install(folder, "esbuild@0"), "node_modules/.bin/esbuild");
 }, 400_000);
 
 afterAll(() => folder?.remove());
@@ -37,6 +42,13 @@ describe("the package", slow, () => {
     expect(readFileSync(join(project, "package-lock.json"), "utf8")).not.toContain("hasInstallScript");
     for (const file of ["README.md", "LICENSE", "dist/licenses.txt"])
       expect(files).toContain(join("node_modules/ottla-client", file));
+  });
+
+  it("has the license of kafkajs' declarations, and neither contains nor installs kafkajs or OpenTelemetry", () => {
+    const licenses = readFileSync(join(project, "node_modules/ottla-client/dist/licenses.txt"), "utf8");
+    expect(licenses).toMatch(/^## kafkajs 2\.2\.4 \(MIT\)\n\nThe MIT License/m);
+    expect(licenses).not.toContain("@opentelemetry");
+    expect(globSync("node_modules/{kafkajs,@opentelemetry}", { cwd: project })).toEqual([]);
   });
 
   it.each([["publint", "--strict"], ["attw"]])("passes %s", (tool, ...args) => {
@@ -64,11 +76,9 @@ function trustStore(pem: string): Buffer {
 
 describe("on Node 22, with TLS, SCRAM, all codecs, a transaction and a group", slow, () => {
   let cluster: Cluster;
-  let esbuild: string;
   let runs = 0;
 
   beforeAll(async () => {
-    esbuild = join(install(folder, "esbuild@0"), "node_modules/.bin/esbuild");
     cluster = await Cluster.start({ brokers: 1, secure: true });
     writeFileSync(join(folder.path, "trust.jks"), trustStore(String(cluster.connection.ssl!.ca)));
   }, slow.timeout);
@@ -108,6 +118,81 @@ describe("on Node 22, with TLS, SCRAM, all codecs, a transaction and a group", s
   });
 });
 
+describe("the entry points for kafkajs and OpenTelemetry, on Node 22", slow, () => {
+  let cluster: Cluster;
+  let path: string;
+  let runs = 0;
+
+  beforeAll(async () => {
+    cluster = await Cluster.start({ brokers: 1 });
+    // The oldest supported version.
+    path = install(folder, "@opentelemetry/api@1.9.0");
+    cpSync(join(project, "node_modules"), join(path, "node_modules"), { recursive: true });
+    const files = {
+      ...exchangePrograms("ottla-client/kafkajs"),
+      "forms.mjs": everyImportForm("ottla-client/kafkajs"),
+      "traced.cjs": traced,
+    };
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(path, name), text);
+  }, slow.timeout);
+
+  afterAll(() => cluster?.stop());
+
+  async function run(...program: string[]): Promise<string> {
+    const args = [...program, cluster.bootstrap, `texts-${runs++}`];
+    return (await promisify(execFile)(node22, args, { cwd: path, timeout: 100_000 })).stdout.trimEnd();
+  }
+
+  it("export the names of kafkajs, however they are loaded", async () => {
+    expect(await run("forms.mjs")).toBe(Object.keys(kafkajs).sort().join());
+  });
+
+  it.each([
+    ["kafkajs.mjs", "cjs", "1,2,3,4"],
+    ["kafkajs.cjs", "esm", "1,2,3,4"],
+    ["traced.cjs", "cjs", "send"],
+  ])("run %s, also bundled as %s", async (file, format, expected) => {
+    expect(await run("--no-experimental-require-module", file)).toBe(expected);
+    const bundle = join(folder.path, `entry-${runs}.${format === "esm" ? "mjs" : "cjs"}`);
+    const flags = ["--bundle", "--minify", "--platform=node", `--format=${format}`, `--outfile=${bundle}`];
+    must(esbuild, [file, ...flags], path);
+    expect(await run(bundle)).toBe(expected);
+  });
+});
+
+describe("behind the stand-in for kafkajs", slow, () => {
+  it.each([
+    ["npm", "npm@10.9.4", "bin/npm-cli.js", ["ci"]],
+    ["pnpm", "pnpm@10.34.10", "bin/pnpm.cjs", ["install", "--frozen-lockfile"]],
+    ["yarn", "@yarnpkg/cli-dist@4.19.0", "bin/yarn.js", ["install", "--immutable"]],
+  ])(
+    "reaches a library that depends on another version, with %s",
+    (name, specifier, script, fromLockFile) => {
+      const program = join(
+        install(folder, specifier),
+        "node_modules",
+        specifier.replace(/@[\d.]+$/, ""),
+        script,
+      );
+      const path = mkdtempSync(join(folder.path, `${name}-`));
+      const library = mkdtempSync(join(folder.path, "library-"));
+      const manifest = { name: "library", version: "1.0.0", dependencies: { kafkajs: "1.16.0" } };
+      writeFileSync(join(library, "package.json"), JSON.stringify(manifest));
+      writeFileSync(join(library, "index.js"), 'module.exports = require("kafkajs");');
+      must("npm", ["pack", "--pack-destination", path], library);
+      cpSync(tarball, join(path, "client.tgz"));
+      const dependencies = { library: "file:./library-1.0.0.tgz", "ottla-client": "file:./client.tgz" };
+      writeFileSync(join(path, "package.json"), JSON.stringify({ dependencies }));
+      const check = `const { Kafka } = require("ottla-client/kafkajs");
+      console.log(require("library").Kafka === Kafka, require("kafkajs").Kafka === Kafka);`;
+      writeFileSync(join(path, "check.js"), check);
+
+      const shell = switchToStandIn(path, { name, program, fromLockFile }, join(root, "bin/ottla.mjs"));
+      expect(shell(name === "yarn" ? "yarn node check.js" : "node check.js")).toBe("true true\n");
+    },
+  );
+});
+
 describe("beside ottla", slow, () => {
   let both: InstalledProject;
 
@@ -119,8 +204,18 @@ describe("beside ottla", slow, () => {
       "one.ts": mixed("ottla", "ottla-client"),
       "other.ts": mixed("ottla-client", "ottla"),
       "common.cts": 'import client = require("ottla-client"); export type Producer = client.Producer;',
+      "names.cts": everyDeclaredName("ottla-client/kafkajs"),
+      "names.mts": everyDeclaredName("ottla-client/kafkajs"),
+      "traced.ts": `
+        import * as a from "ottla/otel";
+        import * as b from "ottla-client/otel";
+        export const same: [typeof a, typeof b] = [b, a];`,
     };
-    both = new InstalledProject(folder, { name: "both", files, tools: ["typescript", "@types/node"] });
+    both = new InstalledProject(folder, {
+      name: "both",
+      files,
+      tools: ["typescript", "@types/node", "@opentelemetry/api"],
+    });
     const name = "node_modules/ottla-client";
     cpSync(join(project, name), join(both.path, name), { recursive: true });
   });

@@ -1,10 +1,19 @@
 // test: the packed package, installed and used in projects: the examples of docs/guide/testing.md and of
 // groups, and small ones.
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { expectConsoleIn } from "./console-pages.ts";
-import { InstalledProject, install, type PackageFolder, pack, type Ran, root } from "./installed-project.ts";
+import {
+  InstalledProject,
+  install,
+  must,
+  type PackageFolder,
+  pack,
+  type Ran,
+  root,
+} from "./installed-project.ts";
+import { jestSuites } from "./kafkajs-programs.ts";
 
 let folder: PackageFolder;
 
@@ -78,7 +87,8 @@ const jestSuite = `
     expect(outcomes).toEqual(["orders", "TLS_FAILED"]);
   }, 60000);
 
-  test("loads Streams and the schema codecs", () => {
+  test("loads Streams, the schema codecs and tracing", () => {
+    require("ottla/otel").instrument().disable();
     expect(Object.keys(require("ottla/schemas"))).toContain("registered");
     expect(Object.keys(require("ottla/streams"))).not.toEqual([]);
   });`;
@@ -224,13 +234,29 @@ describe("the package, installed", { timeout: 120_000 }, () => {
     expect(output(secure.node("main.mjs"))).toBe("orders,TLS_FAILED\n");
   });
 
-  it("in a project with Jest, where only Connect needs a flag", { timeout: 300_000 }, () => {
-    const connect = 'test("loads", () => expect(require("ottla/connect").tryOut).toBeDefined());';
-    const files = { "package.json": "{}", "orders.test.js": jestSuite, "connect.test.js": connect };
-    const jest = join(install(folder, "jest@30"), "node_modules/jest/bin/jest.js");
-    const tested = project("jest", files);
-    expect(output(tested.node(jest, "orders"))).toMatch(/Tests: +5 passed/);
-    expect(output(tested.node("--experimental-vm-modules", jest))).toMatch(/Tests: +6 passed/);
+  describe("in a project with Jest", () => {
+    let jest: string;
+
+    beforeAll(() => {
+      jest = join(install(folder, "jest@30"), "node_modules/jest/bin/jest.js");
+    }, 300_000);
+
+    it("where only Connect needs a flag", { timeout: 300_000 }, () => {
+      const connect = 'test("loads", () => expect(require("ottla/connect").tryOut).toBeDefined());';
+      const files = { "package.json": "{}", "orders.test.js": jestSuite, "connect.test.js": connect };
+      const tested = project("jest", files, ["@opentelemetry/api"]);
+      expect(output(tested.node(jest, "orders"))).toMatch(/Tests: +5 passed/);
+      expect(output(tested.node("--experimental-vm-modules", jest))).toMatch(/Tests: +6 passed/);
+    });
+
+    it.each(["ottla/kafkajs", "kafkajs"])("whose tests use, mock and spy on %s", (specifier) => {
+      const tested = project(`jest-${specifier}`, { "package.json": "{}", ...jestSuites(specifier) });
+      output(tested.node("node_modules/ottla/bin/ottla.mjs", "kafkajs", "pack", "--for", "ottla"));
+      const standIn = join(tested.path, "node_modules/kafkajs");
+      mkdirSync(standIn);
+      must("tar", ["-xzf", "kafkajs-on-ottla.tgz", "-C", standIn, "--strip-components=1"], tested.path);
+      expect(output(tested.node(jest, "--runInBand"))).toMatch(/Tests: +5 passed/);
+    });
   });
 
   it("loads no gRPC and no store with the client, nor with clusters in memory", () => {
@@ -268,6 +294,9 @@ describe("the package, installed", { timeout: 120_000 }, () => {
     // Each of these would add milliseconds to the import, and a client may never need it.
     const late = ["node:child_process", "node:crypto", "node:fs", "node:zlib"];
     expect(client).toContain("node:net");
+    expect(client.filter((one) => /kafkajs|otel|opentelemetry/.test(one.replace(empty.path, "")))).toEqual(
+      [],
+    );
     expect(client.filter((one) => late.includes(one))).toEqual([]);
     expect(testing.filter((one) => heavy.test(one))).toEqual([]);
     // A cluster in memory has brokers, so this shows that the patterns match.

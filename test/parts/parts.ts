@@ -332,10 +332,10 @@ export const parts: readonly Part[] = [
   },
   {
     name: "package",
-    about: "the installed packages, the client also on Node 22 and bundled",
-    files: ["test/package/{pack,client,git-install}.test.ts"],
+    about: "the installed packages, the client also on Node 22 and bundled; libraries that load kafkajs",
+    files: ["test/package/{pack,client,kafkajs,git-install}.test.ts"],
     needs: ["package"],
-    covers: ["package.json", "scripts/build", "packages/", "bin/", "examples/"],
+    covers: ["package.json", "scripts/build", "packages/", "bin/", "examples/", "kafkajs/", "cli/kafkajs/"],
   },
   {
     name: "stored-data",
