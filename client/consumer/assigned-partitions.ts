@@ -240,7 +240,7 @@ export class AssignedPartitions {
     }
   }
 
-  /** Resolves at the next `notify`. `isPolling` is false if the application is busy with records meanwhile. */
+  /** Resolves at the next `notify`. `isPolling` is false if the application is busy meanwhile. */
   async waitForChange(isPolling: boolean): Promise<void> {
     if (!isPolling) return await this.#changed.wait();
     this.#waiting++;

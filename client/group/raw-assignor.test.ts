@@ -45,7 +45,7 @@ describe("a raw assignor", () => {
 });
 
 describe("a member", () => {
-  it("reports each rebalance of a classic group once, with its leader, and the offsets that it commits", async () => {
+  it("reports each rebalance once, with its leader, and the offsets that it commits", async () => {
     const fixture = new GroupFixture("classic", { partitions: 1 });
     fixture.write("t", 0, 3);
     const { events, seen, consumer } = fixture.read();

@@ -69,7 +69,8 @@ function checkOptions({ groupId, heartbeatInterval = 3_000, sessionTimeout = 30_
   if (!groupId) throw new KafkaJSNonRetriableError("Consumer groupId must be a non-empty string.");
   if (!(Number(heartbeatInterval) >= Number(sessionTimeout))) return;
   throw new KafkaJSNonRetriableError(
-    `Consumer heartbeatInterval (${heartbeatInterval}) must be lower than sessionTimeout (${sessionTimeout}). ` +
-      "It is recommended to set heartbeatInterval to approximately a third of the sessionTimeout.",
+    `Consumer heartbeatInterval (${heartbeatInterval}) must be lower than sessionTimeout ` +
+      `(${sessionTimeout}). It is recommended to set heartbeatInterval to approximately a third of the ` +
+      "sessionTimeout.",
   );
 }

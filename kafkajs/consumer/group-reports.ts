@@ -1,6 +1,8 @@
 // Turns what the native consumer reports about its group and its fetches into kafkajs' events and log lines.
+import type { TopicPartitions } from "kafkajs";
+import { sleep } from "../../base/with-timeout.ts";
 import type { ClientEvent, ConsumerActivity } from "../../client/events.ts";
-import { groupByTopic, type TopicPartition } from "../../client/topic-partition.ts";
+import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { ConsumerParts } from "./consumer-parts.ts";
 
 export type Joined = Extract<ClientEvent, { kind: "groupJoined" }>;
@@ -18,12 +20,37 @@ export class GroupReports {
     if (activity.kind === "heartbeat") {
       const { memberId, generationOrMemberEpoch: groupGenerationId } = activity;
       events.emit("HEARTBEAT", { groupId: options.groupId, memberId, groupGenerationId });
-    } else if (activity.kind === "fetchStarted") events.emit("FETCH_START", { nodeId: activity.broker });
-    else {
-      const { broker: nodeId, durationMs } = activity;
-      events.emit("FETCH", { numberOfBatches: 0, duration: Math.round(durationMs), nodeId });
-    }
+    } else if (activity.kind === "fetchStarted") this.#fetchStarted(activity.broker);
+    else this.#fetched(activity.broker, activity.durationMs);
   };
+
+  /**
+   * A member with no partition to fetch still reports an empty fetch from each broker, as kafkajs does, since
+   * liveness checks rely on it. Runs until `stopped`.
+   */
+  async reportIdling(isIdle: () => boolean, stopped: AbortSignal): Promise<void> {
+    const { link, options } = this.#parts;
+    const intervalMs = Math.min(60_000, Math.max(50, Number(options.maxWaitTimeInMs ?? 5_000) || 0));
+    while (!stopped.aborted) {
+      const brokers = isIdle() && link.isConnected ? link.cluster.cache.brokers : [];
+      for (const { id } of brokers) this.#fetchStarted(id);
+      await sleep(link.env.clock, intervalMs, stopped);
+      if (!stopped.aborted) for (const { id } of brokers) this.#fetched(id, intervalMs);
+    }
+  }
+
+  /** The id is a string in kafkajs, although its types say otherwise. */
+  #fetchStarted(broker: number): void {
+    this.#parts.events.emit("FETCH_START", { nodeId: String(broker) });
+  }
+
+  #fetched(broker: number, durationMs: number): void {
+    this.#parts.events.emit("FETCH", {
+      numberOfBatches: 0,
+      duration: Math.round(durationMs),
+      nodeId: String(broker),
+    });
+  }
 
   rejoining(memberId: string): void {
     const { events, logger, options } = this.#parts;
@@ -50,7 +77,7 @@ export class GroupReports {
     owned: readonly TopicPartition[],
   ): void {
     const { events, logger } = this.#parts;
-    const byTopic = groupByTopic(owned).map(({ topic, partitions }) => [topic, partitions]);
+    const byTopic = inOrderOfTopics(owned).map(({ topic, partitions }) => [topic, partitions]);
     const facts = {
       groupId,
       memberId,
@@ -63,4 +90,12 @@ export class GroupReports {
     events.emit("GROUP_JOIN", facts);
     logger.info("Consumer has joined the group", facts);
   }
+}
+
+/** Keeps the order in which the leader has listed the topics. */
+export function inOrderOfTopics(partitions: readonly TopicPartition[]): TopicPartitions[] {
+  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, ofTopic]) => ({
+    topic,
+    partitions: ofTopic.map(({ partition }) => partition).sort((one, other) => one - other),
+  }));
 }

@@ -1,5 +1,5 @@
-// One start of a consumer. It exists from the call of `run` on, so that a program can pause and seek while the
-// consumer is still connecting.
+// One start of a consumer. It exists from the call of `run` on, so that a program can pause and seek while
+// the consumer is still connecting.
 import type { ConsumerRunConfig, Logger, TopicPartitions } from "kafkajs";
 import { untilAborted } from "../../base/with-timeout.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
@@ -31,7 +31,14 @@ export class Run implements RunControls {
   }
 
   async #start(parts: ConsumerParts, config: ConsumerRunConfig): Promise<Runner | null> {
-    await untilAborted(this.#stopped.signal, parts.link.connect());
+    const { link, subscriptions } = parts;
+    // As in kafkajs, a topic that is missing after a restart is created again if that is allowed. Errors
+    // about topics are left to the native consumer.
+    const loadTopics = (): unknown => link.topics([...subscriptions.keys()]).catch(() => {});
+    await untilAborted(
+      this.#stopped.signal,
+      link.connect().then(() => this.isStopping || loadTopics()),
+    );
     if (this.isStopping) return null;
     this.#runner = new Runner(parts, config, this);
     parts.events.emit("CONNECT");

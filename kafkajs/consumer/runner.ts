@@ -5,7 +5,7 @@ import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { PartitionFeed } from "../../client/consumer/partition-feed.ts";
 import type { ClientEvent } from "../../client/events.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
-import { groupByTopic, type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { protocolError, translateError } from "../error-translation.ts";
@@ -13,7 +13,7 @@ import { RetrySchedule } from "../retry.ts";
 import { rawAssignors } from "./assigners.ts";
 import { Commits, flattenOffsets } from "./commits.ts";
 import type { ConsumerParts } from "./consumer-parts.ts";
-import { GroupReports, type Joined } from "./group-reports.ts";
+import { GroupReports, inOrderOfTopics, type Joined } from "./group-reports.ts";
 import { HandlerCalls } from "./handler-calls.ts";
 import { nativeOptions } from "./native-options.ts";
 import { OwnedPartition } from "./owned-partition.ts";
@@ -110,7 +110,7 @@ export class Runner {
     return !this.#stopped.signal.aborted;
   }
 
-  /** Resolves when `stop` is called. Rejects with the error that crashes the consumer, which must then stop. */
+  /** Resolves when `stop` is called. Rejects if the consumer crashes; it must then be stopped. */
   async run(): Promise<void> {
     const { kafka, options } = this.#parts;
     const forget = kafka.onTransactionCommit((groupId, topics) => {
@@ -119,6 +119,9 @@ export class Runner {
       this.#commits.noteCommitted(rows.map((row) => ({ ...row, offset: Number(row.offset) })));
     });
     this.#feed.subscribe(this.#topics);
+    const isIdle = (): boolean =>
+      !this.#isJoining && [...this.#owned.values()].every(({ isPaused }) => isPaused);
+    void this.#reports.reportIdling(isIdle, this.#stopped.signal);
     await Promise.race([this.#scheduler.run(), this.#outage.promise]).finally(forget);
   }
 
@@ -165,7 +168,7 @@ export class Runner {
 
   paused(): TopicPartitions[] {
     const { pauses } = this.#controls;
-    return groupByTopic(
+    return inOrderOfTopics(
       this.#assignment.filter((one) => this.#topics.includes(one.topic) && pauses.has(one)),
     );
   }
@@ -276,8 +279,8 @@ export class Runner {
       await this.#scheduler.finishSeeks();
       if (commitsAll || this.#commits.isOwed) await this.#commits.commitResolved();
     } catch (error) {
-      const text = `The last commit failed; the group will read some messages again: ${(error as Error).message}`;
-      this.#parts.logger.warn(text);
+      const { message } = error as Error;
+      this.#parts.logger.warn(`The last commit failed; the group will read some messages again: ${message}`);
     }
   }
 
