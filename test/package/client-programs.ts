@@ -41,7 +41,10 @@ export const traced = `
   const { INVALID_SPAN_CONTEXT, trace } = require("@opentelemetry/api");
   const { Admin, Producer } = require("ottla-client");
   const operations = [];
-  const startSpan = (name) => operations.push(name.split(" ")[0]) && trace.wrapSpanContext(INVALID_SPAN_CONTEXT);
+  function startSpan(name) {
+    operations.push(name.split(" ")[0]);
+    return trace.wrapSpanContext(INVALID_SPAN_CONTEXT);
+  }
   trace.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) });
   require("ottla-client/otel").instrument();
   async function main([bootstrap, name]) {

@@ -44,7 +44,7 @@ describe("the package", slow, () => {
       expect(files).toContain(join("node_modules/ottla-client", file));
   });
 
-  it("has the license of kafkajs' declarations, and neither contains nor installs kafkajs or OpenTelemetry", () => {
+  it("has the license of kafkajs' declarations, but no copy of kafkajs or OpenTelemetry", () => {
     const licenses = readFileSync(join(project, "node_modules/ottla-client/dist/licenses.txt"), "utf8");
     expect(licenses).toMatch(/^## kafkajs 2\.2\.4 \(MIT\)\n\nThe MIT License/m);
     expect(licenses).not.toContain("@opentelemetry");

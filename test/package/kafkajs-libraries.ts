@@ -78,11 +78,13 @@ const traced = `
   }
   await Promise.all([consume("single", "eachMessage", 4), consume("batched", "eachBatch", 1)]);
 
-  const total = async (name) => (await points(name)).reduce((sum, { value }) => sum + (value.count ?? value), 0);
+  const total = async (name) =>
+    (await points(name)).reduce((sum, { value }) => sum + (value.count ?? value), 0);
   const requests = (await points("client.operation.duration")).map(({ attributes: one }) => {
     return one["messaging.operation.name"] + " " + one["server.address"] + ":" + one["server.port"];
   });
-  const counts = await Promise.all(["client.sent.messages", "client.consumed.messages", "process.duration"].map(total));
+  const counted = ["client.sent.messages", "client.consumed.messages", "process.duration"];
+  const counts = await Promise.all(counted.map(total));
   console.log(JSON.stringify({ spans: spans(), counts, requests }));`;
 
 const nest = `
@@ -144,7 +146,8 @@ const schemas = `
   await producer.send({ topic: "encoded", messages: [{ value: await registry().encode(id, { id: 7 }) }] });
   await consumer.subscribe({ topic: "encoded", fromBeginning: true });
   const decoded = Promise.withResolvers();
-  await consumer.run({ eachMessage: async ({ message }) => decoded.resolve(registry().decode(message.value)) });
+  const eachMessage = async ({ message }) => decoded.resolve(registry().decode(message.value));
+  await consumer.run({ eachMessage });
   console.log(JSON.stringify(await decoded.promise));
   await Promise.all([producer.disconnect(), consumer.disconnect()]);`;
 

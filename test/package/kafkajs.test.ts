@@ -95,9 +95,9 @@ describe("every declared name compiles and exists", slow, () => {
     "with the resolution %s and the module format %s, in a .%s file",
     async (resolution, module, type, tsc) => {
       const names = [`direct-${resolution}.${type}`, `stand-in-${resolution}.${type}`] as const;
-      const inner = `
-      export type { Producer as Inner } from "kafkajs/types/index.js";
-      ${type === "mts" && resolution === "node16" ? "" : 'export type { Admin as Short } from "kafkajs/types";'}`;
+      // Node's ES modules cannot import a folder.
+      const path = type === "mts" && resolution === "node16" ? "types/index.js" : "types";
+      const inner = `export type { Producer as Inner } from "kafkajs/${path}";`;
       const options = { module, moduleResolution: resolution, target: "es2022", strict: true };
       const compilerOptions = { ...options, esModuleInterop: true, types: ["node"] };
       write({

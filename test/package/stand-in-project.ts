@@ -14,8 +14,8 @@ export interface PackageManager {
 }
 
 /**
- * Installs the project as it is, switches it, and installs it again from the lock file. `ottla` is the path of
- * the command's script. Returns a function that runs a command line in the project.
+ * Installs the project as it is, switches it, and installs it again from the lock file. `ottla` is the path
+ * of the command's script. Returns a function that runs a command line in the project.
  */
 export function switchToStandIn(path: string, tool: PackageManager, ottla: string): (line: string) => string {
   const { name, program, fromLockFile } = tool;
