@@ -1,5 +1,6 @@
 // core: consumer options, and the types of manual assignments.
 import { limits } from "../../base/limits.ts";
+import { isObject } from "../../base/objects.ts";
 import type { RecordFormatError } from "../errors.ts";
 import { ClientError } from "../errors.ts";
 import type { ConsumerActivity } from "../events.ts";
@@ -56,6 +57,11 @@ export interface ConsumerSettings extends ConnectionOptions, GroupSettings {
    * @default "latest" with a `groupId`, otherwise "error"
    */
   readonly offsetReset: "error" | "earliest" | "latest";
+  /**
+   * Overrides `offsetReset` for the topics that it names, such as `{ prices: "earliest" }`.
+   * @default {}
+   */
+  readonly offsetResetByTopic: Readonly<Record<string, "error" | "earliest" | "latest">>;
   /**
    * The rack of this consumer (`client.rack`). If the brokers select replicas by rack, it reads from a
    * replica in the same rack instead of the leader (KIP-392).
@@ -130,6 +136,8 @@ export interface Assignment<T extends AnyTopic> {
   readonly to?: To;
 }
 
+const offsetReset = oneOf(["error", "earliest", "latest"] as const, "error");
+
 const rules: OptionRules<Omit<ConsumerSettings, keyof ConnectionOptions>> = {
   ...groupRules,
   minBytes: whole(1, 100 * 1024 * 1024, 1),
@@ -138,7 +146,16 @@ const rules: OptionRules<Omit<ConsumerSettings, keyof ConnectionOptions>> = {
   partitionBytes: whole(1, 1024 * 1024 * 1024, 1024 * 1024),
   prefetchBytes: whole(1, limits.consumerPrefetchBytes, 32 * 1024 * 1024),
   isolation: oneOf(["readUncommitted", "readCommitted"], "readUncommitted"),
-  offsetReset: oneOf(["error", "earliest", "latest"], "error"),
+  offsetReset,
+  offsetResetByTopic: {
+    defaultValue: {},
+    problem: (value) =>
+      isObject(value) &&
+      !(value instanceof Map) &&
+      Object.values(value).every((one) => offsetReset.problem(one) === null)
+        ? null
+        : 'an object with "error", "earliest" or "latest" for each topic',
+  },
   rack: anyText(""),
   checkCrcs: flag(true),
   apiTimeoutMs: whole(1, 3_600_000, 60_000),
@@ -156,6 +173,11 @@ export function readConsumerOptions<T extends AnyTopic>(given: ConsumerOptions<T
   checkGroupOptions(settings);
   const isDecided = settings.groupId === null || plain.offsetReset !== undefined;
   return isDecided ? settings : { ...settings, offsetReset: "latest" };
+}
+
+export function offsetResetOf(settings: ConsumerSettings, topic: string): ConsumerSettings["offsetReset"] {
+  const byTopic = settings.offsetResetByTopic;
+  return Object.hasOwn(byTopic, topic) ? byTopic[topic]! : settings.offsetReset;
 }
 
 const targets = "{ offset } or { timestamp }, both whole numbers of 0 or more";

@@ -12,6 +12,7 @@ import { ClientError } from "../errors.ts";
 import { readSubscription, type SubscriptionInput } from "../group/group-options.ts";
 import { GroupSession } from "../group/group-session.ts";
 import type { CommittedOffset, GroupMetadata, GroupOffsets, OffsetCommit } from "../group/offset-commit.ts";
+import type { StartRole } from "../group/start-offsets.ts";
 import { whole } from "../options/read-options.ts";
 import { ConsumerRuns } from "../run/consumer-runs.ts";
 import type { RunOptions } from "../run/run-options.ts";
@@ -84,6 +85,7 @@ interface ConsumerRole {
   readonly retriesBySeek?: boolean;
   /** Overrides `offsetReset` per topic. */
   readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
+  readonly start?: Partial<StartRole>;
   readonly mayReset?: MayReset;
   /** Overrides `isolation` per topic, for the records of partitions that the group assigns. */
   readonly isolationOf?: (topic: string) => ConsumerSettings["isolation"];
@@ -133,7 +135,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   constructor(env: ClientEnv, options: ConsumerOptions<T>, role: ConsumerRole = {}) {
     const settings = readConsumerOptions(options);
     const { isInstanceIdGenerated = false, retriesBySeek = false } = role;
-    const { offsetResetOf = () => settings.offsetReset, isolationOf = () => settings.isolation } = role;
+    const { offsetResetOf, isolationOf = () => settings.isolation } = role;
     const onInvalid = options.onInvalid ?? null;
     const cluster = new Cluster(env, settings);
     const check = new PositionCheck(env, cluster, settings, offsetResetOf);
@@ -175,7 +177,9 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
             isInstanceIdGenerated,
             startRole: {
               isResetDefaulted: options.offsetReset === undefined,
-              writesMarks: !role.offsetResetOf,
+              writesMarks: !offsetResetOf,
+              addedSince: "groupStart",
+              ...role.start,
             },
           });
     this.#ranges = new OpenRanges({ env, settings, onInvalid, schemas });

@@ -16,7 +16,7 @@ import {
 import { emitEvent } from "../events.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type ReadBound, waitForCommitted } from "./committed-end.ts";
-import type { ConsumerSettings } from "./consumer-options.ts";
+import { type ConsumerSettings, offsetResetOf } from "./consumer-options.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
 /** For this long, a leader whose log ends before the position is assumed to have been deposed. */
@@ -41,9 +41,9 @@ export class PositionCheck {
     env: ClientEnv,
     cluster: Cluster,
     settings: ConsumerSettings,
-    offsetResetOf = (_topic: string): ConsumerSettings["offsetReset"] => settings.offsetReset,
+    resetOf = (topic: string): ConsumerSettings["offsetReset"] => offsetResetOf(settings, topic),
   ) {
-    this.offsetResetOf = offsetResetOf;
+    this.offsetResetOf = resetOf;
     this.#env = env;
     this.#cluster = cluster;
     this.#settings = settings;
@@ -77,6 +77,12 @@ export class PositionCheck {
       ),
     ]);
     return queries.map((query) => results.get(query)!);
+  }
+
+  /** Whether the offset is after the partition's high watermark. */
+  async isBeyondEnd({ topic, partition }: TopicPartition, offset: number): Promise<boolean> {
+    const [end] = await this.#list([{ topic, partition, timestamp: listOffsetsAt.latest }], false);
+    return offset > end!.offset;
   }
 
   #list(queries: readonly OffsetQuery[], isCommittedOnly: boolean): Promise<OffsetResult[]> {
@@ -154,7 +160,7 @@ export class PositionCheck {
     if (!(await topicIds.isGone(topic, reader.topicId!, cache.brokers)))
       throw brokerError(what, ErrorCode.INCONSISTENT_TOPIC_ID);
     if (reader.version !== version) return;
-    if (this.#settings.offsetReset === "error")
+    if (offsetResetOf(this.#settings, topic) === "error")
       throw new ClientError("TOPIC_REPLACED", `${what}: the topic was deleted and created again`);
     if (reader.isAssignedById) {
       // The group assigns the new topic's partition separately, perhaps to another member, and revokes this
@@ -205,7 +211,7 @@ export class PositionCheck {
     await this.#cluster.refreshIfStale();
     if (reader.version !== version || !reader.isOfTopic(this.#cluster.cache.topic(topic)?.topicId ?? null))
       return;
-    if (this.#settings.offsetReset === "error") {
+    if (offsetResetOf(this.#settings, topic) === "error") {
       throw new OffsetOutOfRangeError({ topic, partition, offset: fetchOffset }, start!.offset, end!.offset);
     }
     if (this.mayReset !== undefined) {

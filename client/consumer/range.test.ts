@@ -157,7 +157,7 @@ describe("a range", () => {
   });
 
   it("continues at the log start, or fails, if retention deletes records before it reads them", async () => {
-    for (const offsetReset of ["earliest", "error"] as const) {
+    for (const offsetReset of ["earliest", "latest", "error"] as const) {
       const { cluster, logs, read } = setUp({
         consumer: { offsetReset, partitionBytes: 1, prefetchBytes: 1 },
       });

@@ -10,7 +10,7 @@ import type { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { WakeSignal } from "../wake-signal.ts";
-import type { ConsumerSettings } from "./consumer-options.ts";
+import { type ConsumerSettings, offsetResetOf } from "./consumer-options.ts";
 import { type ConsumerBatch, decodeConsumerRecord, type RecordOf } from "./consumer-record.ts";
 import { RecordFetcher } from "./fetcher.ts";
 import { BatchIteration, type BatchSource, type FetchedBatch, RecordIteration } from "./iteration.ts";
@@ -176,12 +176,10 @@ class RangeSource {
     this.#signal = range.signal;
     this.#onClosed = onClosed;
     this.#cluster = new Cluster(env, settings);
-    this.#check = new PositionCheck(env, this.#cluster, settings);
     // Records that retention deletes in the meantime are skipped or cause an error. The rest of the range is
     // never skipped.
-    const offsetReset = settings.offsetReset === "latest" ? "earliest" : settings.offsetReset;
-    const own = { ...settings, offsetReset };
-    this.#fetcher = new RecordFetcher(env, this.#cluster, own, this.#check, () => this.#changed.wake());
+    this.#check = new PositionCheck(env, this.#cluster, settings, () => "earliest");
+    this.#fetcher = new RecordFetcher(env, this.#cluster, settings, this.#check, () => this.#changed.wake());
     this.#gate = new SchemaGate(deps.schemas, () => {
       this.#fetcher.wake();
       this.#changed.wake();
@@ -250,7 +248,7 @@ class RangeSource {
     for (const { partition, startEpoch, ...offsets } of await this.#lookUpOffsets(partitions)) {
       const { logStart, logEnd } = offsets;
       const { start, stop } = spanOf(this.#plan, offsets);
-      if (settings.offsetReset === "error" && (start < logStart || start > logEnd))
+      if (offsetResetOf(settings, topic) === "error" && (start < logStart || start > logEnd))
         throw new OffsetOutOfRangeError({ topic, partition, offset: start }, logStart, logEnd);
       const offset = Math.max(start, logStart);
       if (offset >= stop) continue;

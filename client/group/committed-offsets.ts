@@ -6,6 +6,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import { listOffsetsAt } from "../cluster/list-offsets.ts";
 import { brokerError, ClientError, hasBrokerCode } from "../errors.ts";
 import type { Sleeper } from "../timers.ts";
 import { groupByTopic, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
@@ -74,6 +75,7 @@ export class CommittedOffsets {
   #fixedCommits = 0;
   /** While there are such commits: the last commits of each partition. */
   readonly #lastCommits = new Map<string, LastCommits>();
+  readonly #resetToEarliest = new Set<string>();
 
   constructor(deps: CommittedOffsetsDeps) {
     this.#deps = deps;
@@ -96,6 +98,11 @@ export class CommittedOffsets {
       return action.kind === "lost" ? { kind: "staleEpoch", error: action.error } : action;
     });
     return found;
+  }
+
+  /** Whether the last fetch found the offset -2, which is what kafkajs stores for a reset to the start. */
+  isResetToEarliest(partition: TopicPartition): boolean {
+    return this.#resetToEarliest.has(topicPartitionKey(partition));
   }
 
   /** The group's offsets in every topic. Rejects like `fetch`. */
@@ -305,7 +312,10 @@ export class CommittedOffsets {
           if (action.kind !== "none") continue;
           const leaderEpoch = row.committedLeaderEpoch;
           const committed = { topic, partition, offset, leaderEpoch, metadata: metadata ?? "" };
-          found.set(topicPartitionKey(committed), offset < 0 ? null : committed);
+          const key = topicPartitionKey(committed);
+          found.set(key, offset < 0 ? null : committed);
+          if (offset === listOffsetsAt.earliest) this.#resetToEarliest.add(key);
+          else this.#resetToEarliest.delete(key);
         }
       }
       const isLacking = partitions?.some((partition) => !found.has(topicPartitionKey(partition))) === true;

@@ -31,6 +31,21 @@ describe.each(protocols)("a group of the %s protocol", (protocol) => {
     expect(two.events.map((event) => event.kind)).toContain("groupLeft");
   });
 
+  it("starts each topic where offsetResetByTopic says", async () => {
+    const fixture = new GroupFixture(protocol, { partitions: 1 });
+    fixture.cluster.addTopic("u", 1);
+    for (const topic of ["t", "u"]) fixture.write(topic, 0, 2);
+    const offsetResetByTopic = { t: "latest", u: "earliest" } as const;
+    const { seen } = fixture.read({ subscribe: ["t", "u"], offsetReset: "error", offsetResetByTopic });
+    await fixture.until(() => seen.length === 2 && fixture.groups.committed("g", "t", 0) === 2);
+    fixture.write("t");
+    await fixture.until(() => seen.length === 3);
+    expect(seen).toEqual(["u 0 0", "u 0 1", "t 0 2"]);
+    const strict = fixture.read({ groupId: "h", offsetResetByTopic: { t: "error" } });
+    expect(await fixture.world.run(strict.ended)).toMatchObject({ code: "NO_COMMITTED_OFFSET" });
+    await fixture.close();
+  });
+
   it("continues at the committed offset, also in another process", async () => {
     const fixture = new GroupFixture(protocol, { partitions: 1 });
     fixture.write("t", 0, 10);

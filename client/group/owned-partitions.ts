@@ -8,7 +8,7 @@ import { withTimeout } from "../../base/with-timeout.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { areDifferentTopics } from "../cluster/metadata-cache.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
-import type { ConsumerSettings } from "../consumer/consumer-options.ts";
+import { type ConsumerSettings, offsetResetOf } from "../consumer/consumer-options.ts";
 import { PartitionReader } from "../consumer/partition-reader.ts";
 import type { PositionCheck } from "../consumer/position-check.ts";
 import type { TopicEnd } from "../consumer/reader-topic.ts";
@@ -239,7 +239,7 @@ export class OwnedPartitions {
     for (const reader of readers) {
       const { topic, partition } = reader;
       const text = `read ${topic}-${partition}: group ${groupId} has committed no offset`;
-      if (settings.offsetReset !== "error" || isRetryTopic(topic)) searched.push(reader);
+      if (offsetResetOf(settings, topic) !== "error" || isRetryTopic(topic)) searched.push(reader);
       else reader.fail(new ClientError("NO_COMMITTED_OFFSET", text));
     }
     if (searched.length === 0) return;
@@ -295,8 +295,9 @@ export class OwnedPartitions {
   /** So that a member that takes over before the next commit does not begin at a later log end. */
   #commitStarts(partitions: readonly TopicPartition[]): void {
     const { settings, commit, env } = this.#deps;
-    if (!settings.autoCommit || settings.offsetReset !== "latest") return;
-    commit(partitions, attemptMs).catch((error: Error) => {
+    const atEnd = partitions.filter(({ topic }) => offsetResetOf(settings, topic) === "latest");
+    if (!settings.autoCommit || atEnd.length === 0) return;
+    commit(atEnd, attemptMs).catch((error: Error) => {
       env.log.debug({ reason: error.message }, "will commit the start offsets of new partitions later");
     });
   }

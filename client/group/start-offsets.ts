@@ -25,6 +25,11 @@ export interface StartRole {
   readonly isResetDefaulted: boolean;
   /** False if the metadata of the commits belongs to another part of Ottla, even where it is empty. */
   readonly writesMarks: boolean;
+  /**
+   * Since when a partition counts as added. The group's commits say nothing about that if its members do not
+   * commit their starts.
+   */
+  readonly addedSince: "groupStart" | "subscription" | "never";
 }
 
 interface StartOffsetsDeps extends StartRole {
@@ -71,8 +76,12 @@ export class StartOffsets {
 
   /** The member subscribes or changes its subscription. */
   subscribed(subscription: Subscription): void {
-    const { settings, offsetResetOf } = this.#deps;
-    const resets = subscription.kind === "names" ? subscription.topics.map(offsetResetOf) : [];
+    const { settings, offsetResetOf, addedSince } = this.#deps;
+    if (addedSince === "never") return;
+    const resets =
+      subscription.kind === "names"
+        ? subscription.topics.map(offsetResetOf)
+        : Object.values(settings.offsetResetByTopic);
     if (![settings.offsetReset, ...resets].includes("latest")) return;
     this.#loadingBaseline = this.#loadingBaseline
       .then(() => this.#findBaseline(subscription))
@@ -93,11 +102,14 @@ export class StartOffsets {
 
   /** Returns one result per partition, in the same order. Rejects like `lookUp`. */
   async find(partitions: readonly PartitionOfTopic[]): Promise<Start[]> {
-    const { offsetResetOf, isRetryTopic, lookUp, cluster } = this.#deps;
+    const { offsetResetOf, isRetryTopic, lookUp, cluster, offsets } = this.#deps;
     const { earliest, latest } = listOffsetsAt;
     const found = await lookUp(
       partitions.map(({ topic, partition }) => {
-        const isFromStart = offsetResetOf(topic) === "earliest" || isRetryTopic(topic);
+        const isFromStart =
+          offsetResetOf(topic) === "earliest" ||
+          isRetryTopic(topic) ||
+          offsets.isResetToEarliest({ topic, partition });
         return { topic, partition, timestamp: isFromStart ? earliest : latest };
       }),
     );
@@ -167,7 +179,8 @@ export class StartOffsets {
 
   /** All offsets that the group has committed; empty when the brokers are too old to list them. */
   async #allCommitted(): Promise<readonly CommittedOffset[]> {
-    const { offsets, cluster, env } = this.#deps;
+    const { offsets, cluster, env, addedSince } = this.#deps;
+    if (addedSince !== "groupStart") return [];
     try {
       return await offsets.fetchAll({ timeoutMs: attemptMs, shouldContinue: () => !cluster.isClosed });
     } catch (error) {

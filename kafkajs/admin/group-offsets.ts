@@ -1,5 +1,5 @@
 // Admin calls about committed offsets. Like kafkajs, they store -2 for "earliest" and -1 for "latest"; a
-// consumer that reads either one starts where its `fromBeginning` says.
+// consumer cannot distinguish -1 from a missing offset, so its `fromBeginning` decides.
 import type { Admin, SeekEntry } from "kafkajs";
 import { listOffsetsAt } from "../../client/cluster/list-offsets.ts";
 import { withoutMark } from "../../client/group/start-mark.ts";

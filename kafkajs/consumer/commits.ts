@@ -20,12 +20,11 @@ interface CommitsDeps {
 }
 
 export class Commits {
-  /** The last commit of resolved offsets has failed. */
-  isOwed = false;
   readonly #deps: CommitsDeps;
   readonly #intervalMs: number | null;
   readonly #threshold: number | null;
   #lastCommitMs = Date.now();
+  #hasFailed = false;
 
   constructor(deps: CommitsDeps) {
     const { autoCommitInterval, autoCommitThreshold } = deps.config;
@@ -43,6 +42,11 @@ export class Commits {
     return count >= this.#threshold;
   }
 
+  /** The last commit of resolved offsets has failed, or a partition has been reset since. */
+  get isOwed(): boolean {
+    return this.#hasFailed || this.#uncommitted().some(({ committed }) => committed < 0);
+  }
+
   uncommitted(): OffsetsByTopicPartition {
     return { topics: byTopic(this.#uncommitted().map(entryOf), resolvedRow) };
   }
@@ -56,11 +60,11 @@ export class Commits {
       try {
         await this.#commit(entries, true, byTopic(entries, resolvedRow));
       } catch (error) {
-        this.isOwed = true;
+        this.#hasFailed = true;
         throw error;
       }
     }
-    this.isOwed = false;
+    this.#hasFailed = false;
     this.#lastCommitMs = Date.now();
   }
 
@@ -70,7 +74,7 @@ export class Commits {
     try {
       await this.#commit([entryOf(partition)], true, null);
     } catch (error) {
-      this.isOwed = true;
+      this.#hasFailed = true;
       throw error;
     }
   }

@@ -222,6 +222,40 @@ describe("where kafkajs skips or repeats messages", () => {
     },
   );
 
+  it("a reset to the earliest offset applies without fromBeginning", async () => {
+    const topic = await topicWith(2);
+    const admin = new Kafka({ brokers: [cluster.bootstrap], logLevel: logLevel.NOTHING }).admin();
+    await admin.resetOffsets({ groupId: topic, topic, earliest: true });
+    await admin.disconnect();
+    const offsets: string[] = [];
+    const consumer = await subscribed(topic, {}, false);
+    await consumer.run({ eachMessage: async ({ message }) => void offsets.push(message.offset) });
+    await expect.poll(() => offsets).toEqual(["0", "1"]);
+  });
+
+  it("a partition is read from its beginning if it was added, but not if it only lacks a commit", async () => {
+    const topic = await topicWith(1, 2);
+    await cluster.admin().alterGroupOffsets(topic, [{ topic, partition: 0, offset: 1 }]);
+    const seen: string[] = [];
+    const consumer = await subscribed(topic, {}, false);
+    await consumer.run({ eachMessage: async ({ message }) => void seen.push(`${message.value}`) });
+    await cluster.admin().createPartitions([{ topic, count: 3 }]);
+    await producer.send({ topic, partition: 2, value: "added" });
+    await expect.poll(() => seen).toContain("added");
+    await producer.send({ topic, partition: 1, value: "new" });
+    await expect.poll(() => seen).toEqual(["added", "new"]);
+  });
+
+  it("a seek beyond the end goes to the end at once", async () => {
+    const topic = await topicWith(2);
+    await cluster.admin().alterGroupOffsets(topic, [{ topic, partition: 0, offset: 0 }]);
+    const consumer = await subscribed(topic, {}, false);
+    const running = consumer.run();
+    consumer.seek({ topic, partition: 0, offset: "1000" });
+    await running;
+    await expect.poll(() => committed(topic)).toBe(2);
+  });
+
   it("a seek in the last handler before a stop is committed", async () => {
     const topic = await topicWith(3);
     const consumer = await subscribed(topic);

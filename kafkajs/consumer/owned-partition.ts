@@ -82,7 +82,8 @@ export class OwnedPartition implements TopicPartition {
     if (offset < 0) {
       await this.#feed.seekToEdge(this.#reader, offset === earliestOffset ? "earliest" : "latest");
       this.#followReader();
-    } else if (offset < this.#start || offset > this.#end || this.#hasMoved) this.#moveReader(offset);
+    } else if (await this.#feed.resetIfBeyondEnd(this.#reader, offset)) this.#followReader();
+    else if (offset < this.#start || offset > this.#end || this.#hasMoved) this.#moveReader(offset);
     else this.resolved = offset;
     if (this.seekTo === offset) this.seekTo = null;
   }

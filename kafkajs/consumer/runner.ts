@@ -63,6 +63,9 @@ export class Runner {
     const settings = {
       ...link.clientOptions((event) => this.#onEvent(event)),
       ...native,
+      offsetResetByTopic: Object.fromEntries(
+        this.#topics.map((topic) => [topic, subscriptions.get(topic) ? "earliest" : "latest"] as const),
+      ),
       assignors: rawAssignors(parts, this.#topics, (partitions) => {
         this.#assignment = partitions;
       }),
@@ -70,9 +73,9 @@ export class Runner {
       onAssigned: (partitions: readonly TopicPartition[]) => this.#commitStarts(partitions),
       onRevoked: () => this.#giveUp(),
     };
-    const client = new ConsumerClient(link.env, settings, {
-      offsetResetOf: (topic) => (subscriptions.get(topic) ? "earliest" : "latest"),
-    });
+    // A program that never commits would read an added partition from its beginning after each rebalance.
+    const addedSince = config.autoCommit === undefined || config.autoCommit ? "subscription" : "never";
+    const client = new ConsumerClient(link.env, settings, { start: { writesMarks: false, addedSince } });
     const feed = client.feed();
     const commits = new Commits({ client, committer: feed.committer, events, owned, config });
     const onProgress = (): void => feed.polled();

@@ -116,7 +116,10 @@ export class Transactions {
     };
     return {
       sendBatch,
-      send: async (record) => await sendBatch(asBatch(record)),
+      send: async (record) => {
+        checkActive();
+        return await sendBatch(asBatch(record));
+      },
       abort: () => end("ABORTING", abort),
       commit: () => end("COMMITTING", commit),
       sendOffsets: async (given) => {
