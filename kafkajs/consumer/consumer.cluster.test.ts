@@ -239,7 +239,7 @@ describe("where kafkajs skips or repeats messages", () => {
     const seen: string[] = [];
     const consumer = await subscribed(topic, {}, false);
     await consumer.run({ eachMessage: async ({ message }) => void seen.push(`${message.value}`) });
-    await cluster.admin().createPartitions([{ topic, count: 3 }]);
+    await cluster.admin().createPartitions([{ topic, partitions: 3 }]);
     await producer.send({ topic, partition: 2, value: "added" });
     await expect.poll(() => seen).toContain("added");
     await producer.send({ topic, partition: 1, value: "new" });
