@@ -10,6 +10,8 @@ export type SideName =
   | "bare TCP"
   | "bare gRPC"
   | "kafkajs"
+  | "ottla/kafkajs"
+  | "@platformatic/kafka"
   | "zlib.crc32"
   | "no authorizer"
   | "one broker";

@@ -1,7 +1,9 @@
-// The benchmarks of what runs beside the brokers: Streams, Connect, the console and the npm packages.
+// The benchmarks of what runs beside the brokers: clients, Streams, Connect, the console and the npm packages.
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
+import { startCold } from "../../bench/both-systems.ts";
 import { measureChecksum } from "../../bench/checksum.ts";
+import { measureNodeClients, peerVersions } from "../../bench/clients/clients.ts";
 import { type Bench, inSequence } from "../../bench/compare.ts";
 import { measureConnect } from "../../bench/connect.ts";
 import { measureConsole } from "../../bench/console.ts";
@@ -20,6 +22,10 @@ const isClone = import.meta.url.endsWith(".ts");
 const count = wholeNumber(1);
 
 export function addApplicationCommands(bench: Command): void {
+  withBench(bench.command("clients"))
+    .description("Ottla's client and ottla/kafkajs beside kafkajs and @platformatic/kafka")
+    .option("--messages <n>", "messages that the consumers read (500,000; with --quick 20,000)", count)
+    .action(benchClients);
   withBench(bench.command("streams"))
     .description("Streams: stateless map, count by key, and time to the first result")
     .option("--records <n>", "records per pass (2,000,000; with --quick 200,000)", count)
@@ -65,6 +71,17 @@ export function addApplicationCommands(bench: Command): void {
     .action(({ kafka: _, against: __, ...options }: BenchCommandOptions, command: Command) =>
       runBench(options, command, measureChecksum, false),
     );
+}
+
+function benchClients(options: Options<{ messages?: number }>, command: Command): Promise<void> {
+  peerVersions();
+  const { quick, messages = quick ? 20_000 : 500_000, built: isBuilt = false } = options;
+  const work: Parameters<typeof runBench>[2] = (bench, systems) =>
+    inSequence(systems, async (system) => {
+      await using cluster = await startCold(system, "os", { brokers: 1 });
+      return await measureNodeClients(bench, cluster, { messages, isBuilt });
+    });
+  return runBench(options, command, work, false);
 }
 
 function benchStreams(

@@ -59,6 +59,7 @@ describe("the load flags that benchmarks inherit", () => {
       "produce latency ceilings fetch end-to-end partitions groups transactions security cleaning";
     expect(found).toEqual({
       ...Object.fromEntries(usesAll.split(" ").map((name) => [name, []])),
+      clients: all.slice(2),
       console: all,
       connect: all,
       streams: all,

@@ -14,6 +14,7 @@ const refused: Readonly<Record<string, readonly string[]>> = {
   import: [...load, "--against-config"],
   testing: [...load, "--against-config"],
   checksum: [...load, "--against-config"],
+  clients: [...shape, ...warmUp, "--against-config"],
   connect: load,
   streams: load,
   start: load,

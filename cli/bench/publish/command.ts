@@ -15,12 +15,13 @@ import { benchOf } from "../measure.ts";
 import { chosen } from "../options.ts";
 import { systemsOf } from "../systems.ts";
 import { filesOf, pageName, resultsName } from "./page.ts";
-import { objectionTo, type Results, sections } from "./results.ts";
+import { objectionTo, type Results, sections, today, without } from "./results.ts";
 import { Run, secondsSince } from "./run.ts";
 import { measurements } from "./sections.ts";
 
 interface PublishOptions {
   only?: string;
+  clients?: boolean;
   quick?: boolean;
   from?: string;
   data: string;
@@ -30,12 +31,13 @@ interface PublishOptions {
 const root = join(import.meta.dirname, "../../..");
 const reference = join(root, "docs/reference");
 const readPage = (): string => readFileSync(join(reference, pageName), "utf8");
+const readResults = (file: string): Results => JSON.parse(readFileSync(file, "utf8"));
 
 async function emptyResults(data: string): Promise<Results> {
   const [jar = ""] = globSync("kafka-clients-*.jar", { cwd: await kafkaLibs() });
   const java = spawnSync("java", ["-version"], { encoding: "utf8" }).stderr;
   return {
-    date: new Date().toISOString().slice(0, 10),
+    date: today(),
     isPartial: true,
     machine: thisMachine(),
     readAheadKiB: readAheadKiBOf(data),
@@ -55,14 +57,16 @@ async function emptyResults(data: string): Promise<Results> {
 
 /** Saves the results in `draft` after each section. */
 async function measure(
-  { only, quick = false, data, build }: PublishOptions,
+  { only, clients = false, quick = false, data, build }: PublishOptions,
   draft: string,
 ): Promise<Results> {
-  const wanted = chosen(only, sections, "--only");
+  const wanted = chosen(clients ? "clients" : only, sections, "--only");
   const beganMs = performance.now();
   const say = (text: string): void => progress(`${(secondsSince(beganMs) / 60).toFixed(1)} min  ${text}`);
   endOnSignals();
-  const results = await emptyResults(data);
+  const results = clients
+    ? without(readResults(join(reference, resultsName)), "clients")
+    : await emptyResults(data);
   // A page without its markers is refused now, and not after the run.
   filesOf(results, readPage());
   if (build) execFileSync(process.execPath, [join(root, "scripts/build.ts")], { stdio: "inherit" });
@@ -83,7 +87,7 @@ async function measure(
     // The single brokers are not needed from here on.
     if (sections.indexOf(name) >= sections.indexOf("produce-3")) await run.stopClusters(1);
     await run.section(name, measurements[name]);
-    results.isPartial = quick || at + 1 < sections.length;
+    if (!clients) results.isPartial = quick || at + 1 < sections.length;
     write(draft, { [resultsName]: JSON.stringify(results) });
   }
   for (const brokers of [1, 3]) await run.stopClusters(brokers);
@@ -102,8 +106,7 @@ async function publish(options: PublishOptions): Promise<void> {
   const draft = mkdtempSync(join(tmpdir(), "ottla-publish-"));
   progress(`the results are saved in ${join(draft, resultsName)}`);
   const { from } = options;
-  const results: Results =
-    from === undefined ? await measure(options, draft) : JSON.parse(readFileSync(from, "utf8"));
+  const results = from === undefined ? await measure(options, draft) : readResults(from);
   const objection = objectionTo(results);
   const folder = objection === null ? reference : draft;
   const files = filesOf(results, readPage());
@@ -124,6 +127,13 @@ export const publishCommand: Command = new Command("npm run bench:publish --")
     new Option("--from <file>", "write the page from saved results instead of measuring").conflicts([
       "only",
       "quick",
+    ]),
+  )
+  .addOption(
+    new Option("--clients", "measure only the clients, and keep the other published results").conflicts([
+      "only",
+      "quick",
+      "from",
     ]),
   )
   .option("--data <folder>", "where to keep the temporary data of both systems", tmpdir())

@@ -1,6 +1,7 @@
 // Turns the results of the published run into the tables of the benchmarks page, and into its charts. Each
 // table replaces the text between `<!-- NAME -->` and `<!-- end -->`.
 import { figure } from "../../../base/svg.ts";
+import { clientCases } from "../../../bench/clients/clients.ts";
 import { median, ratioOf, type Spread, spread } from "../../../bench/measure/row.ts";
 import { type ChartSeries, chartFile } from "../chart.ts";
 import { ratioChart } from "./ratio-chart.ts";
@@ -104,6 +105,28 @@ function warmUpText({ warmUps, repeated }: Results): string {
   ].join("\n");
 }
 
+function clientsText(results: Results): string {
+  if (results.clients === undefined) return "Not measured.";
+  const { date, machine, versions } = results.clients;
+  const sides = ["kafkajs", "@platformatic/kafka", "ottla/kafkajs", "ottla"];
+  const cell = (key: string, side: string): string => {
+    const runs = runsOf(results, key, side);
+    const ratio = side === "kafkajs" ? null : ratioOf(runs, runsOf(results, key, "kafkajs"));
+    return runs.length === 0 ? "" : valueText(runs, ratio ? ` (**${ratio.median.toFixed(2)}**)` : "");
+  };
+  const rows = Object.entries(clientCases).map(([key, label]) => [
+    label,
+    ...sides.map((side) => cell(`clients ${key}`, side)),
+  ]);
+  return [
+    `${table(["", ...sides.map((side) => `\`${side}\``)], rows)}\n`,
+    `Measured on ${date}: ${machine.cores} cores (${machine.cpu.trim()}), Node ${machine.node.slice(1)};`,
+    `${Object.entries(versions)
+      .map((entry) => entry.join(" "))
+      .join(", ")}.`,
+  ].join("\n");
+}
+
 function blocksOf(results: Results): Record<string, string> {
   const head = ["Ottla", "Kafka", "Ratio"];
   const compared = (first: string, rows: readonly Row[], names = head): string =>
@@ -164,6 +187,7 @@ function blocksOf(results: Results): Record<string, string> {
       ],
       head.slice(0, 2),
     ),
+    clients: clientsText(results),
     streams: compared("", [...streams, row("Start to first result", "streams start", " ms")]),
     connect: compared("", [
       ...connect,

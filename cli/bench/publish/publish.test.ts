@@ -83,7 +83,8 @@ describe("the published run", () => {
 });
 
 describe("the page", () => {
-  const names = "machine warm-up produce fetch checksum latency partitions failover start streams connect";
+  const names =
+    "machine warm-up produce fetch checksum latency partitions failover start clients streams connect";
   const empty = names
     .split(" ")
     .map((name) => `About ${name}.\n<!-- ${name} -->\n<!-- end -->\n`)

@@ -5,6 +5,7 @@ import type { Machine } from "../../../bench/systems/bench-cluster.ts";
 export const sections = [
   "checksum",
   "start",
+  "clients",
   "produce-1",
   "fetch",
   "streams",
@@ -35,6 +36,8 @@ export interface Results {
   /** Read-ahead of the data disk; null if unknown. */
   readAheadKiB: number | null;
   versions: Record<"ottla" | "kafka" | "java" | "checksum", string>;
+  /** The section `clients` can be measured by itself, so it has its own date, machine and versions. */
+  clients?: { date: string; machine: Machine; versions: Record<string, string> };
   /** How long each section took, including the start and the warm-up of its clusters. */
   seconds: Partial<Record<Section, number>>;
   /** The error of each section that did not finish. */
@@ -44,6 +47,16 @@ export interface Results {
   warmUps: WarmUpResult[];
   /** The value of each run, by `SECTION ROW` and by side. */
   figures: Record<string, Record<string, number[]>>;
+}
+
+/** The results without anything that the section has measured. */
+export function without(results: Results, section: Section): Results {
+  const figures = Object.entries(results.figures).filter(([key]) => !key.startsWith(`${section} `));
+  return { ...results, figures: Object.fromEntries(figures) };
+}
+
+export function today(): string {
+  return new Date().toISOString().slice(0, 10);
 }
 
 /** Why the results must not be published; null if they may. */

@@ -1,14 +1,17 @@
-// What each section of the published run measures. The sizes and limits keep the whole run within 45 minutes
+// What each section of the published run measures. The sizes and limits keep the whole run within 50 minutes
 // on two cores.
 import { setTimeout as sleep } from "node:timers/promises";
+import { version } from "../../../base/version.ts";
+import { startCold } from "../../../bench/both-systems.ts";
 import { measureChecksum } from "../../../bench/checksum.ts";
+import { measureNodeClients, peerVersions } from "../../../bench/clients/clients.ts";
 import { inSequence } from "../../../bench/compare.ts";
 import { measureConnect } from "../../../bench/connect.ts";
 import { oneRound } from "../../../bench/failover/failover.ts";
 import { fetching } from "../../../bench/fetch.ts";
 import { megabytesPerSecond } from "../../../bench/load/results.ts";
 import { runLoad, targetOf } from "../../../bench/load/run-load.ts";
-import { residentMiBOf } from "../../../bench/measure/machine.ts";
+import { residentMiBOf, thisMachine } from "../../../bench/measure/machine.ts";
 import { createdAndLed } from "../../../bench/partitions.ts";
 import { type BatchName, produceOnce, produceTo, throughput } from "../../../bench/produce.ts";
 import { measureStart } from "../../../bench/start.ts";
@@ -17,7 +20,7 @@ import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
 import { withDeleted, withTopic } from "../../../bench/topics.ts";
 import type { WarmUpWith } from "../../../bench/warm-up.ts";
 import { launcher } from "../../launch/broker-process.ts";
-import type { Section, Variant } from "./results.ts";
+import { type Section, today, type Variant } from "./results.ts";
 import type { Run, Side, WarmUpTimes } from "./run.ts";
 
 const batchNames: readonly BatchName[] = ["16", "64", "single"];
@@ -93,6 +96,16 @@ async function fetch(run: Run): Promise<void> {
     const measure = async ({ cluster }: Side) => ({ [size]: await rateOf(cluster, size) });
     await run.alternate(sides, { [size]: "MB/s" }, measure, ratePairs);
   }
+}
+
+/** Has its own broker, which the clients warm up, so that it measures the same when it runs by itself. */
+async function clients(run: Run): Promise<void> {
+  const versions = { Ottla: version, ...peerVersions() };
+  run.results.clients = { date: today(), machine: thisMachine(), versions };
+  await using cluster = await startCold(run.systems[0], "os", { brokers: 1 });
+  const times = run.isQuick ? {} : { pairs: ratePairs, warmupMs: 1_500, measureMs: 700 };
+  const shape = { messages: run.isQuick ? 20_000 : 300_000, isBuilt: true };
+  await measureNodeClients({ ...run.bench, ...times }, cluster, shape);
 }
 
 /** Streams and Connect expect Ottla's cluster first. */
@@ -191,6 +204,7 @@ async function failover(run: Run): Promise<void> {
 export const measurements: Record<Section, (run: Run) => Promise<unknown>> = {
   checksum: (run) => measureChecksum(run.bench),
   start: (run) => measureStart(run.bench, run.systems, { brokers: 3, isBuilt: true, flush: "durable" }),
+  clients,
   "produce-1": (run) => produce(run, 1, withOs),
   fetch,
   streams,
