@@ -502,7 +502,8 @@ export class Connection {
   }
 
   #reportCompleted(request: SentRequest, responseBytes: number): void {
-    this.#report({ kind: "completed", ...this.#infoOf(request), responseBytes });
+    // Spreading would copy the fields for every response.
+    this.#report(Object.assign(this.#infoOf(request), { kind: "completed", responseBytes } as const));
   }
 
   #reportQueue(): void {

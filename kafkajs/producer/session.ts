@@ -236,5 +236,6 @@ function resultsOf(outcomes: readonly Outcome[]): RecordMetadata[] {
       });
     }
   }
-  return [...byLeader.values()].flat();
+  // `flat` is several times slower, which shows in single sends.
+  return ([] as RecordMetadata[]).concat(...byLeader.values());
 }
