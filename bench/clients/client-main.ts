@@ -69,13 +69,14 @@ async function readOnce(driver: Driver, job: Job & { kind: "consume" }): Promise
   return { messages, unmeasured: 0, ...time };
 }
 
-/** Reads the whole topic as often as it takes to fill the time. */
+/** Reads the whole topic as often as it takes to fill the time, including that for joining the group. */
 async function consume(driver: Driver, job: Job & { kind: "consume" }): Promise<Tally> {
   const sum = { messages: 0, unmeasured: 0, seconds: 0, cpuSeconds: 0 };
+  const endMs = performance.now() + job.measureMs;
   do {
     const pass = await readOnce(driver, job);
     for (const key of ["messages", "seconds", "cpuSeconds"] as const) sum[key] += pass[key];
-  } while (sum.seconds * 1_000 < job.measureMs);
+  } while (performance.now() < endMs);
   return sum;
 }
 

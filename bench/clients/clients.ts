@@ -2,7 +2,7 @@
 // broker. Each client has its own process, and they take turns.
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { bootstrapAddresses } from "../../operations/canary/wire.ts";
 import { Child } from "../child.ts";
@@ -38,10 +38,16 @@ const peers = ["kafkajs", "@platformatic/kafka"] as const;
 const shape = { partitions: 6, replicas: 1, flush: "os" };
 
 /** Throws if a peer is missing, or if `kafkajs` is the stand-in for Ottla's replacement. */
-export function peerVersions(from: string = import.meta.url): Record<(typeof peers)[number], string> {
+export function peerVersions(
+  folder: string = fileURLToPath(new URL(".", import.meta.url)),
+): Record<(typeof peers)[number], string> {
   const versionOf = (name: string): string => {
-    const folders = createRequire(from).resolve.paths(name) ?? [];
-    const file = folders.map((folder) => join(folder, name, "package.json")).find(existsSync);
+    // Not `require.resolve`, since a package need not export its package.json. NODE_PATH is not for `import`.
+    const searched = createRequire(join(folder, "index.js")).resolve.paths(name) ?? [];
+    const file = searched
+      .filter((modules) => folder.startsWith(dirname(modules)))
+      .map((modules) => join(modules, name, "package.json"))
+      .find(existsSync);
     const manifest = file === undefined ? null : JSON.parse(readFileSync(file, "utf8"));
     if (manifest !== null && !/ottla/i.test(manifest.description ?? "")) return manifest.version;
     const remedy = `npm install --no-save ${peers.join(" ")}`;

@@ -5,6 +5,8 @@ import type * as KafkaJs from "kafkajs";
 export const clientNames = ["ottla", "ottla/kafkajs", "kafkajs", "@platformatic/kafka"] as const;
 export type ClientName = (typeof clientNames)[number];
 
+type KafkaJsApi = Pick<typeof KafkaJs, "Kafka" | "Partitioners" | "logLevel">;
+
 export interface Place {
   brokers: string[];
   topic: string;
@@ -36,7 +38,7 @@ export async function driverOf(name: ClientName): Promise<Driver> {
   if (name === "ottla") return await native();
   if (name === "@platformatic/kafka") return await platformatic();
   if (name === "kafkajs") return kafkajs((await import("kafkajs")).default);
-  return kafkajs((await import("../../kafkajs/index.ts")) as unknown as typeof KafkaJs);
+  return kafkajs((await import("../../kafkajs/index.ts")) as unknown as KafkaJsApi);
 }
 
 function inTurn<Item>(items: readonly Item[]): () => Item {
@@ -78,7 +80,7 @@ async function native(): Promise<Driver> {
   };
 }
 
-function kafkajs({ Kafka, Partitioners, logLevel }: typeof KafkaJs): Driver {
+function kafkajs({ Kafka, Partitioners, logLevel }: KafkaJsApi): Driver {
   const kafkaAt = (brokers: string[]): KafkaJs.Kafka => new Kafka({ brokers, logLevel: logLevel.NOTHING });
   return {
     async producer({ brokers, topic }, calls) {

@@ -1,4 +1,4 @@
-// The benchmarks of what runs beside the brokers: clients, Streams, Connect, the console and the npm packages.
+// The benchmarks of what runs beside the brokers: clients, Streams, Connect, the console and the packages.
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { startCold } from "../../bench/both-systems.ts";

@@ -112,6 +112,17 @@ describe("ottla bench", () => {
     expect(rows[0]!.ratios["bare TCP"]!.median).toBeGreaterThan(0);
   });
 
+  it("clients: four clients send and consume, and every message is counted", {
+    timeout: 120_000,
+  }, async () => {
+    const least = ["--quick", "--seconds", "1", "--warmup", "0", "--messages", "5000"];
+    const { code, output, json } = await bench("clients", ...least);
+    expect(code, output).toBe(0);
+    const { rows, missing } = json() as BenchReport;
+    expect(missing).toEqual([]);
+    expect(rows.map(({ sides }) => Object.keys(sides).length)).toEqual([4, 4, 4, 4, 3]);
+  });
+
   it("groups: membership changes, commits, idle groups, throughput", { timeout: 120_000 }, async () => {
     using folder = temporaryFolder("ottla-plot-");
     const plot = join(folder.path, "plot.svg");

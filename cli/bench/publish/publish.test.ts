@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
 import { benchOf } from "../measure.ts";
 import { filesOf } from "./page.ts";
-import { objectionTo, type Results } from "./results.ts";
+import { objectionTo, type Results, without } from "./results.ts";
 import { Run } from "./run.ts";
 
 function resultsWith(more: Partial<Results> = {}): Results {
@@ -103,6 +103,18 @@ describe("the page", () => {
     expect(page.replace(/(?<=-->\n)\n[^<]*(?=<!-- end)/g, "")).toBe(empty);
     expect(filesOf(results, page)).toEqual(files);
     expect(Object.values(files).join()).not.toContain("NaN");
+  });
+
+  it("dates the clients separately, and keeps the other figures when they are measured again", () => {
+    const clients = { date: "2026-03-04", machine: results.machine, versions: { kafkajs: "2.2.4" } };
+    const figures = {
+      ...results.figures,
+      "clients send 100": { kafkajs: [10, 20, 30], ottla: [40, 60, 150] },
+    };
+    const page = filesOf({ ...results, clients, figures }, empty)["benchmarks.md"]!;
+    expect(page).toContain("| Sending 100 per call | 20 | | | 60 (**4.00**) |");
+    expect(page.match(/(?<=Measured on )[\d-]+/g)).toEqual(["2026-01-02", "2026-03-04"]);
+    expect(without({ ...results, figures }, "clients")).toEqual(results);
   });
 
   it("is refused if a marker is missing", () => {
