@@ -19,6 +19,26 @@ const noHeaders: readonly RecordHeader[] = [];
 /** For each record: offset delta, timestamp delta, and the position and length of its key and its value. */
 const fieldCount = 6;
 
+type BufferClass = new (memory: ArrayBufferLike, byteOffset: number, length: number) => Buffer;
+/** The class that `subarray` instantiates. Calling it directly takes less than half the time. */
+const BufferView = (Buffer as unknown as { [Symbol.species]: BufferClass })[Symbol.species];
+
+/** Makes views of a buffer. Positions are not checked against its end, so they must come from the index. */
+export class Views {
+  readonly #memory: ArrayBufferLike;
+  readonly #start: number;
+
+  constructor({ buffer, byteOffset }: Uint8Array) {
+    this.#memory = buffer;
+    this.#start = byteOffset;
+  }
+
+  /** Null for the length -1. */
+  at(position: number, length: number): Buffer | null {
+    return length < 0 ? null : new BufferView(this.#memory, this.#start + position, length);
+  }
+}
+
 /** A record whose key and value are still part of its batch. A length of -1 stands for null. */
 export class IndexedRecord implements ReadRecord {
   declare readonly offset: number;
@@ -29,6 +49,7 @@ export class IndexedRecord implements ReadRecord {
   declare readonly keyLength: number;
   declare readonly valueAt: number;
   declare readonly valueLength: number;
+  declare private readonly views: Views;
 
   constructor(index: BatchIndex, number: number) {
     const { fields } = index;
@@ -41,21 +62,23 @@ export class IndexedRecord implements ReadRecord {
     this.keyLength = fields[at + 3]!;
     this.valueAt = fields[at + 4]!;
     this.valueLength = fields[at + 5]!;
+    this.views = index.views;
   }
 
   /** A new view for each call, like `value`. */
   get key(): Uint8Array | null {
-    return this.keyLength < 0 ? null : this.bytes.subarray(this.keyAt, this.keyAt + this.keyLength);
+    return this.views.at(this.keyAt, this.keyLength);
   }
 
   get value(): Uint8Array | null {
-    return this.valueLength < 0 ? null : this.bytes.subarray(this.valueAt, this.valueAt + this.valueLength);
+    return this.views.at(this.valueAt, this.valueLength);
   }
 }
 
 interface BatchIndex {
   /** The records, decompressed. */
   readonly bytes: Buffer;
+  readonly views: Views;
   readonly baseOffset: number;
   readonly baseTimestamp: number;
   readonly fields: readonly number[];
@@ -66,6 +89,7 @@ interface BatchIndex {
 export class IndexedRecords implements RecordList<IndexedRecord> {
   static readonly none = new IndexedRecords({
     bytes: Buffer.alloc(0),
+    views: new Views(Buffer.alloc(0)),
     baseOffset: 0,
     baseTimestamp: 0,
     fields: [],
@@ -107,7 +131,7 @@ export class IndexedRecords implements RecordList<IndexedRecord> {
     }
     if (!cursor.atEnd) throw new ProtocolError(`the batch at ${at} holds more than its ${count} records`);
     const baseTimestamp = isLogAppendTime ? maxTimestamp : header.baseTimestamp(stored, at);
-    return new IndexedRecords({ bytes, baseOffset, baseTimestamp, fields, headers });
+    return new IndexedRecords({ bytes, views: new Views(bytes), baseOffset, baseTimestamp, fields, headers });
   }
 
   /** `index` counts from the first record. */

@@ -1,6 +1,7 @@
 // The batch and the messages that a handler gets. Their bytes are copies: a handler may change them in place,
 // and what it leaves unresolved comes again from the same fetch.
 import type { IHeaders, Batch as KafkaJSBatch, KafkaMessage } from "kafkajs";
+import { Views } from "../../client/consumer/indexed-records.ts";
 import type { FedBatch } from "../../client/consumer/partition-feed.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import { batch as header } from "../../proto/batch/header.ts";
@@ -63,7 +64,7 @@ export class Batch implements KafkaJSBatch {
 function addMessages(messages: KafkaMessage[], { stored, records }: FedBatch, from: number): void {
   if (records.length === 0) return;
   const batchContext = contextOf(stored);
-  const bytes = Buffer.from(records.at(0)!.bytes);
+  const views = new Views(Buffer.from(records.at(0)!.bytes));
   let lastTimestamp = Number.NaN;
   let timestampText = "";
   for (let index = 0; index < records.length; index++) {
@@ -76,8 +77,8 @@ function addMessages(messages: KafkaMessage[], { stored, records }: FedBatch, fr
       attributes: 0,
       timestamp: timestampText,
       offset: String(offset),
-      key: keyLength < 0 ? null : bytes.subarray(keyAt, keyAt + keyLength),
-      value: valueLength < 0 ? null : bytes.subarray(valueAt, valueAt + valueLength),
+      key: views.at(keyAt, keyLength),
+      value: views.at(valueAt, valueLength),
       headers: headers.length === 0 ? {} : headerObject(headers),
       isControlRecord: false,
       batchContext,
