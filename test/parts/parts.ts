@@ -321,7 +321,7 @@ export const parts: readonly Part[] = [
     about: "the replacement for kafkajs beside kafkajs itself: generated programs, mixed groups; tracing",
     files: ["{kafkajs,otel,test/kafkajs}/**/*.cluster.test.ts"],
     needs: [],
-    covers: ["kafkajs/", "client/"],
+    covers: ["kafkajs/", "otel/", "client/"],
   },
   {
     name: "consensus",

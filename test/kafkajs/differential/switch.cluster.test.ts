@@ -1,18 +1,27 @@
-// test: a service can switch from kafkajs to the replacement without moving its keys.
-import { Kafka, logLevel, Partitioners } from "kafkajs";
-import { expect, it } from "vitest";
-import { Cluster } from "../../../testing/index.ts";
+// test: a service under load switches from kafkajs to the replacement one instance at a time, and back. No
+// message is lost or repeated, no partition has two owners, and keys stay on their partitions.
+import { describe, expect, it } from "vitest";
+import { clusterKinds } from "../../conformance/cluster-kinds.ts";
+import { compare } from "./comparison.ts";
+import { rollingSwitch } from "./generator.ts";
+import type { Side } from "./program.ts";
+import { replacement } from "./stage.ts";
 
-it("puts each key on the partition where kafkajs puts it", async () => {
-  await using cluster = await Cluster.start({ brokers: 1 });
-  await cluster.createTopic("orders", { partitions: 7 });
-  const kafka = new Kafka({ brokers: [cluster.bootstrap], logLevel: logLevel.NOTHING });
-  const theirs = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
-  const ours = cluster.producer();
-  await theirs.connect();
-  for (const key of ["a", "ab", "abc", "abcd", "Zürich"]) {
-    const [sent] = await theirs.send({ topic: "orders", messages: [{ key, value: "" }] });
-    expect((await ours.send({ topic: "orders", key, value: "" })).partition).toBe(sent?.partition);
-  }
-  await theirs.disconnect();
+describe.concurrent.each(clusterKinds)("on $name", ({ start }) => {
+  it.each([
+    { assigner: "default", partitioner: "DefaultPartitioner" },
+    { assigner: "custom", partitioner: "LegacyPartitioner" },
+  ] as const)("with the $assigner assigner and $partitioner", { timeout: 300_000 }, async (settings) => {
+    const { bootstrap, stop } = await start({ brokers: 1 });
+    await using _cluster = { [Symbol.asyncDispose]: stop };
+    const leaders = new Set<Side>();
+    const onMixedLeader = (side: Side): unknown => leaders.add(side);
+    const found = await compare(rollingSwitch(settings), replacement, {
+      bootstrap,
+      patienceMs: 45_000,
+      onMixedLeader,
+    });
+    expect(found?.text).toBeUndefined();
+    expect([...leaders].sort()).toEqual(["old", "tested"]);
+  });
 });
