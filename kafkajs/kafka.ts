@@ -14,6 +14,7 @@ import { createAdmin } from "./admin/admin.ts";
 import { createConsumer } from "./consumer/consumer.ts";
 import type { KafkaContext } from "./link/cluster-link.ts";
 import { createLogger } from "./logger.ts";
+import { pickConsumerOptions, pickKafkaOptions, pickProducerOptions } from "./option-names.ts";
 import { createProducer } from "./producer/producer.ts";
 
 export class Kafka {
@@ -22,7 +23,7 @@ export class Kafka {
   constructor(config: KafkaConfig) {
     const listeners = new Set<KafkaContext["committedByTransaction"]>();
     this.#context = {
-      config: { ...config },
+      config: pickKafkaOptions(config),
       logger: createLogger(config.logLevel, config.logCreator),
       committedByTransaction: (groupId, topics) => {
         for (const listener of listeners) listener(groupId, topics);
@@ -36,14 +37,17 @@ export class Kafka {
 
   producer(options: ProducerConfig = {}): Producer {
     return createProducer(this.#context, {
-      ...options,
+      ...pickProducerOptions(options),
       retry: { ...this.#context.config.retry, ...options.retry },
     });
   }
 
   consumer(options: ConsumerConfig = {} as ConsumerConfig): Consumer {
     const { retry = { retries: 5 } } = options;
-    return createConsumer(this.#context, { ...options, retry: { ...this.#context.config.retry, ...retry } });
+    return createConsumer(this.#context, {
+      ...pickConsumerOptions(options),
+      retry: { ...this.#context.config.retry, ...retry },
+    });
   }
 
   admin(options: AdminConfig = {}): Admin {

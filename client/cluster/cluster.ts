@@ -12,7 +12,7 @@ import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import type { MetadataResponse } from "../../proto/kafka/generated/messages.ts";
 import type { Connection, RequestBody, RequestOptions } from "../connection/connection.ts";
 import { ConnectionPool, type ConnectionPurpose } from "../connection/connection-pool.ts";
-import { asError, ClientError, isRefusal, isRetriable } from "../errors.ts";
+import { asError, ClientError, isRefusal, isRetriable, RequestTimeoutError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import { type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { closedError, Sleeper } from "../timers.ts";
@@ -23,7 +23,7 @@ import { TopicIds } from "./topic-ids.ts";
 
 /** If a broker has not responded after this time, the request is also sent to another one. */
 const nextBrokerAfterMs = 400;
-/** Metadata is small; a broker that needs longer than this is not worth waiting for. */
+/** Metadata is small; a broker that needs longer than this is not worth waiting for, unless all do. */
 const metadataTimeoutMs = 5_000;
 /** The backoff between refreshes resets after a pause of this length. */
 const quietMs = 1_000;
@@ -62,6 +62,8 @@ export class Cluster {
   #lastRefreshMs = Number.NEGATIVE_INFINITY;
   #ageTimer: Timer | null = null;
   #lastProblem: Error | null = null;
+  /** How many refreshes in a row were too slow at every broker. */
+  #timeouts = 0;
 
   constructor(env: ClientEnv, options: ConnectionOptions) {
     this.#env = env;
@@ -319,8 +321,9 @@ export class Cluster {
       const allowAutoTopicCreation = this.#isRefreshNeeded && this.#options.allowAutoTopicCreation;
       this.#isRefreshNeeded = false;
       const body = { topics, allowAutoTopicCreation };
-      const timeoutMs = Math.min(metadataTimeoutMs, this.#options.requestTimeoutMs);
+      const timeoutMs = Math.min(metadataTimeoutMs * 2 ** this.#timeouts, this.#options.requestTimeoutMs);
       const response = await this.toAny(apis.Metadata, body, { timeoutMs });
+      this.#timeouts = 0;
       const trusted = this.topicIds.isDisputed(response) ? await this.topicIds.confirmed(response) : response;
       if (trusted.topics.length < response.topics.length) this.requestRefresh();
       this.#lastProblem = null;
@@ -328,6 +331,7 @@ export class Cluster {
     } catch (error) {
       if (this.isClosed) return;
       this.#lastProblem = asError(error);
+      this.#timeouts = isSlowEverywhere(this.#lastProblem) ? this.#timeouts + 1 : 0;
       emitEvent(this.#options.onEvent, { kind: "metadataFailed", error: this.#lastProblem });
       this.#env.log.debug({ reason: this.#lastProblem.message }, "metadata refresh failed");
     } finally {
@@ -383,8 +387,7 @@ export class Cluster {
 
   #startAgeTimer(): void {
     this.#ageTimer?.cancel();
-    // After a failure, the callers that need metadata request the next refresh.
-    if (this.#tracked.size === 0 || this.#lastProblem !== null) return;
+    if (this.#tracked.size === 0) return;
     this.#ageTimer = this.#env.clock.after(this.#options.metadataMaxAgeMs, () => {
       this.#choice.doubt();
       this.#startRefresh(false);
@@ -410,6 +413,13 @@ export class Cluster {
     }
     return shuffled;
   }
+}
+
+/** For the error of `toAny`. */
+function isSlowEverywhere({ cause }: Error): boolean {
+  const isSlow = (failure: unknown): boolean =>
+    failure instanceof RequestTimeoutError && failure.request.api === apis.Metadata.name;
+  return cause instanceof AggregateError && cause.errors.every(isSlow);
 }
 
 /**

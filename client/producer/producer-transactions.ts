@@ -3,7 +3,6 @@ import type { Clock } from "../../base/ports/clock.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ClientError } from "../errors.ts";
 import { closedError } from "../timers.ts";
-import type { SenderTransaction } from "./produce-request.ts";
 import { Transaction, type TransactionHost } from "./transaction.ts";
 import type { TransactionSession } from "./transaction-session.ts";
 
@@ -39,12 +38,8 @@ export class ProducerTransactions {
     this.#session = deps.session;
   }
 
-  get sender(): SenderTransaction {
+  get session(): TransactionSession {
     return this.#session;
-  }
-
-  get initProblem(): Error | null {
-    return this.#session.initProblem;
   }
 
   /** See `ProducerClient.initTransactions`. */

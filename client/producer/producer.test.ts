@@ -422,6 +422,17 @@ describe("a producer", () => {
     expect(cluster.count("InitProducerId")).toBe(0);
   });
 
+  it("looks for the leader again with acks 0 if the broker has closed the connection", async () => {
+    const { cluster, producer, world } = setUp({ producer: { acks: 0 } });
+    cluster.fault = ({ api }) => (api === "Produce" ? { kind: "cutBefore" } : null);
+    await world.run(producer.send({ topic: "t", value: "refused" }));
+    await world.runFor(2_000);
+    const before = cluster.count("Metadata");
+    await world.run(producer.send({ topic: "t", value: "next" }));
+    await world.runFor(100);
+    expect(cluster.count("Metadata")).toBeGreaterThan(before);
+  });
+
   it.each(["gzip", "snappy", "lz4", "zstd"] as const)("compresses with %s", async (compression) => {
     const { cluster, producer, world } = setUp({ producer: { compression } });
     await world.run(producer.sendBatch(numbers(50).map((value) => ({ topic: "t", value }))));

@@ -111,7 +111,7 @@ export class ProducerClient implements AsyncDisposable {
       skipsLinger: () => this.#flushes.length > 0 || this.#memory.hasWaiters,
       maySend: () => this.maySend(),
     };
-    const transaction = this.#transactions?.sender ?? null;
+    const transaction = this.#transactions?.session ?? null;
     this.#sender = new Sender(env, this.#cluster, this.#settings, this.#accumulator, events, transaction);
     if (expectedTopics.length > 0) void this.#sender.connectAhead(expectedTopics);
   }
@@ -174,7 +174,12 @@ export class ProducerClient implements AsyncDisposable {
 
   /** @internal Why the request of `initTransactions` is being retried; null if it is not. */
   get initProblem(): Error | null {
-    return this.#transactions?.initProblem ?? null;
+    return this.#transactions?.session.initProblem ?? null;
+  }
+
+  /** @internal Continues with the id and epoch of a closed producer, instead of fencing all others. */
+  succeed(closed: ProducerClient): void {
+    this.#requireTransactions("succeed").session.started = closed.#transactions?.session.started ?? null;
   }
 
   /** @internal Fails all records without a result. Resolves when no request with records is in flight. */

@@ -289,7 +289,9 @@ export class Sender {
     if (connection === null) {
       this.#connect(broker);
       // The broker may be dead: then metadata must be refreshed more often than connections are tried.
-      if (this.#connectProblems.has(broker.id)) this.#cluster.requestRefresh();
+      // With acks 0, closing the connection is also how a former leader refuses records.
+      if (this.#unacknowledged.delete(broker.id) || this.#connectProblems.has(broker.id))
+        this.#cluster.requestRefresh();
       return Number.POSITIVE_INFINITY;
     }
     if (connection.throttledUntilMs > nowMs) return connection.throttledUntilMs;

@@ -61,6 +61,7 @@ export class TransactionSession implements SenderTransaction {
   /** The latest identity; null for a new producer. */
   #started: Started | null = null;
   #starting: Promise<void> | null = null;
+  #renewing: Promise<void> | null = null;
   #open: OpenTransaction | null = null;
   /** The last transaction, if it is not known whether it was committed. */
   #uncertain: OpenTransaction | null = null;
@@ -82,6 +83,15 @@ export class TransactionSession implements SenderTransaction {
 
   get isNewProtocol(): boolean {
     return this.#started?.isNewProtocol === true;
+  }
+
+  /** The latest identity. A producer that is given its predecessor's is fenced if that one would have been. */
+  get started(): Started | null {
+    return this.#started;
+  }
+
+  set started(started: Started | null) {
+    this.#started = started;
   }
 
   get initProblem(): Error | null {
@@ -289,7 +299,7 @@ export class TransactionSession implements SenderTransaction {
     this.#state = "ready";
     this.#usedAtMs = this.#env.clock.monotonicMs();
     // It rejects only when the client is closed.
-    if (present === null) this.#keepRenewing().catch(() => {});
+    this.#renewing ??= this.#keepRenewing().catch(() => {});
   }
 
   #fenceAsExpired(cause?: unknown): ClientError {

@@ -4,6 +4,7 @@ import { describeGroups } from "../admin/describe-groups.ts";
 import { KafkaJSNonRetriableError } from "../errors.ts";
 import { Instrumentation } from "../instrumentation.ts";
 import { ClusterLink, type KafkaContext } from "../link/cluster-link.ts";
+import { pickRunOptions } from "../option-names.ts";
 import { checkPauseTargets, readCommit, readSeek, subscribedTopics } from "./arguments.ts";
 import { assignerCluster } from "./assigner-cluster.ts";
 import { PartitionAssigners } from "./assigners.ts";
@@ -40,7 +41,7 @@ export function createConsumer(kafka: KafkaContext, options: ConsumerConfig): Co
       await link.topics(names);
     },
     stop: () => lifecycle.stop(),
-    run: (config = {}) => lifecycle.run({ ...config }),
+    run: async (config = {}) => await lifecycle.run(pickRunOptions(config)),
     commitOffsets: async (offsets = []) => {
       const entries = offsets.map(readCommit);
       await lifecycle.requireRun().commitOffsets(entries);

@@ -83,6 +83,28 @@ describe("the producer", { timeout: 60_000 }, () => {
     await producer.disconnect();
   });
 
+  it("sends to a topic while an earlier call waits for another one", async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    await cluster.createTopic("t", { partitions: 1 });
+    const retry = { retries: 10_000, maxRetryTime: 50 };
+    const producer = new Kafka(configOf(cluster)).producer({ retry, allowAutoTopicCreation: false });
+    await producer.connect();
+    const waiting = producer.sendBatch({ topicMessages: [record("1"), { ...record("2"), topic: "late" }] });
+    expect(await producer.send(record("3"))).toMatchObject([{ baseOffset: "0" }]);
+    await cluster.createTopic("late", { partitions: 1 });
+    expect(await waiting).toHaveLength(2);
+    await producer.disconnect();
+  });
+
+  it("does not connect in plain text if TLS is asked for by a getter or a scheme", async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    const config = { ...configOf(cluster), retry: { retries: 0 } };
+    const inherited = Object.assign(Object.create({ ssl: true }), config);
+    await expect(new Kafka(inherited).producer().connect()).rejects.toThrow();
+    const withScheme = { ...config, brokers: [`SSL://${cluster.bootstrap}`] };
+    await expect(new Kafka(withScheme).producer().connect()).rejects.toThrow("host:port");
+  });
+
   it("lets the process end after disconnect, even in an open transaction", async () => {
     await using cluster = await Cluster.start({ brokers: 1 });
     await cluster.createTopic("t", { partitions: 1 });

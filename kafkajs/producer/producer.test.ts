@@ -288,6 +288,20 @@ describe.concurrent("a transaction", () => {
     expect(valuesOf(ours)).toEqual(["with it", "fits", "with it", "fits again"]);
   });
 
+  it.each([false, true])(
+    "works after connecting again, unless it was replaced meanwhile (%s)",
+    async (isReplaced) => {
+      const ours = await runOurs(async ({ transaction, disconnect, connect }, topic) => {
+        await (await transaction()).send(one(topic, "aborted"));
+        await disconnect();
+        if (isReplaced) await cluster.producer({ transactionalId: topic }).initTransactions();
+        await connect();
+        return await outcome(transaction().then((open) => open.send(one(topic, "v")).then(open.commit)));
+      }, transactional);
+      expect(valuesOf(ours)).toEqual(isReplaced ? [] : ["v"]);
+    },
+  );
+
   it("fails once its producer is fenced, even after connecting again", async () => {
     const ours = await runOurs(async ({ transaction, disconnect, connect }, topic) => {
       const open = await transaction();

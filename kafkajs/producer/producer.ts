@@ -22,6 +22,7 @@ export function createProducer(kafka: KafkaContext, options: ProducerConfig): Pr
   const partitioner = (options.createPartitioner ?? Partitioners.DefaultPartitioner)();
   const events = new Instrumentation("producer", clientEvents, logger);
   const link = new ClusterLink(kafka, options, events);
+  const last = { transactional: null };
   let session: Session | null = null;
   /** `transaction` can open a session before `connect`, but only `connect` allows sends. */
   let isConnected = false;
@@ -31,7 +32,7 @@ export function createProducer(kafka: KafkaContext, options: ProducerConfig): Pr
     if (disconnecting !== null) await disconnecting;
     await link.connect();
     if (disconnecting !== null || !link.isConnected) throw new KafkaJSError("The producer is disconnected");
-    session ??= new Session({ kafka, options, link, logger, partitioner });
+    session ??= new Session({ kafka, options, link, logger, partitioner, last });
     return session;
   };
   const readCall = (batch: ProducerBatch, isIdempotent: boolean): Call => {

@@ -12,6 +12,7 @@ import type { ProducerOptions } from "../../client/producer/producer-options.ts"
 import { encodedTopic } from "../../client/producer/record.ts";
 import { closedError } from "../../client/timers.ts";
 import { translateError } from "../error-translation.ts";
+import { KafkaJSProtocolError } from "../errors.ts";
 import type { ClusterLink, KafkaContext } from "../link/cluster-link.ts";
 import { RetrySchedule, retrySettings } from "../retry.ts";
 import { producerError, retryBudgetMs, retryDelays } from "./failures.ts";
@@ -23,6 +24,8 @@ export interface SessionDeps {
   readonly link: ClusterLink;
   readonly logger: Logger;
   readonly partitioner: Partitioner;
+  /** Outlasts sessions, so that a replaced producer that connects again does not fence its successor. */
+  readonly last: { transactional: ProducerClient | null };
 }
 
 /** A native producer, or its transaction. */
@@ -75,10 +78,14 @@ export class Session {
 
   get transactional(): ProducerClient {
     const { transactionalId, transactionTimeout } = this.#deps.options;
-    this.#transactional ??= this.#createProducer({
+    if (this.#transactional !== null) return this.#transactional;
+    const { last } = this.#deps;
+    this.#transactional = this.#createProducer({
       transactionalId: String(transactionalId),
       transactionTimeoutMs: Math.min(Math.ceil(transactionTimeout ?? 60_000), int32Max),
     });
+    if (last.transactional !== null) this.#transactional.succeed(last.transactional);
+    last.transactional = this.#transactional;
     return this.#transactional;
   }
 
@@ -127,21 +134,31 @@ export class Session {
   async #sendLater(target: Target, call: Call): Promise<RecordMetadata[]> {
     const names = [...call.messages.keys()];
     const earlier = names.map((name) => this.#waiting.get(name));
-    const turn = Promise.withResolvers<void>();
-    for (const name of names) this.#waiting.set(name, turn.promise);
+    const turns = new Map(names.map((name) => [name, Promise.withResolvers<void>()]));
+    for (const [name, turn] of turns) this.#waiting.set(name, turn.promise);
+    const endTurn = (name: string): void => {
+      const turn = turns.get(name)!;
+      turn.resolve();
+      if (this.#waiting.get(name) === turn.promise) this.#waiting.delete(name);
+    };
+    // A topic that is missing must not hold up other calls to those that exist.
+    const onFailure = (): void => {
+      for (const [index, name] of names.entries())
+        if (this.#cluster.cache.topic(name) !== null && this.#cluster.cache.failureOf(name) === null)
+          void Promise.resolve(earlier[index]).then(() => endTurn(name));
+    };
     try {
-      const [found] = await Promise.allSettled([this.#lookUp(names), ...earlier]);
+      const [found] = await Promise.allSettled([this.#lookUp(names, onFailure), ...earlier]);
       if (found.status === "rejected") throw found.reason;
       // Not awaited: the next call has its turn as soon as these messages are queued.
       return this.#write(target, call, found.value);
     } finally {
-      turn.resolve();
-      for (const name of names) if (this.#waiting.get(name) === turn.promise) this.#waiting.delete(name);
+      for (const name of names) endTurn(name);
     }
   }
 
   /** Stops at `close`, after which the link would connect again. */
-  async #lookUp(names: readonly string[]): Promise<TopicInfo[]> {
+  async #lookUp(names: readonly string[], onFailure: () => void): Promise<TopicInfo[]> {
     const { link, options } = this.#deps;
     const schedule = new RetrySchedule(options.retry);
     while (!this.#cluster.isClosed) {
@@ -149,6 +166,7 @@ export class Session {
         return await link.topics(names);
       } catch (error) {
         if (this.#cluster.isClosed) break;
+        if (error instanceof KafkaJSProtocolError) onFailure();
         await this.#cluster.sleeper.sleep(schedule.delayAfter(translateError(error))).catch(() => {});
       }
     }
