@@ -122,7 +122,8 @@ export class AddressWatch implements AddressObserver {
     const where = addressText(connection.address);
     // A coordinator can be found before any metadata.
     const metadata = cache.brokers.length === 0 ? this.#source.refreshed() : null;
-    const lookup = clusterIdAt(connection, this.#options.connectTimeoutMs).catch((error: unknown) => {
+    const timeoutMs = Math.min(this.#options.connectTimeoutMs, this.#options.requestTimeoutMs);
+    const lookup = clusterIdAt(connection, timeoutMs).catch((error: unknown) => {
       // None of the caller's requests has been sent.
       throw new ClientError("CONNECT_FAILED", `connect to ${where}: ${asError(error).message}`, {
         cause: error,

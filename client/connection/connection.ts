@@ -378,7 +378,7 @@ export class Connection {
     const body = { clientSoftwareName: softwareName, clientSoftwareVersion: softwareVersion };
     const request = (version: number): Promise<ApiVersionsResponse> =>
       this.request(apis.ApiVersions, body, {
-        timeoutMs: this.#settings.connectTimeoutMs,
+        timeoutMs: Math.min(this.#settings.connectTimeoutMs, this.#settings.requestTimeoutMs),
         versions: { min: version, max: version },
       });
     let response = await request(apiVersionsVersion);

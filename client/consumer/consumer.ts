@@ -87,6 +87,7 @@ interface ConsumerRole {
   readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
   readonly start?: Partial<StartRole>;
   readonly mayReset?: MayReset;
+  readonly resetsAtOnce?: boolean;
   /** Overrides `isolation` per topic, for the records of partitions that the group assigns. */
   readonly isolationOf?: (topic: string) => ConsumerSettings["isolation"];
   /** Makes the consumer return DeferredRecords for these definitions, which the caller decodes itself. */
@@ -140,6 +141,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const cluster = new Cluster(env, settings);
     const check = new PositionCheck(env, cluster, settings, offsetResetOf);
     check.mayReset = role.mayReset;
+    check.resetsAtOnce = role.resetsAtOnce ?? false;
     const topics = new TopicTable(options.topics ?? null);
     const schemas = new BoundTopics(env, settings);
     const assigned = new AssignedPartitions({

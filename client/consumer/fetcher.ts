@@ -388,6 +388,7 @@ export class RecordFetcher {
       })
       .finally(() => {
         reader.endLocating(version);
+        if (reader.version !== version) this.#onArrival();
         this.wake();
       });
   }

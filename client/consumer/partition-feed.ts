@@ -71,17 +71,6 @@ export class PartitionFeed {
     this.#deps.wakeFetcher();
   }
 
-  /**
-   * If the offset is after the log's end, applies `offsetReset` and resolves with true. A fetch would first
-   * wait for the log to grow, and "latest" would then skip what had arrived meanwhile.
-   */
-  async resetIfBeyondEnd(reader: PartitionReader, offset: number): Promise<boolean> {
-    const { check } = this.#deps;
-    if (offset <= reader.highWatermark || !(await check.isBeyondEnd(reader, offset))) return false;
-    await this.seekToEdge(reader, check.offsetResetOf(reader.topic) === "earliest" ? "earliest" : "latest");
-    return true;
-  }
-
   /** If a leader change has removed records that were read, continues with those that replaced them. */
   passTruncation(reader: PartitionReader): LogTruncationError | null {
     const { failure } = reader;

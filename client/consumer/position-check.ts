@@ -30,6 +30,11 @@ export type MayReset = (
 
 export class PositionCheck {
   mayReset: MayReset | undefined;
+  /**
+   * Resets a position beyond the end without waiting for another leader, unless it has a leader epoch. While
+   * it waits, the log can grow past an offset that was simply wrong.
+   */
+  resetsAtOnce = false;
   readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
@@ -77,12 +82,6 @@ export class PositionCheck {
       ),
     ]);
     return queries.map((query) => results.get(query)!);
-  }
-
-  /** Whether the offset is after the partition's high watermark. */
-  async isBeyondEnd({ topic, partition }: TopicPartition, offset: number): Promise<boolean> {
-    const [end] = await this.#list([{ topic, partition, timestamp: listOffsetsAt.latest }], false);
-    return offset > end!.offset;
   }
 
   #list(queries: readonly OffsetQuery[], isCommittedOnly: boolean): Promise<OffsetResult[]> {
@@ -203,7 +202,8 @@ export class PositionCheck {
     if (reader.version !== version) return;
     // It is in range after all: the broker that refused the fetch had older data.
     if (fetchOffset >= start!.offset && fetchOffset <= end!.offset) return;
-    if (fetchOffset > end!.offset && this.#mayBeDeposed(reader)) {
+    const mayWait = !this.resetsAtOnce || reader.fetchEpoch >= 0;
+    if (fetchOffset > end!.offset && mayWait && this.#mayBeDeposed(reader)) {
       const what = `read ${topic}-${partition} at offset ${fetchOffset}`;
       throw brokerError(what, ErrorCode.OFFSET_NOT_AVAILABLE);
     }

@@ -85,7 +85,7 @@ export class TransactionSession implements SenderTransaction {
     return this.#started?.isNewProtocol === true;
   }
 
-  /** The latest identity. A producer that is given its predecessor's is fenced if that one would have been. */
+  /** The latest identity. A producer that takes over another's is fenced if that one would have been. */
   get started(): Started | null {
     return this.#started;
   }

@@ -75,10 +75,10 @@ async function loadPartitions(
   counts: ReadonlyMap<string, number>,
 ): Promise<void> {
   const { cluster } = link;
-  for (const topic of [...topics, ...counts.keys()]) cluster.track(topic);
+  for (const topic of topics) cluster.track(topic);
   for (let refreshes = 0; refreshes < refreshesMax; refreshes++) {
     await (refreshes === 0 ? cluster.refreshedAtOnce() : cluster.refreshed());
-    if ([...counts].every(([topic, count]) => partitionsOf(link, topic).length >= count)) return;
+    if (topics.every((topic) => partitionsOf(link, topic).length >= (counts.get(topic) ?? 0))) return;
     cluster.requestRefresh();
   }
   throw new ClientError("TIMED_OUT", "assign partitions: the brokers disagree about the topics");

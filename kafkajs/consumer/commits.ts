@@ -7,6 +7,7 @@ import type { OffsetCommit } from "../../client/group/offset-commit.ts";
 import { topicPartitionKey } from "../../client/topic-partition.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { protocolError, translateError } from "../error-translation.ts";
+import { CommitQueue } from "./commit-queue.ts";
 import type { ConsumerInstrumentation } from "./events.ts";
 import type { OwnedPartition } from "./owned-partition.ts";
 
@@ -23,6 +24,9 @@ export class Commits {
   readonly #deps: CommitsDeps;
   readonly #intervalMs: number | null;
   readonly #threshold: number | null;
+  readonly #queue = new CommitQueue();
+  readonly #sendGiven = (entries: readonly OffsetCommit[]): Promise<void> =>
+    this.#deps.committer.commitUnchecked(entries);
   #lastCommitMs = Date.now();
   #hasFailed = false;
 
@@ -68,7 +72,7 @@ export class Commits {
     this.#lastCommitMs = Date.now();
   }
 
-  /** kafkajs reports no event for this commit. */
+  /** After a seek or a reset. kafkajs reports no event for this commit. */
   async commitSeek(partition: OwnedPartition): Promise<void> {
     partition.committed = -1;
     try {
@@ -101,8 +105,13 @@ export class Commits {
   async #commit(entries: readonly OffsetCommit[], areOwn: boolean, topics: object[] | null): Promise<void> {
     const { client, committer, events, owned } = this.#deps;
     const partitions = entries.map((entry) => owned.get(topicPartitionKey(entry)));
+    // A partition that has been assigned again since may have a later offset from another member.
+    const sendOwn = async (): Promise<void> => {
+      if (partitions.some((one) => one?.state === "gone")) throw protocolError(ErrorCode.ILLEGAL_GENERATION);
+      await committer.commitOffsets(entries);
+    };
     try {
-      await (areOwn ? committer.commitOffsets(entries) : committer.commitUnchecked(entries));
+      await this.#queue.commit(entries, areOwn ? sendOwn : this.#sendGiven);
     } catch (error) {
       const isFenced = hasClientCode(error, "COMMIT_FENCED") && error.cause === undefined;
       throw isFenced ? protocolError(ErrorCode.ILLEGAL_GENERATION) : translateError(error);

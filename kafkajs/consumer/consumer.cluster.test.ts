@@ -1,7 +1,14 @@
 // test: where the consumer deliberately differs from kafkajs, and what only its own design could get wrong.
 // test/kafkajs/differential compares the two.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Consumer, ConsumerConfig, ConsumerCrashEvent, IHeaders } from "kafkajs";
+import type {
+  Consumer,
+  ConsumerConfig,
+  ConsumerCrashEvent,
+  EachBatchPayload,
+  IHeaders,
+  LogEntry,
+} from "kafkajs";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Producer } from "../../client/index.ts";
 import { until } from "../../test/support/until.ts";
@@ -36,7 +43,13 @@ async function subscribed(
 ): Promise<Consumer> {
   const kafka = new Kafka({ brokers: at.bootstrap.split(","), logLevel: logLevel.NOTHING });
   const retry = { initialRetryTime: 5, maxRetryTime: 20, retries: 2 };
-  const consumer = kafka.consumer({ groupId: topic, heartbeatInterval: 50, retry, ...options });
+  const consumer = kafka.consumer({
+    groupId: topic,
+    heartbeatInterval: 50,
+    maxWaitTimeInMs: 200,
+    retry,
+    ...options,
+  });
   onTestFinished(() => consumer.disconnect());
   await consumer.subscribe({ topic, fromBeginning });
   return consumer;
@@ -168,6 +181,22 @@ describe("messages", () => {
     expect(Math.max(...sizes)).toBe(3);
   });
 
+  it("have all been handled when a fetch brings no batch", async () => {
+    const topic = await topicWith(0, 3);
+    for (let n = 0; n < 30; n++) await producer.send({ topic, partition: n % 3, value: "x".repeat(1_000) });
+    const consumer = await subscribed(topic, { maxBytesPerPartition: 2_500, maxWaitTimeInMs: 1 });
+    const batches = count(consumer, "END_BATCH_PROCESS");
+    const drained = Promise.withResolvers<number>();
+    let handled = 0;
+    let before = -1;
+    consumer.on(consumer.events.FETCH_START, () => {
+      if (batches() === before) drained.resolve(handled);
+      before = batches();
+    });
+    await consumer.run({ eachMessage: () => sleep(20).then(() => void handled++) });
+    expect(await drained.promise).toBe(30);
+  });
+
   it("of a recreated topic are read from its beginning, and committed for it", async () => {
     const topic = await topicWith(2);
     const values: string[] = [];
@@ -214,7 +243,7 @@ describe("where kafkajs skips or repeats messages", () => {
         consumer.pause([{ topic, partitions: [1 - partition] }]);
         consumer.seek({ topic, partition, offset });
         await running;
-        await until("two fetches", () => fetches() >= 2);
+        await until("a fetch", () => fetches() > 0);
         await producer.send({ topic, partition, value: "new" });
         await until("the new message", () => seen.includes(`${partition}: new`));
       }
@@ -233,7 +262,7 @@ describe("where kafkajs skips or repeats messages", () => {
     await expect.poll(() => offsets).toEqual(["0", "1"]);
   });
 
-  it("a partition is read from its beginning if it was added, but not if it only lacks a commit", async () => {
+  it("a partition is read from its start if it was added, not if it only lacks a commit", async () => {
     const topic = await topicWith(1, 2);
     await cluster.admin().alterGroupOffsets(topic, [{ topic, partition: 0, offset: 1 }]);
     const seen: string[] = [];
@@ -246,14 +275,16 @@ describe("where kafkajs skips or repeats messages", () => {
     await expect.poll(() => seen).toEqual(["added", "new"]);
   });
 
-  it("a seek beyond the end goes to the end at once", async () => {
+  it("an offset beyond the end is reset before later messages arrive", async () => {
     const topic = await topicWith(2);
-    await cluster.admin().alterGroupOffsets(topic, [{ topic, partition: 0, offset: 0 }]);
+    await cluster.admin().alterGroupOffsets(topic, [{ topic, partition: 0, offset: 1_000 }]);
     const consumer = await subscribed(topic, {}, false);
-    const running = consumer.run();
-    consumer.seek({ topic, partition: 0, offset: "1000" });
-    await running;
-    await expect.poll(() => committed(topic)).toBe(2);
+    const fetches = count(consumer, "FETCH");
+    const offsets: string[] = [];
+    await consumer.run({ eachMessage: async ({ message }) => void offsets.push(message.offset) });
+    await until("an empty fetch", () => fetches() > 0);
+    await producer.send({ topic, value: "later" });
+    await expect.poll(() => offsets).toEqual(["2"]);
   });
 
   it("a seek in the last handler before a stop is committed", async () => {
@@ -284,6 +315,39 @@ describe("where kafkajs skips or repeats messages", () => {
     });
     await stopped.promise;
     expect(await committed(topic)).toBe(1);
+  });
+});
+
+describe("commits", () => {
+  it("that are not awaited share requests, and a wrong one fails alone", async () => {
+    const topic = await topicWith(0);
+    const consumer = await subscribed(topic);
+    await consumer.run({ autoCommit: false });
+    const commit = (offset: number, name = topic): Promise<void> =>
+      consumer.commitOffsets([{ topic: name, partition: 0, offset: `${offset}` }]);
+    const results = await Promise.allSettled([commit(1), commit(2), commit(3, "missing"), commit(4)]);
+    expect(results.map(({ status }) => status === "fulfilled")).toEqual([true, true, false, true]);
+    await Promise.all([...Array.from({ length: 5_000 }, (_, n) => commit(n + 1)), consumer.stop()]);
+    expect(await committed(topic)).toBe(5_000);
+  });
+
+  it("of a batch that is finished in the background count after a rebalance", async () => {
+    const topic = await topicWith(3);
+    const consumer = await subscribed(topic);
+    const joins = count(consumer, "GROUP_JOIN");
+    const payloads: EachBatchPayload[] = [];
+    await consumer.run({
+      eachBatchAutoResolve: false,
+      eachBatch: async (payload) => void (payloads.push(payload) === 1 && payload.pause()),
+    });
+    await until("the batch", () => payloads.length > 0);
+    await cluster.admin().createPartitions([{ topic, partitions: 2 }]);
+    await until("the rebalance", () => joins() >= 2);
+    const { resolveOffset, heartbeat, commitOffsetsIfNecessary, uncommittedOffsets } = payloads[0]!;
+    resolveOffset("2");
+    await heartbeat();
+    await commitOffsetsIfNecessary(uncommittedOffsets());
+    expect(await committed(topic)).toBe(3);
   });
 });
 
@@ -338,4 +402,26 @@ it("crashes while the whole cluster is down, and continues once it is back", asy
   await own.producer().send({ topic: "orders", value: "back" });
   await expect.poll(() => values).toEqual(["back"]);
   await consumer.disconnect();
+});
+
+it("starts no message while its session may have expired", async () => {
+  await using own = await Cluster.start({ brokers: 1, settings });
+  await own.createTopic("orders", { partitions: 1 });
+  await own.producer().sendBatch(Array.from({ length: 2_000 }, () => ({ topic: "orders", value: "v" })));
+  const lines: string[] = [];
+  const logCreator =
+    () =>
+    ({ log }: LogEntry) =>
+      void lines.push(log.message);
+  const kafka = new Kafka({ brokers: [own.bootstrap], logCreator, retry: { retries: 1_000 } });
+  const consumer = kafka.consumer({ groupId: "g", sessionTimeout: 1_000, heartbeatInterval: 50, retry: {} });
+  onTestFinished(() => consumer.disconnect());
+  await consumer.subscribe({ topic: "orders", fromBeginning: true });
+  let handled = 0;
+  await consumer.run({
+    autoCommit: false,
+    eachMessage: async () => void (await (handled++ === 0 ? own.broker(1).kill() : sleep(10))),
+  });
+  await until("the warning", () => lines.some((line) => line.includes("confirm a heartbeat")));
+  expect(handled).toBeLessThan(100);
 });

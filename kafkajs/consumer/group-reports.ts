@@ -1,6 +1,5 @@
-// Turns what the native consumer reports about its group and its fetches into kafkajs' events and log lines.
+// Turns what the native consumer reports about its group into kafkajs' events and log lines.
 import type { TopicPartitions } from "kafkajs";
-import { sleep } from "../../base/with-timeout.ts";
 import type { ClientEvent, ConsumerActivity } from "../../client/events.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import type { ConsumerParts } from "./consumer-parts.ts";
@@ -16,41 +15,11 @@ export class GroupReports {
   }
 
   readonly activity = (activity: ConsumerActivity): void => {
+    if (activity.kind !== "heartbeat") return;
     const { events, options } = this.#parts;
-    if (activity.kind === "heartbeat") {
-      const { memberId, generationOrMemberEpoch: groupGenerationId } = activity;
-      events.emit("HEARTBEAT", { groupId: options.groupId, memberId, groupGenerationId });
-    } else if (activity.kind === "fetchStarted") this.#fetchStarted(activity.broker);
-    else this.#fetched(activity.broker, activity.durationMs);
+    const { memberId, generationOrMemberEpoch: groupGenerationId } = activity;
+    events.emit("HEARTBEAT", { groupId: options.groupId, memberId, groupGenerationId });
   };
-
-  /**
-   * A member with no partition to fetch still reports an empty fetch from each broker, as kafkajs does, since
-   * liveness checks rely on it. Runs until `stopped`.
-   */
-  async reportIdling(isIdle: () => boolean, stopped: AbortSignal): Promise<void> {
-    const { link, options } = this.#parts;
-    const intervalMs = Math.min(60_000, Math.max(50, Number(options.maxWaitTimeInMs ?? 5_000) || 0));
-    while (!stopped.aborted) {
-      const brokers = isIdle() && link.isConnected ? link.cluster.cache.brokers : [];
-      for (const { id } of brokers) this.#fetchStarted(id);
-      await sleep(link.env.clock, intervalMs, stopped);
-      if (!stopped.aborted) for (const { id } of brokers) this.#fetched(id, intervalMs);
-    }
-  }
-
-  /** The id is a string in kafkajs, although its types say otherwise. */
-  #fetchStarted(broker: number): void {
-    this.#parts.events.emit("FETCH_START", { nodeId: String(broker) });
-  }
-
-  #fetched(broker: number, durationMs: number): void {
-    this.#parts.events.emit("FETCH", {
-      numberOfBatches: 0,
-      duration: Math.round(durationMs),
-      nodeId: String(broker),
-    });
-  }
 
   rejoining(memberId: string): void {
     const { events, logger, options } = this.#parts;

@@ -1,6 +1,7 @@
 // Passes one batch to `eachMessage` or `eachBatch`, and resolves and commits its offsets by kafkajs' rules.
 import type { ConsumerRunConfig, EachBatchPayload, Logger } from "kafkajs";
 import type { Clock } from "../../base/ports/clock.ts";
+import { sleep } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { protocolError } from "../error-translation.ts";
 import { KafkaJSError } from "../errors.ts";
@@ -13,6 +14,9 @@ import type { PauseTarget } from "./pauses.ts";
 
 /** Handlers that never wait for I/O let heartbeats and fetches run after this time. */
 const turnMs = 20;
+/** How often a handler that waits for the coordinator checks again, and after how many checks it warns. */
+const recheckMs = 20;
+const checksUntilWarning = 100;
 
 interface HandlerCallsDeps {
   readonly config: ConsumerRunConfig;
@@ -25,6 +29,10 @@ interface HandlerCallsDeps {
     pause(targets: readonly PauseTarget[]): void;
     resume(targets: readonly PauseTarget[]): void;
   };
+  /** The partitions of the current generation, by key. */
+  readonly owned: ReadonlyMap<string, OwnedPartition>;
+  /** False if the session may have expired, so that another member may have the partitions. */
+  readonly isMember: () => boolean;
   /** A handler has finished a message, or has called `heartbeat`. */
   readonly onProgress: () => void;
   /** The last call of a handler for the batch has returned. */
@@ -32,10 +40,10 @@ interface HandlerCallsDeps {
 }
 
 export class HandlerCalls {
-  /** The number of batches that the program is busy with. */
-  running = 0;
   readonly autoCommit: boolean;
   readonly #deps: HandlerCallsDeps;
+  /** The partitions whose handlers have not returned. */
+  readonly #running = new Set<OwnedPartition>();
   #turnEndsMs = 0;
 
   constructor(deps: HandlerCallsDeps) {
@@ -44,9 +52,15 @@ export class HandlerCalls {
     this.autoCommit = Boolean(autoCommit);
   }
 
+  get isRunning(): boolean {
+    return this.#running.size > 0;
+  }
+
   /** Rejects with the handler's error, or that of a commit. */
   async handle(owned: OwnedPartition, batch: Batch): Promise<void> {
-    const { events, commits } = this.#deps;
+    const { events, commits, run } = this.#deps;
+    if (this.#isTurnOver()) await this.#endTurn(owned);
+    if (!run.isRunning || owned.state !== "owned" || owned.isPaused || owned.seekTo !== null) return;
     const isWatched = events.hasListener("START_BATCH_PROCESS") || events.hasListener("END_BATCH_PROCESS");
     const facts = isWatched ? factsOf(batch) : undefined;
     const startMs = Date.now();
@@ -59,20 +73,19 @@ export class HandlerCalls {
     if (events.hasListener("END_BATCH_PROCESS"))
       events.emit("END_BATCH_PROCESS", { ...(facts ?? factsOf(batch)), duration: Date.now() - startMs });
     if (this.autoCommit && !isEmpty) await commits.commitResolved();
-    if (this.#isTurnOver()) await this.#endTurn();
   }
 
   async #callHandler(owned: OwnedPartition, batch: Batch): Promise<void> {
     const { config, commits, logger, onReturned } = this.#deps;
     const failure: unknown[] = [];
-    this.running++;
+    this.#running.add(owned);
     try {
       if (config.eachMessage) await this.#eachMessage(owned, batch);
       else if (config.eachBatch) await this.#eachBatch(owned, batch);
     } catch (error) {
       failure.push(error);
     }
-    this.running--;
+    this.#running.delete(owned);
     onReturned();
     if (failure.length === 0) return;
     // The handler's error decides what happens next. A commit that fails here is owed.
@@ -96,7 +109,7 @@ export class HandlerCalls {
       owned.resolved = Number(offset) + 1;
       onProgress();
       if (this.autoCommit && commits.isDue) await commits.commitResolved();
-      if (this.#isTurnOver()) await this.#endTurn();
+      if (this.#isTurnOver()) await this.#endTurn(owned);
     }
   }
 
@@ -111,10 +124,13 @@ export class HandlerCalls {
         const offset = offsetNumber(given);
         // A handler never sees the transaction markers after its last message.
         owned.resolved = offset === lastMessage ? end : offset + 1;
+        if (owned.state === "gone")
+          this.#deps.owned.get(owned.key)?.inherit(owned, Number(batch.fetchedOffset));
       },
       ...this.#controls(owned),
       commitOffsetsIfNecessary: async (offsets) => {
-        if (owned.state === "gone") throw protocolError(ErrorCode.ILLEGAL_GENERATION);
+        if (owned.state === "gone" && this.#running.has(owned))
+          throw protocolError(ErrorCode.ILLEGAL_GENERATION);
         if (offsets?.topics)
           await commits.commitGiven(flattenOffsets(offsets.topics).map(readCommit), offsets.topics);
         else if (offsets || commits.isDue) await commits.commitResolved();
@@ -138,8 +154,8 @@ export class HandlerCalls {
       // Heartbeats are sent in the background. What remains is to end a batch when the group rebalances.
       heartbeat: async () => {
         onProgress();
-        if (this.#isTurnOver()) await this.#endTurn();
-        if (owned.state === "owned") return;
+        if (this.#isTurnOver()) await this.#endTurn(owned);
+        if (owned.state === "owned" || !this.#running.has(owned)) return;
         if (owned.state === "gone") throw protocolError(ErrorCode.UNKNOWN_MEMBER_ID);
         if (this.autoCommit) await commits.commitResolved();
         throw protocolError(ErrorCode.REBALANCE_IN_PROGRESS);
@@ -161,9 +177,16 @@ export class HandlerCalls {
     return this.#deps.clock.monotonicMs() >= this.#turnEndsMs;
   }
 
-  async #endTurn(): Promise<void> {
-    const { clock } = this.#deps;
+  /** Also waits while the member's session is in doubt. */
+  async #endTurn(owned: OwnedPartition): Promise<void> {
+    const { clock, isMember, run, logger } = this.#deps;
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+    for (let checks = 1; !isMember(); checks++) {
+      if (!run.isRunning || owned.state !== "owned") return;
+      if (checks === checksUntilWarning)
+        logger.warn("Waiting for the group's coordinator to confirm a heartbeat");
+      await sleep(clock, recheckMs);
+    }
     this.#turnEndsMs = clock.monotonicMs() + turnMs;
   }
 }

@@ -31,7 +31,7 @@ export function nativeOptions(config: ConsumerConfig) {
     rebalanceTimeoutMs,
     heartbeatIntervalMs: within(
       1,
-      Math.min(3_600_000, sessionTimeoutMs - 1),
+      Math.min(3_600_000, Math.ceil(sessionTimeoutMs / 2)),
       config.heartbeatInterval,
       3_000,
     ),

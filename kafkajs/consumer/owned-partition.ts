@@ -67,6 +67,12 @@ export class OwnedPartition implements TopicPartition {
     return this.#kept.length === 0 ? null : new Batch(this.#reader, this.#kept, this.resolved);
   }
 
+  /** A batch from before a rebalance, which began at `from`, has been resolved late. */
+  inherit({ resolved, topicId }: OwnedPartition, from: number): void {
+    if (topicId === this.topicId && from <= this.resolved && this.resolved < resolved)
+      this.resolved = resolved;
+  }
+
   /** See `PartitionFeed.passTruncation`. */
   passTruncation(): Error | null {
     const truncation = this.#feed.passTruncation(this.#reader);
@@ -82,8 +88,7 @@ export class OwnedPartition implements TopicPartition {
     if (offset < 0) {
       await this.#feed.seekToEdge(this.#reader, offset === earliestOffset ? "earliest" : "latest");
       this.#followReader();
-    } else if (await this.#feed.resetIfBeyondEnd(this.#reader, offset)) this.#followReader();
-    else if (offset < this.#start || offset > this.#end || this.#hasMoved) this.#moveReader(offset);
+    } else if (offset < this.#start || offset > this.#end || this.#hasMoved) this.#moveReader(offset);
     else this.resolved = offset;
     if (this.seekTo === offset) this.seekTo = null;
   }

@@ -13,6 +13,7 @@ import { RetrySchedule } from "../retry.ts";
 import { rawAssignors } from "./assigners.ts";
 import { Commits, flattenOffsets } from "./commits.ts";
 import type { ConsumerParts } from "./consumer-parts.ts";
+import { FetchReports } from "./fetch-reports.ts";
 import { GroupReports, inOrderOfTopics, type Joined } from "./group-reports.ts";
 import { HandlerCalls } from "./handler-calls.ts";
 import { nativeOptions } from "./native-options.ts";
@@ -35,6 +36,7 @@ export class Runner {
   readonly #calls: HandlerCalls;
   readonly #scheduler: Scheduler;
   readonly #reports: GroupReports;
+  readonly #fetches: FetchReports;
   readonly #owned = new Map<string, OwnedPartition>();
   readonly #stopped = new AbortController();
   readonly #firstJoin = Promise.withResolvers<void>();
@@ -60,6 +62,7 @@ export class Runner {
     this.#controls = controls;
     this.#topics = [...subscriptions.keys()];
     this.#reports = new GroupReports(parts);
+    this.#fetches = new FetchReports(parts);
     const settings = {
       ...link.clientOptions((event) => this.#onEvent(event)),
       ...native,
@@ -75,7 +78,10 @@ export class Runner {
     };
     // A program that never commits would read an added partition from its beginning after each rebalance.
     const addedSince = config.autoCommit === undefined || config.autoCommit ? "subscription" : "never";
-    const client = new ConsumerClient(link.env, settings, { start: { writesMarks: false, addedSince } });
+    const client = new ConsumerClient(link.env, settings, {
+      start: { writesMarks: false, addedSince },
+      resetsAtOnce: true,
+    });
     const feed = client.feed();
     const commits = new Commits({ client, committer: feed.committer, events, owned, config });
     const onProgress = (): void => feed.polled();
@@ -87,6 +93,8 @@ export class Runner {
       logger,
       clock,
       run: this,
+      owned,
+      isMember: () => client.isSessionConfirmed,
       onProgress,
       onReturned,
     });
@@ -101,6 +109,8 @@ export class Runner {
       commits,
       clock,
       logger,
+      fetches: this.#fetches,
+      isAssigned: () => !this.#isJoining,
       retry: options.retry,
       concurrency: Math.max(1, Number(config.partitionsConsumedConcurrently) || 1),
       batchBytes: Math.min(native.partitionBytes, native.fetchBytes),
@@ -122,9 +132,10 @@ export class Runner {
       this.#commits.noteCommitted(rows.map((row) => ({ ...row, offset: Number(row.offset) })));
     });
     this.#feed.subscribe(this.#topics);
-    const isIdle = (): boolean =>
-      !this.#isJoining && [...this.#owned.values()].every(({ isPaused }) => isPaused);
-    void this.#reports.reportIdling(isIdle, this.#stopped.signal);
+    const isCaughtUp = (sinceMs: number): boolean =>
+      !this.#isJoining &&
+      [...this.#owned.values()].every((one) => one.isPaused || this.#client.caughtUpMs(one) >= sinceMs);
+    void this.#fetches.watch(isCaughtUp, this.#stopped.signal);
     await Promise.race([this.#scheduler.run(), this.#outage.promise]).finally(forget);
   }
 
@@ -138,7 +149,7 @@ export class Runner {
     const warning = clock.after(nativeOptions(options).sessionTimeoutMs, () => {
       logger.warn("Still waiting for a handler; a handler must not await stop or disconnect");
     });
-    while (this.#calls.running > 0) await new Promise<void>((resolve) => (this.#onReturned = resolve));
+    while (this.#calls.isRunning) await new Promise<void>((resolve) => (this.#onReturned = resolve));
     warning.cancel();
     await withTimeout(clock, commitWaitMs, this.#finish(false), () => {
       logger.warn("Stopping without a last commit; the group will read some messages again");

@@ -12,6 +12,7 @@ import { translateError } from "../error-translation.ts";
 import { RetrySchedule } from "../retry.ts";
 import type { Batch } from "./batch.ts";
 import type { Commits } from "./commits.ts";
+import type { FetchReports } from "./fetch-reports.ts";
 import type { HandlerCalls } from "./handler-calls.ts";
 import type { OwnedPartition } from "./owned-partition.ts";
 
@@ -33,6 +34,9 @@ interface SchedulerDeps {
   readonly owned: ReadonlyMap<string, OwnedPartition>;
   readonly calls: HandlerCalls;
   readonly commits: Commits;
+  readonly fetches: FetchReports;
+  /** False while the member joins. */
+  readonly isAssigned: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly retry: RetryOptions | undefined;
@@ -76,7 +80,7 @@ export class Scheduler {
 
   /** Runs until `stopped`. Rejects with the error that crashes the consumer. */
   async run(): Promise<void> {
-    const { feed, clock, stopped } = this.#deps;
+    const { feed, clock, stopped, fetches, isAssigned, owned } = this.#deps;
     while (!stopped.aborted) {
       try {
         feed.check();
@@ -85,6 +89,8 @@ export class Scheduler {
       }
       this.#startJobs();
       if (this.#failed === null || this.#jobs.size > 0) {
+        const isIdle = this.#jobs.size === 0 && owned.values().every(({ state }) => state === "owned");
+        if (isIdle && isAssigned()) fetches.idle();
         await feed.changed(this.#batches === 0);
         continue;
       }
@@ -103,7 +109,7 @@ export class Scheduler {
   }
 
   #startJobs(): void {
-    const { concurrency, stopped } = this.#deps;
+    const { concurrency, stopped, calls, commits } = this.#deps;
     const served: OwnedPartition[] = [];
     for (const owned of this.#queue) {
       if (stopped.aborted) return;
@@ -111,6 +117,8 @@ export class Scheduler {
       if (owned.seekTo !== null) this.#start(owned, () => this.#seek(owned));
       else if (this.#batches < concurrency && !owned.isPaused) {
         const batch = this.#take(owned);
+        const isReset = batch === null && owned.committed < 0 && owned.resolved >= 0;
+        if (isReset && calls.autoCommit) this.#start(owned, () => commits.commitSeek(owned));
         if (batch === null) continue;
         served.push(owned);
         this.#failed?.served.add(owned);
@@ -146,12 +154,13 @@ export class Scheduler {
   }
 
   async #handle(owned: OwnedPartition, batch: Batch): Promise<void> {
-    const { calls, feed, clock, stopped } = this.#deps;
+    const { calls, feed, clock, stopped, fetches } = this.#deps;
     const from = owned.resolved;
     try {
-      if (stopped.aborted || owned.state !== "owned") return;
       feed.polled();
+      fetches.batchStarting();
       await calls.handle(owned, batch);
+      fetches.batchEnded();
       if (owned.resolved === from && owned.state === "owned") await sleep(clock, unresolvedPauseMs, stopped);
     } finally {
       this.#batches--;

@@ -78,6 +78,7 @@ export class Transactions {
     const own: { state: State } = { state: "TRANSACTING" };
     this.#current = own;
     const sends = new Set<Promise<unknown>>();
+    let hasWritten = false;
     const isActive = (): boolean => own.state === "TRANSACTING";
     const checkActive = (): void => {
       if (!isActive()) throw new KafkaJSNonRetriableError("Cannot continue to use transaction once ended");
@@ -87,7 +88,9 @@ export class Transactions {
       const sent = session.send(native, this.#deps.readCall(batch));
       sends.add(sent);
       try {
-        return await sent;
+        const results = await sent;
+        hasWritten = true;
+        return results;
       } finally {
         sends.delete(sent);
       }
@@ -112,7 +115,11 @@ export class Transactions {
     const abort = async (): Promise<void> => {
       // A send that was not awaited would otherwise reject, and end the process.
       await withTimeout(this.#deps.link.env.clock, sendsBeforeAbortMs, Promise.allSettled(sends));
-      await native.abort();
+      // With nothing to abort, a fenced producer has only the error of its send, as in kafkajs.
+      await native.abort().catch((error: unknown) => {
+        if (hasWritten || !isFenced(error)) throw error;
+        this.#fencing = error;
+      });
     };
     return {
       sendBatch,
@@ -125,6 +132,7 @@ export class Transactions {
       sendOffsets: async (given) => {
         checkActive();
         await session.track(this.#sendOffsets(native, given));
+        hasWritten = true;
       },
       isActive,
     };
