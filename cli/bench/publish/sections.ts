@@ -103,7 +103,8 @@ async function clients(run: Run): Promise<void> {
   const versions = { Ottla: version, ...peerVersions() };
   run.results.clients = { date: today(), machine: thisMachine(), versions };
   await using cluster = await startCold(run.systems[0], "os", { brokers: 1 });
-  const times = run.isQuick ? {} : { pairs: ratePairs, warmupMs: 1_500, measureMs: 700 };
+  // Many short turns, because single sends differ by less than the machine drifts in a few seconds.
+  const times = run.isQuick ? {} : { pairs: 11, warmupMs: 1_500, measureMs: 500 };
   const shape = { messages: run.isQuick ? 20_000 : 300_000, isBuilt: true };
   await measureNodeClients({ ...run.bench, ...times }, cluster, shape);
 }
