@@ -1,5 +1,5 @@
 // The clients that are compared, each used as its documentation recommends for speed. All have the same
-// guarantees: acks=all without idempotence or compression, and read_committed without commits.
+// guarantees: acks=all without idempotence or compression, and read_committed with automatic commits.
 import type * as KafkaJs from "kafkajs";
 
 export const clientNames = ["ottla", "ottla/kafkajs", "kafkajs", "@platformatic/kafka"] as const;
@@ -65,7 +65,6 @@ async function native(): Promise<Driver> {
         groupId,
         offsetReset: "earliest",
         isolation: "readCommitted",
-        autoCommit: false,
         onAssigned: onJoined,
       });
       await consumer.subscribe([topic]);
@@ -100,7 +99,7 @@ function kafkajs({ Kafka, Partitioners, logLevel }: KafkaJsApi): Driver {
       const eachBatch: KafkaJs.EachBatchHandler = async ({ batch }) => {
         for (const { value } of batch.messages) onValue(value);
       };
-      await consumer.run({ autoCommit: false, ...(inBatches ? { eachBatch } : { eachMessage }) });
+      await consumer.run(inBatches ? { eachBatch } : { eachMessage });
       return consumer.disconnect;
     },
   };
@@ -115,7 +114,8 @@ async function platformatic(): Promise<Driver> {
       return { send: () => producer.send({ messages: next() }), close: () => producer.close() };
     },
     async consumer({ brokers, topic }, { groupId, onJoined, onValue, onError }) {
-      const options = { groupId, autocommit: false, maxWaitTime: 100, maxBytesPerPartition: 2 ** 20 };
+      // It commits at the native client's interval, which is faster than its default of every fetch.
+      const options = { groupId, autocommit: 5_000, maxWaitTime: 100, maxBytesPerPartition: 2 ** 20 };
       const consumer = new Consumer({ clientId: "bench", bootstrapBrokers: brokers, ...options });
       consumer.on("consumer:group:join", onJoined);
       const stream = await consumer.consume({ topics: [topic], mode: "earliest" });

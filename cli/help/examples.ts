@@ -188,6 +188,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "bench transactions": ["ottla bench transactions --quick --cases interval,read"],
   "bench streams": ["ottla bench streams --quick"],
   "bench console": ["ottla bench console --quick"],
+  "bench clients": ["ottla bench clients"],
   "bench connect": ["ottla bench connect --quick"],
   "bench catch-up": ["ottla bench catch-up --behind 64 --ottla-warmup 10"],
   "bench cleaning": ["ottla bench cleaning --quick"],
