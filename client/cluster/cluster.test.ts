@@ -32,17 +32,6 @@ describe("the cluster", () => {
     expect(requests.map(({ body }) => body.allowAutoTopicCreation)).toEqual([allow, false]);
   });
 
-  it("keeps refreshing after a refresh has failed", async () => {
-    const { fake, cluster, world } = setUp({}, { metadataMaxAgeMs: 1_000 });
-    await world.run(cluster.topic("t", wait));
-    fake.fault = () => ({ kind: "cutBefore" });
-    await world.runUntil(() => cluster.lastProblem !== null, { withinMs: 10_000 });
-    expect(cluster.lastProblem).not.toBe(null);
-    fake.fault = () => null;
-    await world.runFor(3_000);
-    expect(cluster.lastProblem).toBe(null);
-  });
-
   it("waits longer for metadata if all brokers are slow", async () => {
     const { fake, cluster, world } = setUp();
     fake.fault = ({ api }) => (api === "Metadata" ? { kind: "delay", ms: 12_000 } : null);

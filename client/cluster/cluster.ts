@@ -27,6 +27,8 @@ const nextBrokerAfterMs = 400;
 const metadataTimeoutMs = 5_000;
 /** The backoff between refreshes resets after a pause of this length. */
 const quietMs = 1_000;
+/** A client that keeps working without metadata repeats a failed refresh after this time. */
+const overdueMs = 30_000;
 /** Backoff between refreshes. It grows slowly, because it determines how soon a client finds a new leader. */
 const refreshBackoffMinMs = 20;
 const refreshBackoffFactor = 1.15;
@@ -153,6 +155,13 @@ export class Cluster {
     if (this.#isRefreshing) await this.#nextRefresh.promise;
     this.#lastRefreshMs = Number.NEGATIVE_INFINITY;
     await this.refreshed();
+  }
+
+  /** Call it when using the metadata. It restarts the periodic refreshes after one has failed. */
+  refreshIfOverdue(nowMs: number): void {
+    if (this.#lastProblem === null || this.#isRefreshing) return;
+    if (nowMs - this.#lastRefreshMs >= Math.min(overdueMs, this.#options.metadataMaxAgeMs))
+      this.#startRefresh(false);
   }
 
   /** Refreshes the metadata unless it is recent, and waits a moment for that. Never rejects. */
@@ -387,7 +396,8 @@ export class Cluster {
 
   #startAgeTimer(): void {
     this.#ageTimer?.cancel();
-    if (this.#tracked.size === 0) return;
+    // After a failure, a timer would keep the process alive. `refreshIfOverdue` takes its place.
+    if (this.#tracked.size === 0 || this.#lastProblem !== null) return;
     this.#ageTimer = this.#env.clock.after(this.#options.metadataMaxAgeMs, () => {
       this.#choice.doubt();
       this.#startRefresh(false);

@@ -236,17 +236,16 @@ export class AssignedPartitions {
         this.#env.wakeFetcher();
         continue;
       }
-      await this.waitForChange(true);
+      this.#waiting++;
+      this.onWait?.();
+      await this.#changed.wait();
+      this.#waiting--;
     }
   }
 
-  /** Resolves at the next `notify`. `isPolling` is false if the application is busy meanwhile. */
-  async waitForChange(isPolling: boolean): Promise<void> {
-    if (!isPolling) return await this.#changed.wait();
-    this.#waiting++;
-    this.onWait?.();
-    await this.#changed.wait();
-    this.#waiting--;
+  /** Resolves at the next `notify`. It does not count as polling. */
+  changed(): Promise<void> {
+    return this.#changed.wait();
   }
 
   /** Throws the error that `fail` has set, if any. */

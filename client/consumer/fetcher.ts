@@ -193,6 +193,7 @@ export class RecordFetcher {
       this.#timer.atLatest(connection.throttledUntilMs);
       return;
     }
+    this.#cluster.refreshIfOverdue(nowMs);
     const bytes = { room: roomBytes, partition: this.#settings.partitionBytes };
     evictPaused(share, bytes);
     const fitting = fitToRoom(share, bytes);

@@ -35,6 +35,11 @@ export class PartitionFeed {
     this.committer = deps.group.committer;
   }
 
+  /** See `GroupSession`. */
+  set beforeOwnRebalance(wait: () => Promise<void>) {
+    this.#deps.group.beforeOwnRebalance = wait;
+  }
+
   /** Joins the group, even with no topics. */
   subscribe(topics: readonly string[]): void {
     this.#deps.group.subscribe({ kind: "names", topics });
@@ -96,9 +101,9 @@ export class PartitionFeed {
     this.#deps.assigned.polled();
   }
 
-  /** Resolves when there may be something to take, or after `wake`. An idle caller counts as polling. */
-  changed(isIdle: boolean): Promise<void> {
-    return this.#deps.assigned.waitForChange(isIdle);
+  /** Resolves when there may be something to take, or after `wake`. */
+  changed(): Promise<void> {
+    return this.#deps.assigned.changed();
   }
 
   wake(): void {

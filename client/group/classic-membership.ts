@@ -53,6 +53,8 @@ interface ClassicMembershipDeps {
   readonly state: ClassicMemberState;
   readonly subscription: () => Subscription;
   readonly events: MembershipEvents;
+  /** Awaited before the leader rejoins because of a topic. No member waits yet, so it has no time limit. */
+  readonly beforeOwnRebalance: (() => Promise<void>) | null;
 }
 
 interface ClassicMembershipTimes {
@@ -406,7 +408,7 @@ export class ClassicMembership implements Membership {
    * Rejoins when a pattern matches different topics, or the partition counts of the group's topics change.
    */
   async #watchTopics(): Promise<void> {
-    const { topics, cluster, subscription, env } = this.#deps;
+    const { topics, cluster, subscription, env, beforeOwnRebalance } = this.#deps;
     while (!this.#isStopped && !cluster.isClosed) {
       await this.#topicCheckDue.waitAtMost(env.clock, this.#times.topicCheckMs);
       if (this.#isStopped || !this.#isMember || this.#joinReason !== null) continue;
@@ -418,8 +420,10 @@ export class ClassicMembership implements Membership {
         const now = await topics.partitionCounts([...names]);
         if (before !== this.#partitionCounts || !this.#isMember) continue;
         if (!hasSameNames(subscribed, this.#topics)) this.#joinAgain("the pattern matches other topics");
-        else if (before !== null && this.#hasChanged(before, now))
-          this.#joinAgain("the number of partitions changed");
+        else if (before !== null && this.#hasChanged(before, now)) {
+          if (beforeOwnRebalance !== null) await beforeOwnRebalance();
+          if (before === this.#partitionCounts) this.#joinAgain("the number of partitions changed");
+        }
       } catch (error) {
         const facts = { reason: asError(error).message };
         env.log.debug(facts, "the topics of the group could not be looked up");

@@ -137,14 +137,11 @@ export class OffsetCommitter {
     ownership.check();
   }
 
-  /** Like `commitOffsets`, but also for partitions of other members, as the coordinator allows. */
-  async commitUnchecked(commits: readonly OffsetCommit[]): Promise<void> {
-    const entries = this.withTopicIds(commits, "commit");
-    const options = { timeoutMs: this.#deps.settings.apiTimeoutMs, isFixed: true };
-    await this.#commit(
-      () => this.#withoutReplaced(entries).map((entry) => this.#withLeaderEpoch(entry)),
-      options,
-    );
+  /** Like `commitOffsets`, but leaves ownership to `commits`, which is called before each attempt. */
+  async commitUnchecked(commits: () => readonly OffsetCommit[]): Promise<void> {
+    const entries = (): CommitEntry[] =>
+      this.withTopicIds(commits(), "commit").map((entry) => this.#withLeaderEpoch(entry));
+    await this.#commit(entries, { timeoutMs: this.#deps.settings.apiTimeoutMs, isFixed: true });
   }
 
   /** See `ConsumerClient.withTopicIds`. */

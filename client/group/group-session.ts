@@ -85,6 +85,8 @@ export class GroupSession {
   pattern: TopicPattern | null = null;
   /** Set by a run, which recognizes retry topics that a pattern matches before it has added them. */
   originalOf: (topic: string) => string | null = () => null;
+  /** See `ClassicMembershipDeps`. Set it before subscribing. */
+  beforeOwnRebalance: (() => Promise<void>) | null = null;
   /** The consumer has made its last commit. */
   isLeavingAtClose = false;
   readonly #deps: GroupSessionDeps;
@@ -493,6 +495,7 @@ export class GroupSession {
         partitions: this.partitions,
         topics: this.#topics,
         state,
+        beforeOwnRebalance: this.beforeOwnRebalance,
         subscription: () => this.#currentSubscription,
         events: this.#events,
       },

@@ -422,6 +422,20 @@ describe("a producer", () => {
     expect(cluster.count("InitProducerId")).toBe(0);
   });
 
+  it("refreshes its metadata at the next send after a periodic refresh has failed", async () => {
+    const { cluster, producer, world } = setUp({ producer: { metadataMaxAgeMs: 1_000 } });
+    await world.run(producer.send({ topic: "t", value: "v" }));
+    cluster.fault = ({ api }) => (api === "Metadata" ? { kind: "cutBefore" } : null);
+    await world.runFor(5_000);
+    cluster.fault = () => null;
+    const before = cluster.count("Metadata");
+    await world.runFor(5_000);
+    expect(cluster.count("Metadata")).toBe(before);
+    await world.run(producer.send({ topic: "t", value: "v" }));
+    await world.runFor(3_500);
+    expect(cluster.count("Metadata")).toBeGreaterThan(before + 2);
+  });
+
   it("looks for the leader again with acks 0 if the broker has closed the connection", async () => {
     const { cluster, producer, world } = setUp({ producer: { acks: 0 } });
     cluster.fault = ({ api }) => (api === "Produce" ? { kind: "cutBefore" } : null);

@@ -294,6 +294,7 @@ export class Sender {
         this.#cluster.requestRefresh();
       return Number.POSITIVE_INFINITY;
     }
+    this.#cluster.refreshIfOverdue(nowMs);
     if (connection.throttledUntilMs > nowMs) return connection.throttledUntilMs;
     while (connection.isOpen && connection.inFlight < this.#settings.maxInFlight) {
       const batches: QueuedBatch[] = [];

@@ -1,51 +1,68 @@
-// Sends commits one at a time, in the order of the calls. Programs may commit each message without waiting,
-// so such commits share a request while they wait.
+// Sends commits one at a time, in the order of the calls. Those that wait share the next request, since
+// programs may commit each message without waiting, and many partitions may finish a batch at once.
 import { hasClientCode, isRefusal } from "../../client/errors.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
 import { topicPartitionKey } from "../../client/topic-partition.ts";
 
-type Send = (entries: readonly OffsetCommit[]) => Promise<void>;
+/** Calls `entries` before each attempt. */
+type Send = (entries: () => readonly OffsetCommit[]) => Promise<void>;
 
 interface Call {
   readonly entries: readonly OffsetCommit[];
+  readonly objection: () => Error | null;
   readonly done: PromiseWithResolvers<void>;
 }
 
 export class CommitQueue {
-  readonly #waiting: { readonly send: Send; readonly calls: Call[] }[] = [];
+  /** Resolves once no call is waiting. */
+  idle: Promise<void> = Promise.resolve();
+  readonly #send: Send;
+  readonly #waiting: Call[] = [];
   #isSending = false;
 
-  /** Consecutive calls with the same `send` are merged. */
-  commit(entries: readonly OffsetCommit[], send: Send): Promise<void> {
-    const call = { entries, done: Promise.withResolvers<void>() };
-    const last = this.#waiting.at(-1);
-    if (last?.send === send) last.calls.push(call);
-    else this.#waiting.push({ send, calls: [call] });
-    if (!this.#isSending) void this.#sendAll();
-    return call.done.promise;
+  constructor(send: Send) {
+    this.#send = send;
+  }
+
+  /** If `objection` returns an error before an attempt, the call rejects with it. */
+  commit(entries: readonly OffsetCommit[], objection: () => Error | null): Promise<void> {
+    const done = Promise.withResolvers<void>();
+    this.#waiting.push({ entries, objection, done });
+    if (!this.#isSending) this.idle = this.#sendAll();
+    return done.promise;
   }
 
   async #sendAll(): Promise<void> {
     this.#isSending = true;
-    for (let next = this.#waiting.shift(); next; next = this.#waiting.shift())
-      await sendMerged(next.calls, next.send);
+    while (this.#waiting.length > 0) await this.#sendMerged(this.#waiting.splice(0));
     this.#isSending = false;
   }
-}
 
-/** Never rejects. */
-async function sendMerged(calls: readonly Call[], send: Send): Promise<void> {
-  const entries = calls.flatMap((call) => call.entries);
-  try {
-    await send([...new Map(entries.map((entry) => [topicPartitionKey(entry), entry])).values()]);
-    for (const { done } of calls) done.resolve();
-  } catch (error) {
-    const affectsAll =
-      calls.length === 1 || isRefusal(error) || hasClientCode(error, "TIMED_OUT", "COMMIT_FENCED", "CLOSED");
-    // One wrong call must not fail the others.
-    for (const call of calls) {
-      if (affectsAll) call.done.reject(error);
-      else await sendMerged([call], send);
+  /** Never rejects. */
+  async #sendMerged(given: readonly Call[]): Promise<void> {
+    const calls = new Set(given);
+    const entries = (): OffsetCommit[] => {
+      const latest = new Map<string, OffsetCommit>();
+      for (const call of calls) {
+        const objection = call.objection();
+        if (objection === null) for (const entry of call.entries) latest.set(topicPartitionKey(entry), entry);
+        else if (calls.delete(call)) call.done.reject(objection);
+      }
+      return [...latest.values()];
+    };
+    try {
+      await this.#send(entries);
+      for (const { done } of calls) done.resolve();
+    } catch (error) {
+      const affectsAll =
+        given.length === 1 ||
+        isRefusal(error) ||
+        hasClientCode(error, "TIMED_OUT", "COMMIT_FENCED", "CLOSED");
+      // One wrong call must not fail the others.
+      for (const call of calls) {
+        if (affectsAll) call.done.reject(error);
+        else await this.#sendMerged([call]);
+      }
     }
   }
 }

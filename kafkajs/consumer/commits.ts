@@ -1,7 +1,6 @@
 // A consumer's offset commits: those of resolved offsets, and those that the program names itself.
 import type { ConsumerRunConfig, OffsetsByTopicPartition, TopicOffsets } from "kafkajs";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { hasClientCode } from "../../client/errors.ts";
 import type { OffsetCommitter } from "../../client/group/committer.ts";
 import type { OffsetCommit } from "../../client/group/offset-commit.ts";
 import { topicPartitionKey } from "../../client/topic-partition.ts";
@@ -24,15 +23,14 @@ export class Commits {
   readonly #deps: CommitsDeps;
   readonly #intervalMs: number | null;
   readonly #threshold: number | null;
-  readonly #queue = new CommitQueue();
-  readonly #sendGiven = (entries: readonly OffsetCommit[]): Promise<void> =>
-    this.#deps.committer.commitUnchecked(entries);
+  readonly #queue: CommitQueue;
   #lastCommitMs = Date.now();
   #hasFailed = false;
 
   constructor(deps: CommitsDeps) {
     const { autoCommitInterval, autoCommitThreshold } = deps.config;
     this.#deps = deps;
+    this.#queue = new CommitQueue((entries) => deps.committer.commitUnchecked(entries));
     this.#intervalMs = autoCommitInterval == null ? null : Number(autoCommitInterval);
     this.#threshold = autoCommitThreshold == null ? null : Number(autoCommitThreshold);
   }
@@ -51,6 +49,11 @@ export class Commits {
     return this.#hasFailed || this.#uncommitted().some(({ committed }) => committed < 0);
   }
 
+  /** Resolves once no commit is waiting. */
+  get idle(): Promise<void> {
+    return this.#queue.idle;
+  }
+
   uncommitted(): OffsetsByTopicPartition {
     return { topics: byTopic(this.#uncommitted().map(entryOf), resolvedRow) };
   }
@@ -62,7 +65,7 @@ export class Commits {
       .map(entryOf);
     if (entries.length > 0) {
       try {
-        await this.#commit(entries, true, byTopic(entries, resolvedRow));
+        await this.#commit(entries, byTopic(entries, resolvedRow));
       } catch (error) {
         this.#hasFailed = true;
         throw error;
@@ -76,7 +79,7 @@ export class Commits {
   async commitSeek(partition: OwnedPartition): Promise<void> {
     partition.committed = -1;
     try {
-      await this.#commit([entryOf(partition)], true, null);
+      await this.#commit([entryOf(partition)], null);
     } catch (error) {
       this.#hasFailed = true;
       throw error;
@@ -85,7 +88,7 @@ export class Commits {
 
   /** `topics` is what the event shows. */
   async commitGiven(entries: readonly OffsetCommit[], topics = byTopic(entries, givenRow)): Promise<void> {
-    if (entries.length > 0) await this.#commit(entries, false, topics);
+    if (entries.length > 0) await this.#commit(entries, topics);
     this.#lastCommitMs = Date.now();
   }
 
@@ -102,22 +105,24 @@ export class Commits {
     });
   }
 
-  async #commit(entries: readonly OffsetCommit[], areOwn: boolean, topics: object[] | null): Promise<void> {
+  async #commit(given: readonly OffsetCommit[], topics: object[] | null): Promise<void> {
     const { client, committer, events, owned } = this.#deps;
-    const partitions = entries.map((entry) => owned.get(topicPartitionKey(entry)));
-    // A partition that has been assigned again since may have a later offset from another member.
-    const sendOwn = async (): Promise<void> => {
-      if (partitions.some((one) => one?.state === "gone")) throw protocolError(ErrorCode.ILLEGAL_GENERATION);
-      await committer.commitOffsets(entries);
+    const partitions = given.map((entry) => owned.get(topicPartitionKey(entry)));
+    const caller = client.groupMetadata().memberId;
+    // Another member may have committed later offsets by the time that these are sent, or sent again.
+    const objection = (): Error | null => {
+      if (client.groupMetadata().memberId !== caller) return protocolError(ErrorCode.UNKNOWN_MEMBER_ID);
+      return partitions.some((one) => one?.state === "gone")
+        ? protocolError(ErrorCode.ILLEGAL_GENERATION)
+        : null;
     };
     try {
-      await this.#queue.commit(entries, areOwn ? sendOwn : this.#sendGiven);
+      await this.#queue.commit(committer.withTopicIds(given, "commit"), objection);
     } catch (error) {
-      const isFenced = hasClientCode(error, "COMMIT_FENCED") && error.cause === undefined;
-      throw isFenced ? protocolError(ErrorCode.ILLEGAL_GENERATION) : translateError(error);
+      throw translateError(error);
     }
     // A partition that has been assigned again since has its own idea of what is committed.
-    this.noteCommitted(entries.filter((_, index) => partitions[index]?.state !== "gone"));
+    this.noteCommitted(given.filter((_, index) => partitions[index]?.state !== "gone"));
     if (topics === null) return;
     const { groupId, memberId, generationOrMemberEpoch: groupGenerationId } = client.groupMetadata();
     events.emit("COMMIT_OFFSETS", { groupId, memberId, groupGenerationId, topics });

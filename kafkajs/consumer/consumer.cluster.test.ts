@@ -82,6 +82,23 @@ describe("a slow handler", () => {
     expect([calls, joins()]).toEqual([1, 1]);
   });
 
+  it("is waited for when only its own member wants a rebalance", async () => {
+    const topic = await topicWith(1);
+    const consumer = await subscribed(topic, { rebalanceTimeout: 500 });
+    const joins = count(consumer, "GROUP_JOIN");
+    const heartbeats = count(consumer, "HEARTBEAT");
+    const joinsInHandler: number[] = [];
+    await consumer.run({
+      eachMessage: async () => {
+        await cluster.admin().createPartitions([{ topic, partitions: 2 }]);
+        await until("heartbeats", () => heartbeats() >= 60);
+        joinsInHandler.push(joins());
+      },
+    });
+    await until("the rebalance", () => joins() === 2);
+    expect([joinsInHandler, await committed(topic)]).toEqual([[1], 1]);
+  });
+
   it("lets heartbeats through even if it never waits for anything", async () => {
     const topic = await topicWith(3_000);
     const consumer = await subscribed(topic);

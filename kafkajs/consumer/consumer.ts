@@ -1,7 +1,7 @@
 // kafkajs' consumer: its methods, and its subscriptions.
 import type { Consumer, ConsumerConfig } from "kafkajs";
 import { describeGroups } from "../admin/describe-groups.ts";
-import { KafkaJSNonRetriableError } from "../errors.ts";
+import { KafkaJSNonRetriableError, type KafkaJSProtocolError } from "../errors.ts";
 import { Instrumentation } from "../instrumentation.ts";
 import { ClusterLink, type KafkaContext } from "../link/cluster-link.ts";
 import { pickRunOptions } from "../option-names.ts";
@@ -37,8 +37,13 @@ export function createConsumer(kafka: KafkaContext, options: ConsumerConfig): Co
       const names = wanted.flatMap((one) =>
         typeof one === "string" ? [one] : existing.filter((name) => name.search(one) >= 0),
       );
+      const added = names.filter((name) => !subscriptions.has(name));
       for (const name of names) subscriptions.set(name, Boolean(given.fromBeginning));
-      await link.topics(names);
+      await link.topics(names).catch((error: KafkaJSProtocolError) => {
+        // A program that catches this can still read its other topics.
+        if (error.type === "TOPIC_AUTHORIZATION_FAILED") for (const name of added) subscriptions.delete(name);
+        throw error;
+      });
     },
     stop: () => lifecycle.stop(),
     run: async (config = {}) => await lifecycle.run(pickRunOptions(config)),

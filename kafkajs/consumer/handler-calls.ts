@@ -33,8 +33,6 @@ interface HandlerCallsDeps {
   readonly owned: ReadonlyMap<string, OwnedPartition>;
   /** False if the session may have expired, so that another member may have the partitions. */
   readonly isMember: () => boolean;
-  /** A handler has finished a message, or has called `heartbeat`. */
-  readonly onProgress: () => void;
   /** The last call of a handler for the batch has returned. */
   readonly onReturned: () => void;
 }
@@ -44,6 +42,8 @@ export class HandlerCalls {
   readonly #deps: HandlerCallsDeps;
   /** The partitions whose handlers have not returned. */
   readonly #running = new Set<OwnedPartition>();
+  /** Those that have shown no progress since all last had. */
+  readonly #silent = new Set<OwnedPartition>();
   #turnEndsMs = 0;
 
   constructor(deps: HandlerCallsDeps) {
@@ -54,6 +54,13 @@ export class HandlerCalls {
 
   get isRunning(): boolean {
     return this.#running.size > 0;
+  }
+
+  /** Whether each handler has finished a message or called `heartbeat` since this last returned true. */
+  haveAllProgressed(): boolean {
+    if (this.#silent.size > 0) return false;
+    for (const owned of this.#running) this.#silent.add(owned);
+    return true;
   }
 
   /** Rejects with the handler's error, or that of a commit. */
@@ -86,6 +93,7 @@ export class HandlerCalls {
       failure.push(error);
     }
     this.#running.delete(owned);
+    this.#silent.delete(owned);
     onReturned();
     if (failure.length === 0) return;
     // The handler's error decides what happens next. A commit that fails here is owed.
@@ -95,7 +103,7 @@ export class HandlerCalls {
   }
 
   async #eachMessage(owned: OwnedPartition, { topic, partition, messages }: Batch): Promise<void> {
-    const { config, commits, run, onProgress } = this.#deps;
+    const { config, commits, run } = this.#deps;
     const eachMessage = config.eachMessage!;
     const { heartbeat, pause } = this.#controls(owned);
     for (const message of messages) {
@@ -107,7 +115,7 @@ export class HandlerCalls {
         throw this.#logged(error, "eachMessage", owned, offset);
       }
       owned.resolved = Number(offset) + 1;
-      onProgress();
+      this.#silent.delete(owned);
       if (this.autoCommit && commits.isDue) await commits.commitResolved();
       if (this.#isTurnOver()) await this.#endTurn(owned);
     }
@@ -148,12 +156,12 @@ export class HandlerCalls {
   }
 
   #controls(owned: OwnedPartition): Pick<EachBatchPayload, "heartbeat" | "pause"> {
-    const { run, commits, onProgress } = this.#deps;
+    const { run, commits } = this.#deps;
     const targets = [{ topic: owned.topic, partitions: [owned.partition] }];
     return {
       // Heartbeats are sent in the background. What remains is to end a batch when the group rebalances.
       heartbeat: async () => {
-        onProgress();
+        this.#silent.delete(owned);
         if (this.#isTurnOver()) await this.#endTurn(owned);
         if (owned.state === "owned" || !this.#running.has(owned)) return;
         if (owned.state === "gone") throw protocolError(ErrorCode.UNKNOWN_MEMBER_ID);

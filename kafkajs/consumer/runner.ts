@@ -23,6 +23,7 @@ import { Scheduler } from "./scheduler.ts";
 
 /** How long stopping and joining wait for commits. */
 const commitWaitMs = 5_000;
+const progressCheckMs = 1_000;
 
 export class Runner {
   /** Resolves at the first join, or when the run stops. */
@@ -41,7 +42,6 @@ export class Runner {
   readonly #stopped = new AbortController();
   readonly #firstJoin = Promise.withResolvers<void>();
   readonly #outage = Promise.withResolvers<never>();
-  readonly #explicitCommits = new Set<Promise<void>>();
   /** The last assignment, including topics that this member does not read. */
   #assignment: readonly TopicPartition[] = [];
   #lastJoin: Joined | null = null;
@@ -84,7 +84,6 @@ export class Runner {
     });
     const feed = client.feed();
     const commits = new Commits({ client, committer: feed.committer, events, owned, config });
-    const onProgress = (): void => feed.polled();
     const onReturned = (): void => this.#onReturned();
     const calls = new HandlerCalls({
       config,
@@ -95,9 +94,9 @@ export class Runner {
       run: this,
       owned,
       isMember: () => client.isSessionConfirmed,
-      onProgress,
       onReturned,
     });
+    feed.beforeOwnRebalance = () => this.#giveUp();
     this.#client = client;
     this.#feed = feed;
     this.#commits = commits;
@@ -110,6 +109,7 @@ export class Runner {
       clock,
       logger,
       fetches: this.#fetches,
+      hasJoined: () => this.#lastJoin !== null,
       isAssigned: () => !this.#isJoining,
       retry: options.retry,
       concurrency: Math.max(1, Number(config.partitionsConsumedConcurrently) || 1),
@@ -136,7 +136,16 @@ export class Runner {
       !this.#isJoining &&
       [...this.#owned.values()].every((one) => one.isPaused || this.#client.caughtUpMs(one) >= sinceMs);
     void this.#fetches.watch(isCaughtUp, this.#stopped.signal);
+    void this.#reportProgress();
     await Promise.race([this.#scheduler.run(), this.#outage.promise]).finally(forget);
+  }
+
+  /** While a handler is stuck, this stays silent, and the native consumer eventually leaves the group. */
+  async #reportProgress(): Promise<void> {
+    while (this.isRunning) {
+      if (this.#calls.haveAllProgressed()) this.#feed.polled();
+      await sleep(this.#parts.link.env.clock, progressCheckMs, this.#stopped.signal);
+    }
   }
 
   /** Waits for the handlers, commits and leaves the group. Never rejects. */
@@ -188,12 +197,6 @@ export class Runner {
   }
 
   async commitOffsets(entries: readonly OffsetCommit[]): Promise<void> {
-    const commit = this.#commitOffsets(entries);
-    this.#explicitCommits.add(commit);
-    await commit.finally(() => this.#explicitCommits.delete(commit));
-  }
-
-  async #commitOffsets(entries: readonly OffsetCommit[]): Promise<void> {
     const { logger, options } = this.#parts;
     try {
       if (this.#lastJoin === null) await this.joined;
@@ -286,7 +289,7 @@ export class Runner {
   async #finish(commitsAll: boolean): Promise<void> {
     const [first] = this.#owned.values();
     await this.#scheduler.drained();
-    await Promise.allSettled(this.#explicitCommits);
+    await this.#commits.idle;
     // The group has not waited any longer, and any partitions that the member has are new ones.
     if (first === undefined || first.state === "gone" || !this.#calls.autoCommit) return;
     try {

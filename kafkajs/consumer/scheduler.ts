@@ -9,6 +9,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import type { PartitionFeed } from "../../client/consumer/partition-feed.ts";
 import { asError } from "../../client/errors.ts";
 import { translateError } from "../error-translation.ts";
+import { KafkaJSNonRetriableError } from "../errors.ts";
 import { RetrySchedule } from "../retry.ts";
 import type { Batch } from "./batch.ts";
 import type { Commits } from "./commits.ts";
@@ -35,6 +36,7 @@ interface SchedulerDeps {
   readonly calls: HandlerCalls;
   readonly commits: Commits;
   readonly fetches: FetchReports;
+  readonly hasJoined: () => boolean;
   /** False while the member joins. */
   readonly isAssigned: () => boolean;
   readonly clock: Clock;
@@ -84,21 +86,22 @@ export class Scheduler {
     while (!stopped.aborted) {
       try {
         feed.check();
-      } catch (error) {
-        throw translateError(error);
+      } catch (thrown) {
+        const error = translateError(thrown);
+        const isWrapped = this.#deps.hasJoined() && (error as { retriable?: boolean }).retriable === false;
+        throw isWrapped ? new KafkaJSNonRetriableError(error, { cause: error.cause ?? error }) : error;
       }
       this.#startJobs();
       if (this.#failed === null || this.#jobs.size > 0) {
         const isIdle = this.#jobs.size === 0 && owned.values().every(({ state }) => state === "owned");
         if (isIdle && isAssigned()) fetches.idle();
-        await feed.changed(this.#batches === 0);
+        await feed.changed();
         continue;
       }
       const { error } = this.#failed;
       this.#failed = null;
       if (finalNames.includes(error.name)) throw error;
       await sleep(clock, this.#schedule.delayAfter(error), stopped);
-      feed.polled();
     }
   }
 
@@ -154,10 +157,9 @@ export class Scheduler {
   }
 
   async #handle(owned: OwnedPartition, batch: Batch): Promise<void> {
-    const { calls, feed, clock, stopped, fetches } = this.#deps;
+    const { calls, clock, stopped, fetches } = this.#deps;
     const from = owned.resolved;
     try {
-      feed.polled();
       fetches.batchStarting();
       await calls.handle(owned, batch);
       fetches.batchEnded();
@@ -175,7 +177,12 @@ export class Scheduler {
 
   #fail(owned: OwnedPartition, thrown: unknown): void {
     const error = typeof thrown === "object" && thrown !== null ? (thrown as Error) : asError(thrown);
-    if (rejoinTypes.includes((error as { type?: unknown }).type)) {
+    // `commitOffsets` wraps its errors.
+    const { type, cause } = error as { type?: unknown; cause?: { type?: unknown } };
+    if (
+      rejoinTypes.includes(type) ||
+      (error instanceof KafkaJSNonRetriableError && rejoinTypes.includes(cause?.type))
+    ) {
       if (owned.state !== "owned") return;
       owned.state = "revoking";
       this.#deps.rejoin(error.message);

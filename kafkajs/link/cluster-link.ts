@@ -1,6 +1,7 @@
 // What connects one kafkajs client to the cluster: the environment and connection options for its native
 // clients, and the metadata. Unlike a native client, it connects at once, and can do so again after a
 // disconnect.
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { KafkaConfig, Logger, TopicOffsets } from "kafkajs";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
@@ -61,6 +62,8 @@ export class ClusterLink {
   readonly #options: LinkOptions;
   readonly #events: RequestEvents;
   readonly #sockets: Sockets;
+  /** Otherwise listeners would see the async context of whichever call has opened the connection. */
+  #inConnectContext = AsyncLocalStorage.snapshot();
   #session: Session | null = null;
   #cluster: Cluster | null = null;
   /** The latest addresses from the option `brokers`. */
@@ -72,7 +75,10 @@ export class ClusterLink {
     this.#config = config;
     this.#logger = logger;
     this.#options = options;
-    this.#events = events;
+    this.#events = {
+      hasListener: (key) => events.hasListener(key),
+      emit: (key, payload) => this.#inConnectContext(() => events.emit(key, payload)),
+    };
     this.#sockets = new Sockets(config, logger.namespace("Connection"));
     const env = realClientEnv();
     this.env = {
@@ -142,6 +148,7 @@ export class ClusterLink {
 
   #currentSession(): Session {
     if (this.#session !== null) return this.#session;
+    this.#inConnectContext = AsyncLocalStorage.snapshot();
     const ending = new AbortController();
     const connected = this.#open(ending.signal).catch((error: unknown) => {
       if (!ending.signal.aborted) this.#session = null;
