@@ -70,8 +70,14 @@ export class DueTimer {
     });
   }
 
+  /** Withdraws the call that was requested. */
+  clear(): void {
+    this.#timer?.cancel();
+    this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
+    this.clear();
   }
 }

@@ -265,6 +265,8 @@ export class Sender {
       dueMs = Math.min(dueMs, this.#sendTo(this.#cluster.cache.broker(leader)!, queues, nowMs));
     }
     if (isLeaderMissing) this.#cluster.requestRefresh();
+    // With no connection and no work left, the deadline of a finished batch must not keep the process alive.
+    if (this.#accumulator.active.size === 0 && this.#cluster.lastProblem !== null) this.#timer.clear();
     this.#timer.atLatest(dueMs);
   }
 
