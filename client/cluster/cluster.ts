@@ -157,11 +157,15 @@ export class Cluster {
     await this.refreshed();
   }
 
+  /** Whether the last refresh has failed, long enough ago to try again. */
+  isOverdue(nowMs: number): boolean {
+    const afterMs = Math.min(overdueMs, this.#options.metadataMaxAgeMs);
+    return this.#lastProblem !== null && nowMs - this.#lastRefreshMs >= afterMs;
+  }
+
   /** Call it when using the metadata. It restarts the periodic refreshes after one has failed. */
   refreshIfOverdue(nowMs: number): void {
-    if (this.#lastProblem === null || this.#isRefreshing) return;
-    if (nowMs - this.#lastRefreshMs >= Math.min(overdueMs, this.#options.metadataMaxAgeMs))
-      this.#startRefresh(false);
+    if (!this.#isRefreshing && this.isOverdue(nowMs)) this.#startRefresh(false);
   }
 
   /** Refreshes the metadata unless it is recent, and waits a moment for that. Never rejects. */

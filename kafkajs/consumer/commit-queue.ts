@@ -14,11 +14,10 @@ interface Call {
 }
 
 export class CommitQueue {
-  /** Resolves once no call is waiting. */
-  idle: Promise<void> = Promise.resolve();
   readonly #send: Send;
   readonly #waiting: Call[] = [];
-  #isSending = false;
+  /** The calls of the request in flight; null if there is none. */
+  #sending: readonly Call[] | null = null;
 
   constructor(send: Send) {
     this.#send = send;
@@ -28,14 +27,21 @@ export class CommitQueue {
   commit(entries: readonly OffsetCommit[], objection: () => Error | null): Promise<void> {
     const done = Promise.withResolvers<void>();
     this.#waiting.push({ entries, objection, done });
-    if (!this.#isSending) this.idle = this.#sendAll();
+    if (this.#sending === null) void this.#sendAll();
     return done.promise;
   }
 
+  /** Resolves once the calls so far have ended. Later ones do not count, because they may never cease. */
+  async flush(): Promise<void> {
+    await Promise.allSettled([...(this.#sending ?? []), ...this.#waiting].map(({ done }) => done.promise));
+  }
+
   async #sendAll(): Promise<void> {
-    this.#isSending = true;
-    while (this.#waiting.length > 0) await this.#sendMerged(this.#waiting.splice(0));
-    this.#isSending = false;
+    while (this.#waiting.length > 0) {
+      this.#sending = this.#waiting.splice(0);
+      await this.#sendMerged(this.#sending);
+    }
+    this.#sending = null;
   }
 
   /** Never rejects. */

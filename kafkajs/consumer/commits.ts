@@ -49,9 +49,9 @@ export class Commits {
     return this.#hasFailed || this.#uncommitted().some(({ committed }) => committed < 0);
   }
 
-  /** Resolves once no commit is waiting. */
-  get idle(): Promise<void> {
-    return this.#queue.idle;
+  /** See `CommitQueue.flush`. */
+  flush(): Promise<void> {
+    return this.#queue.flush();
   }
 
   uncommitted(): OffsetsByTopicPartition {

@@ -89,9 +89,10 @@ describe("a slow handler", () => {
     const heartbeats = count(consumer, "HEARTBEAT");
     const joinsInHandler: number[] = [];
     await consumer.run({
-      eachMessage: async () => {
+      eachMessage: async ({ heartbeat }) => {
         await cluster.admin().createPartitions([{ topic, partitions: 2 }]);
         await until("heartbeats", () => heartbeats() >= 60);
+        await heartbeat();
         joinsInHandler.push(joins());
       },
     });

@@ -163,7 +163,7 @@ export class HandlerCalls {
       heartbeat: async () => {
         this.#silent.delete(owned);
         if (this.#isTurnOver()) await this.#endTurn(owned);
-        if (owned.state === "owned" || !this.#running.has(owned)) return;
+        if (owned.isKept || !this.#running.has(owned)) return;
         if (owned.state === "gone") throw protocolError(ErrorCode.UNKNOWN_MEMBER_ID);
         if (this.autoCommit) await commits.commitResolved();
         throw protocolError(ErrorCode.REBALANCE_IN_PROGRESS);
@@ -190,7 +190,7 @@ export class HandlerCalls {
     const { clock, isMember, run, logger } = this.#deps;
     await new Promise<void>((resolve) => clock.endOfTurn(resolve));
     for (let checks = 1; !isMember(); checks++) {
-      if (!run.isRunning || owned.state !== "owned") return;
+      if (!run.isRunning || !owned.isKept) return;
       if (checks === checksUntilWarning)
         logger.warn("Waiting for the group's coordinator to confirm a heartbeat");
       await sleep(clock, recheckMs);

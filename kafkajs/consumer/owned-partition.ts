@@ -19,8 +19,11 @@ export class OwnedPartition implements TopicPartition {
   topicId: string | null;
   /** The offset of a seek that has not been carried out yet. */
   seekTo: number | null = null;
-  /** "revoking": it gets no more messages, but can still be committed. */
-  state: "owned" | "revoking" | "gone" = "owned";
+  /**
+   * "draining": it gets no more messages, but its handler may take its time. "revoking": the group is waiting
+   * for that handler. In both states it can still be committed.
+   */
+  state: "owned" | "draining" | "revoking" | "gone" = "owned";
   readonly #feed: PartitionFeed;
   readonly #reader: PartitionReader;
   /** Fetched batches that cover the offsets from `#start` up to `#end`. */
@@ -40,6 +43,11 @@ export class OwnedPartition implements TopicPartition {
     this.resolved = this.committed = this.#start = this.#end = reader.position;
     this.topicId = reader.topicId;
     this.#positionId = reader.positionId;
+  }
+
+  /** The group has not asked for it back. */
+  get isKept(): boolean {
+    return this.state === "owned" || this.state === "draining";
   }
 
   get isPaused(): boolean {

@@ -74,7 +74,7 @@ export class Runner {
       }),
       onActivity: this.#reports.activity,
       onAssigned: (partitions: readonly TopicPartition[]) => this.#commitStarts(partitions),
-      onRevoked: () => this.#giveUp(),
+      onRevoked: () => this.#giveUp("revoking"),
     };
     // A program that never commits would read an added partition from its beginning after each rebalance.
     const addedSince = config.autoCommit === undefined || config.autoCommit ? "subscription" : "never";
@@ -96,7 +96,7 @@ export class Runner {
       isMember: () => client.isSessionConfirmed,
       onReturned,
     });
-    feed.beforeOwnRebalance = () => this.#giveUp();
+    feed.beforeOwnRebalance = () => this.#giveUp("draining");
     this.#client = client;
     this.#feed = feed;
     this.#commits = commits;
@@ -279,9 +279,9 @@ export class Runner {
     await withTimeout(link.env.clock, commitWaitMs, committed);
   }
 
-  async #giveUp(): Promise<void> {
+  async #giveUp(state: "draining" | "revoking"): Promise<void> {
     if (this.#isClosing) return;
-    for (const owned of this.#owned.values()) owned.state = "revoking";
+    for (const owned of this.#owned.values()) if (owned.state !== "revoking") owned.state = state;
     await this.#finish(true);
   }
 
@@ -289,7 +289,7 @@ export class Runner {
   async #finish(commitsAll: boolean): Promise<void> {
     const [first] = this.#owned.values();
     await this.#scheduler.drained();
-    await this.#commits.idle;
+    await this.#commits.flush();
     // The group has not waited any longer, and any partitions that the member has are new ones.
     if (first === undefined || first.state === "gone" || !this.#calls.autoCommit) return;
     try {

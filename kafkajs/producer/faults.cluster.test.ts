@@ -1,5 +1,6 @@
 // test: the producer while brokers die and topics are deleted.
 import { execFile } from "node:child_process";
+import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import kafkajs, { type KafkaConfig } from "kafkajs";
 import { describe, expect, it } from "vitest";
@@ -80,6 +81,29 @@ describe("the producer", { timeout: 60_000 }, () => {
     // The new topic has one partition.
     await producer.send({ topic: "t", messages });
     expect(await producer.send(record("last"))).toMatchObject([{ partition: 0, baseOffset: "8" }]);
+    await producer.disconnect();
+  });
+
+  it("partitions by fresh metadata after an outage in which it was idle", async () => {
+    await using cluster = await Cluster.start({ brokers: 1 });
+    await cluster.createTopic("t", { partitions: 1 });
+    const failed = Promise.withResolvers<void>();
+    const logCreator: KafkaConfig["logCreator"] =
+      () =>
+      ({ log }) => {
+        if (log.message === "metadata refresh failed") failed.resolve();
+      };
+    const kafka = new Kafka({ ...configOf(cluster), logLevel: 5, logCreator });
+    const producer = kafka.producer({ metadataMaxAge: 100 });
+    await producer.connect();
+    await producer.send(record("before"));
+    await cluster.broker(1).kill();
+    await failed.promise;
+    await Promise.all([cluster.broker(1).restart(), setTimeout(150)]);
+    await cluster.admin().createPartitions([{ topic: "t", partitions: 4 }]);
+    await cluster.waitForReady();
+    const messages = [..."abcdefghijklmnop"].map((key) => ({ key, value: "v" }));
+    expect(await producer.send({ topic: "t", messages })).toHaveLength(4);
     await producer.disconnect();
   });
 
