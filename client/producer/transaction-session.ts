@@ -302,7 +302,7 @@ export class TransactionSession implements SenderTransaction {
     this.#renewing ??= this.#keepRenewing().catch(() => {});
   }
 
-  #fenceAsExpired(cause?: unknown): ClientError {
+  #fenceAsExpired(cause: unknown = new BrokerError("INVALID_PRODUCER_ID_MAPPING")): ClientError {
     const text =
       `the transactional id ${this.transactionalId} has expired (transactional.id.expiration.ms), and a ` +
       "newer producer may have taken over; create a new producer to continue";

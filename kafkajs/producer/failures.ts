@@ -37,8 +37,10 @@ export function isFenced(error: unknown): boolean {
 
 /** Translates an error of the native producer. */
 export function producerError(error: unknown, options: RetryOptions | undefined): Error {
-  // The cause of a fencing can also be an expired id, which kafkajs programs do not expect.
-  if (isFenced(error)) return protocolError(ErrorCode.INVALID_PRODUCER_EPOCH);
+  if (isFenced(error)) {
+    const isExpired = hasBrokerCode((error as Error).cause, "INVALID_PRODUCER_ID_MAPPING");
+    return protocolError(ErrorCode[isExpired ? "INVALID_PRODUCER_ID_MAPPING" : "INVALID_PRODUCER_EPOCH"]);
+  }
   if (!(error instanceof ClientError)) return translateError(error);
   switch (error.code) {
     case "TRANSACTION_ABORTED":
