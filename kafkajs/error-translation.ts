@@ -74,7 +74,10 @@ export function protocolError(code: number): KafkaJSProtocolError {
 /** Errors that are not the native client's, such as those of a program's own functions, stay as they are. */
 export function translateError(error: unknown): Error {
   if (!isNative(error)) return isError(error) ? error : asError(error);
-  const translated = counterpartOf(error);
+  return withNativeError(counterpartOf(error), error);
+}
+
+export function withNativeError(translated: Error, error: Error): Error {
   if (translated instanceof KafkaJSError && translated.nativeError === undefined) {
     Object.defineProperty(translated, "nativeError", { value: error });
     translated.stack += `\n  Caused by: ${error.name}: ${error.message}`;

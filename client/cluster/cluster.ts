@@ -62,6 +62,8 @@ export class Cluster {
   /** Resolves at the end of the current or next refresh. */
   #nextRefresh = Promise.withResolvers<void>();
   #lastRefreshMs = Number.NEGATIVE_INFINITY;
+  /** The last refresh that has succeeded. */
+  #updatedMs = Number.NEGATIVE_INFINITY;
   #ageTimer: Timer | null = null;
   #lastProblem: Error | null = null;
   /** How many refreshes in a row were too slow at every broker. */
@@ -157,15 +159,17 @@ export class Cluster {
     await this.refreshed();
   }
 
-  /** Whether the last refresh has failed, long enough ago to try again. */
-  isOverdue(nowMs: number): boolean {
-    const afterMs = Math.min(overdueMs, this.#options.metadataMaxAgeMs);
-    return this.#lastProblem !== null && nowMs - this.#lastRefreshMs >= afterMs;
+  /** Whether the metadata is older than `metadataMaxAgeMs`, because a refresh has failed. */
+  get isExpired(): boolean {
+    if (this.#lastProblem === null) return false;
+    return this.#env.clock.monotonicMs() - this.#updatedMs >= this.#options.metadataMaxAgeMs;
   }
 
   /** Call it when using the metadata. It restarts the periodic refreshes after one has failed. */
   refreshIfOverdue(nowMs: number): void {
-    if (!this.#isRefreshing && this.isOverdue(nowMs)) this.#startRefresh(false);
+    if (this.#lastProblem === null || this.#isRefreshing) return;
+    const afterMs = Math.min(overdueMs, this.#options.metadataMaxAgeMs);
+    if (nowMs - this.#lastRefreshMs >= afterMs) this.#startRefresh(false);
   }
 
   /** Refreshes the metadata unless it is recent, and waits a moment for that. Never rejects. */
@@ -337,6 +341,7 @@ export class Cluster {
       const timeoutMs = Math.min(metadataTimeoutMs * 2 ** this.#timeouts, this.#options.requestTimeoutMs);
       const response = await this.toAny(apis.Metadata, body, { timeoutMs });
       this.#timeouts = 0;
+      this.#updatedMs = this.#env.clock.monotonicMs();
       const trusted = this.topicIds.isDisputed(response) ? await this.topicIds.confirmed(response) : response;
       if (trusted.topics.length < response.topics.length) this.requestRefresh();
       this.#lastProblem = null;

@@ -82,16 +82,22 @@ describe("a slow handler", () => {
     expect([calls, joins()]).toEqual([1, 1]);
   });
 
-  it("is waited for when only its own member wants a rebalance", async () => {
-    const topic = await topicWith(1);
+  it("is waited for when only its own member wants a rebalance, and holds up no other", async () => {
+    const topic = await topicWith(0, 2);
+    await producer.send({ topic, partition: 0, value: "slow" });
+    let isAnswered = false;
     const consumer = await subscribed(topic, { rebalanceTimeout: 500 });
     const joins = count(consumer, "GROUP_JOIN");
     const heartbeats = count(consumer, "HEARTBEAT");
     const joinsInHandler: number[] = [];
     await consumer.run({
-      eachMessage: async ({ heartbeat }) => {
-        await cluster.admin().createPartitions([{ topic, partitions: 2 }]);
+      partitionsConsumedConcurrently: 2,
+      eachMessage: async ({ partition, heartbeat }) => {
+        if (partition === 1) return void (isAnswered = true);
+        await cluster.admin().createPartitions([{ topic, partitions: 3 }]);
         await until("heartbeats", () => heartbeats() >= 60);
+        await producer.send({ topic, partition: 1, value: "answer" });
+        await until("the answer", () => isAnswered);
         await heartbeat();
         joinsInHandler.push(joins());
       },

@@ -74,7 +74,7 @@ export class Runner {
       }),
       onActivity: this.#reports.activity,
       onAssigned: (partitions: readonly TopicPartition[]) => this.#commitStarts(partitions),
-      onRevoked: () => this.#giveUp("revoking"),
+      onRevoked: () => this.#giveUp(),
     };
     // A program that never commits would read an added partition from its beginning after each rebalance.
     const addedSince = config.autoCommit === undefined || config.autoCommit ? "subscription" : "never";
@@ -96,7 +96,7 @@ export class Runner {
       isMember: () => client.isSessionConfirmed,
       onReturned,
     });
-    feed.beforeOwnRebalance = () => this.#giveUp("draining");
+    feed.beforeOwnRebalance = () => this.#drain();
     this.#client = client;
     this.#feed = feed;
     this.#commits = commits;
@@ -279,9 +279,16 @@ export class Runner {
     await withTimeout(link.env.clock, commitWaitMs, committed);
   }
 
-  async #giveUp(state: "draining" | "revoking"): Promise<void> {
+  /** The running handlers may depend on other partitions, which therefore continue until they end. */
+  async #drain(): Promise<void> {
+    const { link, options } = this.#parts;
+    await untilAborted(this.#stopped.signal, this.#scheduler.drainAfterRunningJobs());
+    await withTimeout(link.env.clock, nativeOptions(options).rebalanceTimeoutMs, this.#scheduler.drained());
+  }
+
+  async #giveUp(): Promise<void> {
     if (this.#isClosing) return;
-    for (const owned of this.#owned.values()) if (owned.state !== "revoking") owned.state = state;
+    for (const owned of this.#owned.values()) owned.state = "revoking";
     await this.#finish(true);
   }
 

@@ -53,6 +53,8 @@ export class Scheduler {
   /** By key, so that a partition that comes back waits for the handler that still has it. */
   readonly #jobs = new Map<string, { readonly owned: OwnedPartition; readonly done: Promise<void> }>();
   #batches = 0;
+  /** Runs each time before jobs are started. */
+  #beforeJobs: (() => void) | null = null;
   /** In the order of their turns. */
   #queue = new Set<OwnedPartition>();
   #schedule: RetrySchedule;
@@ -80,6 +82,21 @@ export class Scheduler {
     await Promise.all([...this.#jobs.values()].map(({ owned, done }) => owned.state !== "gone" && done));
   }
 
+  /** Once the jobs that are running have ended, lets the present partitions start no more. */
+  drainAfterRunningJobs(): Promise<void> {
+    const jobs = [...this.#jobs.values()];
+    const partitions = [...this.#queue];
+    return new Promise((resolve) => {
+      this.#beforeJobs = () => {
+        if (jobs.some((job) => this.#jobs.get(job.owned.key) === job)) return;
+        for (const owned of partitions) if (owned.state === "owned") owned.state = "draining";
+        this.#beforeJobs = null;
+        resolve();
+      };
+      this.#deps.feed.wake();
+    });
+  }
+
   /** Runs until `stopped`. Rejects with the error that crashes the consumer. */
   async run(): Promise<void> {
     const { feed, clock, stopped, fetches, isAssigned, owned } = this.#deps;
@@ -91,6 +108,7 @@ export class Scheduler {
         const isWrapped = this.#deps.hasJoined() && (error as { retriable?: boolean }).retriable === false;
         throw isWrapped ? new KafkaJSNonRetriableError(error, { cause: error.cause ?? error }) : error;
       }
+      this.#beforeJobs?.();
       this.#startJobs();
       if (this.#failed === null || this.#jobs.size > 0) {
         const isIdle = this.#jobs.size === 0 && owned.values().every(({ state }) => state === "owned");

@@ -9,5 +9,5 @@ it.each([
   ["INVALID_PRODUCER_ID_MAPPING", "INVALID_PRODUCER_ID_MAPPING"],
 ] as const)("reports a producer that %s has fenced as %s", (name, type) => {
   const fenced = new ClientError("PRODUCER_FENCED", "fenced", { cause: new BrokerError(name) });
-  expect(producerError(fenced, undefined)).toMatchObject({ type, retriable: false });
+  expect(producerError(fenced, undefined)).toMatchObject({ type, retriable: false, nativeError: fenced });
 });

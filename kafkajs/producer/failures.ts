@@ -2,7 +2,7 @@
 import type { RetryOptions } from "kafkajs";
 import { ClientError, hasBrokerCode, hasClientCode } from "../../client/errors.ts";
 import { ErrorCode } from "../../proto/errors.ts";
-import { protocolError, translateError } from "../error-translation.ts";
+import { protocolError, translateError, withNativeError } from "../error-translation.ts";
 import { KafkaJSNonRetriableError, KafkaJSNumberOfRetriesExceeded } from "../errors.ts";
 import { type RetrySettings, retrySettings } from "../retry.ts";
 
@@ -39,7 +39,8 @@ export function isFenced(error: unknown): boolean {
 export function producerError(error: unknown, options: RetryOptions | undefined): Error {
   if (isFenced(error)) {
     const isExpired = hasBrokerCode((error as Error).cause, "INVALID_PRODUCER_ID_MAPPING");
-    return protocolError(ErrorCode[isExpired ? "INVALID_PRODUCER_ID_MAPPING" : "INVALID_PRODUCER_EPOCH"]);
+    const code = isExpired ? ErrorCode.INVALID_PRODUCER_ID_MAPPING : ErrorCode.INVALID_PRODUCER_EPOCH;
+    return withNativeError(protocolError(code), error as Error);
   }
   if (!(error instanceof ClientError)) return translateError(error);
   switch (error.code) {

@@ -122,7 +122,8 @@ export class Session {
   }
 
   send(target: Target, call: Call): Promise<RecordMetadata[]> {
-    if (this.#isOverdue) return this.track(this.#sendLater(target, call));
+    // The topics may have grown during an outage, which would move keys.
+    if (this.#cluster.isExpired) return this.track(this.#sendLater(target, call));
     const topics: TopicInfo[] = [];
     for (const name of call.messages.keys()) {
       const topic = this.#waiting.has(name) ? null : this.#cluster.cache.topic(name);
@@ -130,11 +131,6 @@ export class Session {
       topics.push(topic);
     }
     return this.track(this.#write(target, call, topics));
-  }
-
-  /** The topics may have grown during an outage, which would move keys. */
-  get #isOverdue(): boolean {
-    return this.#cluster.isOverdue(this.#deps.link.env.clock.monotonicMs());
   }
 
   async #sendLater(target: Target, call: Call): Promise<RecordMetadata[]> {
@@ -167,9 +163,10 @@ export class Session {
   async #lookUp(names: readonly string[], onFailure: () => void): Promise<TopicInfo[]> {
     const { link, options } = this.#deps;
     const schedule = new RetrySchedule(options.retry);
-    if (this.#isOverdue) await this.#cluster.refreshed().catch(() => {});
     while (!this.#cluster.isClosed) {
       try {
+        if (this.#cluster.isExpired) await this.#cluster.refreshed();
+        if (this.#cluster.isExpired) throw this.#cluster.lastProblem;
         return await link.topics(names);
       } catch (error) {
         if (this.#cluster.isClosed) break;
