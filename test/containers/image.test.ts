@@ -79,7 +79,8 @@ describe("the image", { ...skipWhen(found.missing), timeout: 60_000 }, () => {
   });
 
   it("is small, has no sources and tools, and does not run as root", () => {
-    const command = "ls -a . node_modules dist";
+    // dist/kafkajs is the replacement, not the library.
+    const command = "ls -a . node_modules && ls -a -I kafkajs dist";
     const listed = run("docker", ["run", "--rm", "--entrypoint", "sh", found.image, "-c", command]);
     expect(listed.status).toBe(0);
     expect(listed.output).not.toMatch(/^(test|typescript|vitest|kafkajs|package-lock\.json|cli\.ts)$/m);

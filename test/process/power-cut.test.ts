@@ -65,7 +65,8 @@ describe("power cuts of all brokers at once", () => {
   it("lose acknowledged records if fsync does nothing", { timeout: 180_000 }, async () => {
     await using running = await runCluster({
       brokers: 3,
-      environment: { NODE_OPTIONS: `--import=${layer}`, OTTLA_TEST_IGNORE_SYNC: `/${topic}-` },
+      // The sync journal would restore the records.
+      environment: { NODE_OPTIONS: `--import=${layer}`, OTTLA_TEST_IGNORE_SYNC: `/${topic}-,/sync-journal.` },
     });
     const load = await begin(running);
     // A log that ends before its recovery point is not served at all, which counts as lost too.

@@ -3,7 +3,7 @@
 // effect of a power cut on unsynced data.
 //
 // Changes of names (create, rename, remove) are durable at once, so this does not test them. With
-// OTTLA_TEST_IGNORE_SYNC=PART, fsync does nothing for files with PART in their path: then a broker must
+// OTTLA_TEST_IGNORE_SYNC=PART,..., fsync does nothing for files with a PART in their path: then a broker must
 // lose acknowledged records, or tests with this layer prove nothing.
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -16,7 +16,7 @@ interface Cached {
   writes: { at: number; bytes: Uint8Array }[];
 }
 
-const ignored = process.env.OTTLA_TEST_IGNORE_SYNC ?? "";
+const ignored = process.env.OTTLA_TEST_IGNORE_SYNC?.split(",") ?? [];
 const real = { ...fs };
 const inodeOf = new Map<number, string>();
 const pathOf = new Map<number, string>();
@@ -135,7 +135,7 @@ const layer = {
     return stat;
   },
   fsync(descriptor: number, done: (error: Error | null) => void): void {
-    const isIgnored = ignored !== "" && (pathOf.get(descriptor) ?? "").includes(ignored);
+    const isIgnored = ignored.some((part) => pathOf.get(descriptor)?.includes(part));
     // Later writes are not part of this sync.
     if (!isIgnored) flush(descriptor);
     setTimeout(() => done(null), 1);
