@@ -8,6 +8,7 @@ import type { MetadataResponse } from "../../proto/kafka/generated/messages.ts";
 import { translateError } from "../error-translation.ts";
 import { KafkaJSNotImplemented } from "../errors.ts";
 import type { ClusterLink } from "../link/cluster-link.ts";
+import { describePartitions } from "../link/partition-metadata.ts";
 import { withRetries } from "../retry.ts";
 
 const lookUpTimes = { timeoutMs: 30_000, retryBackoffMs: 50, retryBackoffMaxMs: 500 };
@@ -15,15 +16,8 @@ const lookUpTimes = { timeoutMs: 30_000, retryBackoffMs: 50, retryBackoffMaxMs: 
 /** Empty for a topic that does not exist. */
 export function partitionsOf(link: ClusterLink, topic: string): PartitionMetadata[] {
   const { cache } = link.cluster;
-  if (cache.errorOf(topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return [];
-  return (cache.topic(topic)?.partitions ?? []).map((one) => ({
-    partitionErrorCode: one.leader < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
-    partitionId: one.partition,
-    leader: one.leader,
-    replicas: [...one.replicas],
-    isr: [...one.inSyncReplicas],
-    offlineReplicas: [...one.offlineReplicas],
-  }));
+  const info = cache.errorOf(topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? null : cache.topic(topic);
+  return info === null ? [] : describePartitions(info);
 }
 
 export function assignerCluster(link: ClusterLink, { retry, readUncommitted }: ConsumerConfig): Cluster {

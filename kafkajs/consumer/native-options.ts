@@ -1,6 +1,7 @@
 // The options of the native consumer for those of kafkajs.
 import type { ConsumerConfig } from "kafkajs";
 import type { ConsumerSettings } from "../../client/consumer/consumer-options.ts";
+import { clamp } from "../link/native-options.ts";
 
 const mebibyte = 1024 * 1024;
 const int32Max = 2 ** 31 - 1;
@@ -12,34 +13,28 @@ const stuckAfterMs = 300_000;
  */
 const idleWaitMs = 500;
 
-/** kafkajs checks no ranges, and takes the strings of environment variables. */
-function within(least: number, most: number, given: number | undefined, defaultValue: number): number {
-  const number = Math.trunc(Number(given ?? defaultValue));
-  return Math.min(most, Math.max(least, Number.isNaN(number) ? defaultValue : number));
-}
-
 export function nativeOptions(config: ConsumerConfig) {
-  const sessionTimeoutMs = within(10, 86_400_000, config.sessionTimeout, 30_000);
-  const rebalanceTimeoutMs = within(10, int32Max - 10_000, config.rebalanceTimeout, 60_000);
-  const minBytes = within(0, 100 * mebibyte, config.minBytes, 1);
-  const maxWaitMs = within(0, minBytes > 1 ? 600_000 : idleWaitMs, config.maxWaitTimeInMs, 5_000);
+  const sessionTimeoutMs = clamp(config.sessionTimeout, 10, 86_400_000, 30_000);
+  const rebalanceTimeoutMs = clamp(config.rebalanceTimeout, 10, int32Max - 10_000, 60_000);
+  const minBytes = clamp(config.minBytes, 0, 100 * mebibyte, 1);
+  const maxWaitMs = clamp(config.maxWaitTimeInMs, 0, minBytes > 1 ? 600_000 : idleWaitMs, 5_000);
   return {
     groupId: String(config.groupId),
     groupProtocol: "classic",
     autoCommit: false,
     sessionTimeoutMs,
     rebalanceTimeoutMs,
-    heartbeatIntervalMs: within(
+    heartbeatIntervalMs: clamp(
+      config.heartbeatInterval,
       1,
       Math.min(3_600_000, Math.ceil(sessionTimeoutMs / 2)),
-      config.heartbeatInterval,
       3_000,
     ),
     maxPollIntervalMs: Math.max(stuckAfterMs, sessionTimeoutMs, rebalanceTimeoutMs),
     minBytes: Math.max(1, minBytes),
     maxWaitMs: minBytes === 0 ? 0 : maxWaitMs,
-    fetchBytes: within(1, 1024 * mebibyte, config.maxBytes, 10 * mebibyte),
-    partitionBytes: within(1, 1024 * mebibyte, config.maxBytesPerPartition, mebibyte),
+    fetchBytes: clamp(config.maxBytes, 1, 1024 * mebibyte, 10 * mebibyte),
+    partitionBytes: clamp(config.maxBytesPerPartition, 1, 1024 * mebibyte, mebibyte),
     isolation: config.readUncommitted ? "readUncommitted" : "readCommitted",
     offsetReset: "earliest",
     rack: String(config.rackId ?? ""),

@@ -14,7 +14,7 @@ export interface LinkOptions {
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
-function clamp(value: unknown, min: number, max: number, defaultValue: number): number {
+export function clamp(value: unknown, min: number, max: number, defaultValue: number): number {
   const number = Number(value ?? defaultValue);
   return Number.isNaN(number) ? defaultValue : Math.min(max, Math.max(min, Math.ceil(number)));
 }

@@ -17,6 +17,7 @@ import { compressionNames } from "../../proto/batch/header.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { protocolError } from "../error-translation.ts";
 import { KafkaJSNonRetriableError, KafkaJSNotImplemented } from "../errors.ts";
+import { describePartitions } from "../link/partition-metadata.ts";
 
 export type Partitioner = ReturnType<ICustomPartitioner>;
 export type EncodedRecord = TopicRecord<RecordPart, RecordPart>;
@@ -72,14 +73,7 @@ const metadataOfTopics = new WeakMap<TopicInfo, PartitionMetadata[]>();
 function partitionMetadataOf(topic: TopicInfo): PartitionMetadata[] {
   let metadata = metadataOfTopics.get(topic);
   if (metadata === undefined) {
-    metadata = topic.partitions.map(({ partition, leader, replicas, inSyncReplicas, offlineReplicas }) => ({
-      partitionErrorCode: leader < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
-      partitionId: partition,
-      leader,
-      replicas: [...replicas],
-      isr: [...inSyncReplicas],
-      offlineReplicas: [...offlineReplicas],
-    }));
+    metadata = describePartitions(topic);
     metadataOfTopics.set(topic, metadata);
   }
   return metadata;
