@@ -56,7 +56,8 @@ it("timestamps can be set by brokers, and limited by the topic", async () => {
   const first = Date.now();
   await producer.send({ topic: events, key: "k", value: "v0", timestamp: began });
   // The next one is stamped later.
-  while (Date.now() <= first + 5) await new Promise((resolve) => setImmediate(resolve));
+  const stamped = Date.now();
+  while (Date.now() <= stamped + 5) await new Promise((resolve) => setImmediate(resolve));
   await producer.send({ topic: events, key: "k", value: "v1", timestamp: began });
   expect(await read(cluster, { to: first })).toEqual([]);
   const [latest] = await admin.listOffsets({ topic: "events", at: "maxTimestamp" });
