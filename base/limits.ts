@@ -10,9 +10,10 @@ export const limits = {
   /** Buffers for requests that arrive in pieces: their size, and how many are kept. */
   pooledFrameBytes: 128 * KiB,
   pooledFramesMax: 64,
-  /** Buffers for the records of responses: their size, and how many are kept. */
+  /** Buffers for the records of responses. */
   responseBufferBytes: 1 * MiB,
-  responseBuffersKept: 8,
+  /** A request or response up to this size never waits for the memory budget. */
+  smallMessageBytes: 64 * KiB,
   /** Room before and after those records for the rest of the response. One page keeps them aligned. */
   responseMarginBytes: 4 * KiB,
   /** Unanswered requests on one connection. At this limit the broker stops reading from it. */
@@ -92,6 +93,8 @@ export const limits = {
   httpConnectionsMax: 256,
   /** Bytes that a leader may send on a pull stream before the follower acknowledges them. */
   pullCreditBytes: 16 * MiB,
+  /** A follower acknowledges after this many bytes at the latest, so the credit is never lower. */
+  pullCreditBytesMin: 4 * MiB,
   pullMessageBytesTarget: 1 * MiB,
   /** Positions in one message of a pull stream. */
   pullPositionsPerMessageMax: 5_000,
@@ -151,8 +154,6 @@ export const limits = {
   mailboxMax: 100_000,
   /** Fetches on one broker that wait for records. */
   waitingFetchesMax: 100_000,
-  /** Partitions in all fetch sessions of a broker. */
-  fetchSessionPartitionsMax: 1_000_000,
   /** Coordinators that a client remembers, and how many it looks up in one request. */
   coordinatorsKnownMax: 10_000,
   coordinatorKeysPerRequestMax: 1_000,

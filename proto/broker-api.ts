@@ -4,6 +4,7 @@
 // There is one method for each API that brokers serve, with one request type and one response type: the codec
 // hides the differences between versions. An error of one topic or partition is a code in the response; a
 // call that fails as a whole throws BrokerError.
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { RequestError } from "./kafka/api.ts";
 import type { ApiName, RequestOf, ResponseOf, ServedApiName } from "./kafka/apis.ts";
 import type { AclOperation, ResourceType } from "./security/acl.ts";
@@ -89,6 +90,8 @@ export interface ResponseBuffers {
   /** A buffer whose content is kept until the response was sent, or until `giveAllBack`. */
   lend(): Uint8Array;
   giveAllBack(): void;
+  /** Counts other buffers of the response against the memory budget, for just as long. */
+  count(bytes: number): void;
   /**
    * Calls `onFree` once the response was sent or dropped. Until then the response may use `own`, a buffer of
    * the handler whose records begin after `limits.responseMarginBytes`, and overwrite the rest of it.
@@ -132,6 +135,8 @@ export interface BrokerApi extends Omit<Operations, "produce"> {
   ): ResponseOf<"Produce"> | Promise<ResponseOf<"Produce">>;
   /** While it is closed, no Produce may be started. Absent: it is always open. */
   readonly intake?: RecordIntake;
+  /** Absent: the listeners use a default budget of their own. */
+  readonly memory?: MemoryBudget;
   /** Absent: clients are not limited. */
   readonly quotas?: BrokerQuotas | undefined;
 }

@@ -4,6 +4,7 @@
 //
 // It follows the metadata: each image changes the replicas first, then the other parts.
 
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Env } from "../base/ports/env.ts";
 import type { Uuid } from "../base/uuid.ts";
 import type { GroupCoordinator } from "../cluster/coordinator/group-coordinator.ts";
@@ -12,12 +13,13 @@ import type { CleaningExecutor } from "../cluster/log/cleaning/cleaning-executor
 import type { MetadataDelta, MetadataImage } from "../cluster/metadata/image.ts";
 import { knownVersions, requiredVersion } from "../cluster/metadata/metadata-version.ts";
 import type { RaftNode } from "../cluster/raft/driver/raft-node.ts";
+import type { Partition } from "../cluster/replication/partition.ts";
 import { ReplicaSet } from "../cluster/replication/replica-set.ts";
 import type { GatedBroker } from "../proto/broker-api.ts";
 import type { Peers, RegisteredListener } from "../proto/peer/peer-api.ts";
 import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
-import { type Cleaner, nodeCleaner } from "./cleaning/cleaner.ts";
+import { type Cleaner, nodeCleaners } from "./cleaning/cleaner.ts";
 import { TopicConfigs } from "./config/dynamic-settings.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import {
@@ -45,9 +47,9 @@ import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
 import { DirectoryAssignments } from "./storage/directory-assignments.ts";
 import { directoryUses, noteApplied, noteRegistration } from "./storage/directory-uses.ts";
 import { DiskTrouble } from "./storage/disk-trouble.ts";
+import { LeaderRounds } from "./storage/leader-rounds.ts";
 import { type LogDirectories, logDirStates } from "./storage/log-directories.ts";
 import { BrokerLogs, metadataTopic } from "./storage/replica-logs.ts";
-import { RetentionRounds } from "./storage/retention-rounds.ts";
 import type { NodeTimeline } from "./timeline/timeline.ts";
 
 /** Where clients and other nodes connect. Known once the node listens. */
@@ -63,6 +65,7 @@ interface BrokerServerOptions {
   readonly env: Env;
   readonly broker: BrokerIdentity;
   readonly directories: LogDirectories;
+  readonly memory: MemoryBudget;
   readonly tls: NodeTls;
   readonly raft: RaftNode;
   readonly metadata: MetadataHolder;
@@ -106,8 +109,8 @@ export class BrokerServer implements MetadataFollower {
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
   readonly #diskTrouble: DiskTrouble;
-  readonly #retention: RetentionRounds;
-  readonly #cleaner: Cleaner | null;
+  readonly #rounds: readonly LeaderRounds[];
+  readonly #cleaners: readonly Cleaner[];
   readonly #assignments: DirectoryAssignments;
   readonly #lifecycle: BrokerLifecycle;
   #features: MetadataImage["features"] | null = null;
@@ -117,7 +120,7 @@ export class BrokerServer implements MetadataFollower {
   #refusal: string | null = null;
 
   constructor(options: BrokerServerOptions) {
-    const { config, env, broker, directories, metadata, connections, controller, executor } = options;
+    const { config, env, broker, directories, metadata, connections, controller } = options;
     this.#options = options;
     // Replicas are created and led with the settings of the image that is being applied.
     const topicConfigs = new TopicConfigs(config, () => metadata.applying);
@@ -153,16 +156,9 @@ export class BrokerServer implements MetadataFollower {
     });
     const coordinator = this.transactions;
     this.transactionPartitions = new TransactionPartitions({ nodeId, coordinator, image, connect });
-    this.#retention = new RetentionRounds({
-      clock: env.clock,
-      intervalMs: config.retentionCheckIntervalMs,
-      partitions: () => replicas.partitions(),
-      retentionOf: (topic) => topicConfigs.retention(topic),
-    });
-    this.#cleaner = nodeCleaner({
-      config,
-      env,
-      executor,
+    this.#rounds = this.#createRounds();
+    this.#cleaners = nodeCleaners({
+      ...options,
       logs,
       topicConfigs,
       image: () => metadata.applying,
@@ -195,6 +191,7 @@ export class BrokerServer implements MetadataFollower {
       tls: options.tls,
       topicConfigs,
       intake: directories.intake,
+      memory: this.#options.memory,
       quotas: brokerQuotas(config, env, () => metadata.image.quotas),
       validation: new ProduceValidation(options, this.schemas),
       groups: this.groups,
@@ -208,6 +205,22 @@ export class BrokerServer implements MetadataFollower {
     });
     this.handlers = createGate(handlers, options);
     this.#connectParts();
+  }
+
+  #createRounds(): LeaderRounds[] {
+    const { config, env } = this.#options;
+    const every = (intervalMs: number, visit: (partition: Partition) => void): LeaderRounds =>
+      new LeaderRounds({ clock: env.clock, intervalMs, partitions: () => this.replicas.partitions(), visit });
+    return [
+      every(config.retentionCheckIntervalMs, ({ id, leaderRole }) => {
+        const { deletes, ...limits } = this.#topicConfigs.retention(id.topicName);
+        if (deletes && (limits.retentionMs >= 0 || limits.retentionBytes >= 0))
+          leaderRole?.enforceRetention(limits);
+      }),
+      every(config.values.need("producer.id.expiration.check.interval.ms"), ({ leaderRole }) =>
+        leaderRole?.expireProducers(env.clock.wallMs() - config.producerExpirationMs),
+      ),
+    ];
   }
 
   #createReachability(): PeerReachability {
@@ -237,6 +250,7 @@ export class BrokerServer implements MetadataFollower {
       lagTimeMaxMs: config.replicaLagTimeMaxMs,
       catchUpBytesPerSecondMax: () => this.#topicConfigs.catchUpBytesPerSecondMax(),
       intake: directories.intake,
+      memory: this.#options.memory,
       connect: (id) => this.reachability.watch(id, connections.connect(id)),
       alterPartition: (request) => controller.alterPartition(request),
       onDirectoryFailed: (id) => directories.failed.add(id),
@@ -356,8 +370,8 @@ export class BrokerServer implements MetadataFollower {
     this.#diskTrouble.stop();
     this.reachability.stop();
     this.schemas.stop();
-    this.#retention.stop();
-    this.#cleaner?.stop();
+    for (const rounds of this.#rounds) rounds.stop();
+    for (const cleaner of this.#cleaners) cleaner.stop();
     this.#assignments.stop();
     this.transactions.stop();
     this.groups.stop();

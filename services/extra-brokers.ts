@@ -2,7 +2,7 @@
 // as a whole: if an extra broker ends, the node stops and fails, so that its supervisor restarts all of it.
 import { type ChildProcess, fork } from "node:child_process";
 import { readdirSync } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
+import { availableParallelism } from "node:os";
 import type { Log } from "../base/ports/log.ts";
 import { type ExtraBroker, extraBrokersOf } from "./config/extra-brokers.ts";
 import { extraBrokersFolder, type NodeConfig } from "./config/node-config.ts";
@@ -20,6 +20,8 @@ const silentMs = 10_000;
 /** The only message to an extra broker. It may hold passwords, so it does not go on the command line. */
 export interface ExtraBrokerOrder {
   readonly parentId: number;
+  /** How many brokers share the memory of the node. */
+  readonly brokers: number;
   readonly sources: Omit<ConfigSources, "readFile">;
 }
 
@@ -47,13 +49,13 @@ export class ExtraBrokers {
   #stopping: Promise<void> | null = null;
 
   /** Throws ConfigError. */
-  constructor(config: NodeConfig, log: Log) {
+  constructor(config: NodeConfig, log: Log, memoryBytes: number) {
     this.#parentId = config.nodeId;
     this.#log = log;
     this.#planned = extraBrokersOf(config, {
       // Both respect the limits of a container or a systemd unit.
       cores: availableParallelism(),
-      memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+      memoryBytes,
       idsWithReplicas: config.logDirs.flatMap(idsWithReplicas),
     });
   }
@@ -85,6 +87,7 @@ export class ExtraBrokers {
       const own = Object.entries({ ...settings, "cluster.id": clusterId }).map((pair) => pair.join("="));
       const order = {
         parentId: this.#parentId,
+        brokers: 1 + this.#planned.length,
         sources: { file, environment, variables, overrides: [...overrides, ...own] },
       };
       this.#children.push(this.#fork(id, order, onReadinessChange));

@@ -6,6 +6,7 @@
 // The caller then opens the listeners for `peer` and `broker`, and calls `begin` with their addresses.
 
 import { DiskError } from "../base/disk-error.ts";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Env } from "../base/ports/env.ts";
 import { randomUuid, type Uuid, zeroUuid } from "../base/uuid.ts";
 import { sleep } from "../base/with-timeout.ts";
@@ -31,6 +32,7 @@ import { ClusterMetadata, MetadataLogEvents } from "./membership/cluster-metadat
 import { ControllerChannel } from "./membership/controller-channel.ts";
 import { controllerApi, peerApi } from "./membership/controller-requests.ts";
 import { PeerConnections, registeredAddress } from "./membership/peer-connections.ts";
+import { openMemoryBudget } from "./memory.ts";
 import { withCallStreams } from "./peer/call-stream.ts";
 import { awaitedDirectories } from "./problems/awaited-directories.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
@@ -55,6 +57,7 @@ interface NodeDeps {
   readonly peers: Peers;
   readonly incarnationId: Uuid;
   readonly directories: LogDirectories;
+  readonly memory: MemoryBudget;
   readonly executor: CleaningExecutor;
   readonly tls: NodeTls;
   readonly bootstrapUser: BootstrapUser | null;
@@ -75,7 +78,8 @@ export async function startNode(
 ): Promise<RunningNode> {
   const bootstrapUser = await loadBootstrapUser(config, env);
   const incarnationId = randomUuid(env.random);
-  const directories = await LogDirectories.open(config, env, { incarnationId, onLocked });
+  const memory = openMemoryBudget(config, env.metrics);
+  const directories = await LogDirectories.open(config, env, { incarnationId, onLocked, memory });
   try {
     return new RunningNode({
       config,
@@ -83,6 +87,7 @@ export async function startNode(
       peers,
       incarnationId,
       directories,
+      memory,
       executor,
       tls,
       bootstrapUser,
@@ -176,6 +181,7 @@ export class RunningNode {
           env,
           broker,
           directories,
+          memory: deps.memory,
           tls: this.tls,
           raft,
           metadata: metadata.holder,
@@ -209,6 +215,10 @@ export class RunningNode {
     );
     this.peer = peerApi({ env, controller: localController, raft, broker: this.brokerServer });
     raft.onLeaderChange((leader, term) => this.#leaderChanged(leader, term));
+  }
+
+  get memory(): MemoryBudget {
+    return this.#deps.memory;
   }
 
   get image(): MetadataImage {

@@ -2,11 +2,14 @@
 // peers, HTTP), and stops it on a signal.
 
 import { existsSync, readFileSync } from "node:fs";
+import { totalmem } from "node:os";
 import { dirname } from "node:path";
 import { DiskError, isDiskFull } from "../base/disk-error.ts";
+import { defaultBudgetBytes } from "../base/memory-budget.ts";
 import type { Env } from "../base/ports/env.ts";
 import { descriptorPool, openFilesLimit } from "../base/real/descriptor-pool.ts";
 import { realEnv } from "../base/real/env.ts";
+import { limitGarbage } from "../base/real/garbage-collection.ts";
 import { watchMainThread } from "../base/real/thread-watch.ts";
 import { RefusalLog } from "../base/refusal-log.ts";
 import { CleanerThread } from "./cleaning/cleaner-thread.ts";
@@ -92,11 +95,13 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
   const diskSpace = new DiskSpace({ env, paths, reserveBytes });
   const makeRoom = (): void => diskSpace.makeRoomToStart();
-  const node = await startNode(config, env, grpcPeers(peerTls), cleanerThread, tls, makeRoom).catch(
+  const sized = withMemoryBudget(config, env, parent?.brokers ?? 1 + (extras?.ids.length ?? 0));
+  const node = await startNode(sized, env, grpcPeers(peerTls), cleanerThread, tls, makeRoom).catch(
     (error: unknown) => {
       throw startError(error);
     },
   );
+  limitGarbage(node.memory.bytes / 3, () => node.memory.of.compaction.used);
   diskSpace.start((path) => node.workingDirectory(path));
   node.problems.add(() => diskSpace.problems());
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
@@ -121,7 +126,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
     throw startError(error);
   }
   if (listeners.http !== null) options.httpListens?.(listeners.http.address);
-  env.log.info(summaryOf(config, node, listeners), "node started");
+  env.log.info(summaryOf(sized, node, listeners), "node started");
   if (parent === null) watchStranded(node, new StrandedReplicas(config.nodeId, extras?.ids ?? [], env.log));
   const reason = await stopRequested;
   env.log.info({ reason }, "stopping");
@@ -134,6 +139,24 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   await listeners.http?.close();
   env.log.info({}, "stopped");
   exit(extras);
+}
+
+/** The limit of the container or systemd unit, or else the memory of the machine. */
+function memoryLimitBytes(): number {
+  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+}
+
+/** `brokers` share the memory of this node. */
+function withMemoryBudget(config: NodeConfig, { log, metrics }: Env, brokers: number): NodeConfig {
+  const limitBytes = Math.floor(memoryLimitBytes() / brokers);
+  const memoryBudgetBytes = config.memoryBudgetBytes ?? defaultBudgetBytes(limitBytes);
+  metrics.gauge("ottla_memory_limit_bytes", "This broker's part of its container or machine").set(limitBytes);
+  if (memoryBudgetBytes > limitBytes / 2) {
+    const text =
+      "ottla.memory.budget.bytes is more than half of this broker's memory; lower it, or add memory";
+    log.warn({ memoryBudgetBytes, limitBytes }, text);
+  }
+  return { ...config, memoryBudgetBytes };
 }
 
 function watchStranded(node: RunningNode, stranded: StrandedReplicas): void {
@@ -155,7 +178,7 @@ async function extraBrokersOf(config: NodeConfig, env: Env): Promise<ExtraBroker
   const hadExtras = config.logDirs.some((path) => existsSync(extraBrokersFolder(path)));
   if (config.values.need("ottla.brokers.per.node") === 1 && !hadExtras) return null;
   const { ExtraBrokers } = await import("./extra-brokers.ts");
-  return new ExtraBrokers(config, env.log);
+  return new ExtraBrokers(config, env.log, memoryLimitBytes());
 }
 
 function sourcesOf(options: NodeOptions): ConfigSources {
@@ -303,6 +326,7 @@ function summaryOf(config: NodeConfig, node: RunningNode, { kafka, peer, http, s
     ...(schemas === null ? {} : { schemas: schemas.url }),
     logDirs: config.logDirs,
     flushPolicy: config.flushPolicy,
+    memoryBudgetBytes: config.memoryBudgetBytes,
   };
 }
 

@@ -5,8 +5,8 @@
 export type CompressionName = "none" | "gzip" | "snappy" | "lz4" | "zstd";
 
 export interface Codecs {
-  /** CRC-32C (Castagnoli), as an unsigned 32-bit number. */
-  crc32c(bytes: Uint8Array): number;
+  /** CRC-32C (Castagnoli), as an unsigned 32-bit number. `initial` is that of the preceding bytes. */
+  crc32c(bytes: Uint8Array, initial?: number): number;
   /** Uses xerial framing for snappy, LZ4 frames, RFC 1952 for gzip, and standard frames for zstd. */
   compress(name: CompressionName, bytes: Uint8Array): Uint8Array;
   /** Reads raw snappy too. Throws an Error when the input is damaged or holds more than `maxBytes`. */

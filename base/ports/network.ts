@@ -34,6 +34,8 @@ export interface Socket {
   write(chunks: readonly Uint8Array[], sent?: () => void): boolean;
   /** Bytes that the operating system does not have yet. */
   pendingBytes(): number;
+  /** Like `pendingBytes`, but also falls during one large write. Absent: `pendingBytes` does that. */
+  unsentBytes?(): number;
   /** Stop and restart the delivery of data. The sender then has to wait. */
   pause(): void;
   resume(): void;

@@ -25,6 +25,8 @@ const variants = [
 describe("CRC-32C", () => {
   it("has the check value of RFC 3720", () => {
     for (const checksum of [crc32c, crc32cByTable]) {
+      expect(checksum(Buffer.from("6789"), checksum(Buffer.from("12345")))).toBe(0xe3069283);
+      expect(checksum(new Uint8Array(0), 0xe3069283)).toBe(0xe3069283);
       expect(checksum(Buffer.from("123456789"))).toBe(0xe3069283);
       expect(checksum(new Uint8Array(32))).toBe(0x8a9136aa);
       expect(checksum(new Uint8Array(32).fill(0xff))).toBe(0x62a8ab43);

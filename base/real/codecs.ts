@@ -123,7 +123,11 @@ export function createCodecs(load: (name: string) => unknown): Codecs {
     }
   }
 
-  return { crc32c: (bytes) => checksums()?.crc32c(bytes) ?? crc32cByTable(bytes), compress, decompress };
+  return {
+    crc32c: (bytes, initial) => checksums()?.crc32c(bytes, initial) ?? crc32cByTable(bytes, initial),
+    compress,
+    decompress,
+  };
 }
 
 /** Stateless, so everyone can share it. */
@@ -143,8 +147,8 @@ for (let byte = 0; byte < 256; byte += 1) {
  *
  * Source: RFC 3720 appendix B.4; reflected polynomial 0x82F63B78.
  */
-function crc32cByTable(bytes: Uint8Array): number {
-  let crc = 0xffffffff;
+function crc32cByTable(bytes: Uint8Array, initial = 0): number {
+  let crc = ~initial;
   for (let at = 0; at < bytes.length; at += 1) crc = (crc >>> 8) ^ table[(crc ^ bytes[at]!) & 0xff]!;
   return (crc ^ 0xffffffff) >>> 0;
 }

@@ -2,12 +2,12 @@
 // megabytes, held by a few small objects that live for milliseconds. By default V8 collects the whole heap
 // for every 32 MB of them: 300 times while a replica copies a gigabyte, which takes two fifths of the
 // leader's time. With these flags the buffers are freed with the young objects that hold them.
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const flags = [
   // Buffers count towards the limit for collecting the whole heap, instead of a low limit of their own.
   "--external-memory-accounted-in-global-limit",
-  // That limit is four times what was alive after the last collection.
+  // That limit is four times what was alive after the last collection, until `limitGarbage` lowers it.
   "--heap-growing-percent=300",
   // A small young generation is collected often, in about a millisecond, with its buffers.
   "--semi-space-growth-factor=1",
@@ -19,4 +19,23 @@ const flags = [
 /** Call it first in the process of a broker. */
 export function collectForBuffers(): void {
   for (const flag of flags) setFlagsFromString(flag);
+}
+
+const adjustEveryMs = 250;
+/** Below this, a large heap would be collected all the time. */
+const growingPercentMin = 25;
+
+/**
+ * Lets about this much garbage gather between full collections. V8 only takes a percentage, which applies to
+ * the heaps of all threads. `inThreads` returns what the other threads hold.
+ */
+export function limitGarbage(bytes: number, inThreads: () => number): void {
+  let current = 300;
+  setInterval(() => {
+    const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
+    const steps = Math.round((100 * bytes) / (heap + external + inThreads()) / growingPercentMin);
+    const percent = Math.min(300, Math.max(1, steps) * growingPercentMin);
+    if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
+    current = percent;
+  }, adjustEveryMs).unref();
 }

@@ -7,6 +7,11 @@ import type { Address, Socket, SocketEvents } from "../ports/network.ts";
 // An import of node:fs would also load its promises and streams, which slows down the client's start.
 const { writeSync } = process.getBuiltinModule("node:fs");
 
+interface WriteQueue {
+  readonly writeQueueSize?: number;
+  readonly _parent?: WriteQueue;
+}
+
 export class RealSocket implements Socket {
   readonly remote: Address;
   readonly peerSubject: string | null | undefined;
@@ -71,6 +76,12 @@ export class RealSocket implements Socket {
 
   pendingBytes(): number {
     return this.node.writableLength;
+  }
+
+  /** Only libuv knows how much of a write is left. With TLS, the TCP handle is the parent. */
+  unsentBytes(): number {
+    const handle = (this.node as unknown as { _handle: WriteQueue | null })._handle;
+    return (handle?._parent ?? handle)?.writeQueueSize ?? this.pendingBytes();
   }
 
   pause(): void {

@@ -156,6 +156,7 @@ abstract class VirtualEnd {
 class VirtualSocket extends VirtualEnd implements Socket {
   readonly remote: Address;
   readonly peerSubject: string | null | undefined;
+  private readonly unsent: (() => void)[] = [];
 
   constructor(connection: ConnectionHandle, end: End, remote: Address, peerSubject?: string | null) {
     super(connection, end);
@@ -167,8 +168,14 @@ class VirtualSocket extends VirtualEnd implements Socket {
     assert(this.end_.events === null, "a socket should be started once");
     this.end_.events = {
       onItem: (bytes) => events.onData(bytes),
-      onDrain: () => events.onDrain(),
-      onClose: (error) => events.onClose(error),
+      onDrain: () => {
+        for (const sent of this.unsent.splice(0)) sent();
+        events.onDrain();
+      },
+      onClose: (error) => {
+        for (const sent of this.unsent.splice(0)) sent();
+        events.onClose(error);
+      },
     };
     this.connection.started(this.end_);
   }
@@ -185,7 +192,7 @@ class VirtualSocket extends VirtualEnd implements Socket {
 
   /**
    * Buffers that the caller wants back are copied at once, as an operating system with free buffer space
-   * would.
+   * would. Above the high-water mark, the caller gets them back only with the drain.
    */
   write(chunks: readonly Uint8Array[], sent?: () => void): boolean {
     if (sent === undefined) return this.connection.send(this.end_, chunks);
@@ -193,7 +200,8 @@ class VirtualSocket extends VirtualEnd implements Socket {
       this.end_,
       chunks.map((chunk) => new Uint8Array(chunk)),
     );
-    sent();
+    if (isBelow) sent();
+    else this.unsent.push(sent);
     return isBelow;
   }
 }

@@ -19,15 +19,19 @@ import type { DiskBacklog } from "./durability/disk-backlog.ts";
 import type { LazySyncs } from "./durability/lazy-syncs.ts";
 import type { SyncJournal } from "./durability/sync-journal.ts";
 import type { Syncable, SyncRounds } from "./durability/sync-rounds.ts";
+import { baseOffsetsOf } from "./file-names.ts";
 import { LeaderEpochCache, LeaderEpochFile } from "./leader-epoch-cache.ts";
+import { ProducerExpiry } from "./producer-expiry.ts";
 import { ProducerSnapshots } from "./producer-snapshots.ts";
 import { ProducerState } from "./producer-state.ts";
 import { Purges } from "./purges.ts";
 import { asLogDamage, recoverSegments, runAllSteps, type Steps, type TornTail } from "./recovery.ts";
+import type { LogConfig } from "./replica-log.ts";
+import { type ResumePoint, resumeBytesMin, takeResumePoint, writeResumePoint } from "./resume-points.ts";
 import type { BrokenBatchError } from "./segments/batch-check.ts";
+import type { IdleFiles } from "./segments/idle-files.ts";
 import type { PageCache } from "./segments/page-cache.ts";
 import { Segment, type SegmentOptions, type WrittenSegment } from "./segments/segment.ts";
-import type { IdleFiles } from "./segments/segment-file.ts";
 import { transactionsOf } from "./segments/segment-list.ts";
 
 export type LogEnv = Pick<Env, "clock" | "disk" | "codecs" | "log" | "metrics">;
@@ -97,6 +101,15 @@ export class LogFolder {
   deletedFiles: readonly string[] = [];
   epochs = new LeaderEpochCache();
   producers = new ProducerState();
+  readonly producerExpiry = new ProducerExpiry({
+    producers: () => this.producers,
+    get: () => this.directory.offsets.get("expired", this.name),
+    set: (end) => this.directory.offsets.set("expired", this.name, end),
+  });
+  /** The size of the active segment at its last snapshot. */
+  snapshotSize = 0;
+  /** Each waits for a sync of the segment that begins after it was taken. */
+  resumePoints: ResumePoint[] = [];
   readonly purges = new Purges({
     get: () => this.directory.offsets.get("purged", this.name),
     stored: () => this.directory.offsets.stored("purged", this.name),
@@ -136,10 +149,11 @@ export class LogFolder {
   }
 
   /** Opens the log, in steps. Nothing else may use it before the last step. Throws LogDamagedError. */
-  *recover(indexIntervalBytes: number): Steps<void> {
+  *recover({ indexIntervalBytes, segmentBytes }: LogConfig): Steps<void> {
     const segmentOptions = this.#segmentOptions(indexIntervalBytes);
     if (!this.#isCreated) {
       this.segments = [new Segment({ ...segmentOptions, baseOffset: 0 })];
+      this.producerExpiry.loaded(0);
       return;
     }
     const { path, recoveryPoint, isClean, checkpointedStart } = this;
@@ -151,6 +165,11 @@ export class LogFolder {
     const epochs = this.#epochFile.read(startOffset);
     if (epochs !== null) this.epochs = epochs;
     if (!isClean) this.epochs.truncateEnd(recoveryPoint);
+    // After a crash the producers follow the batches that recovery reads anyway.
+    const known = isClean
+      ? undefined
+      : this.#snapshots.newest(baseOffsetsOf(this.env.disk.list(path))[0] ?? 0, recoveryPoint);
+    const nowMs = this.env.clock.wallMs();
     const { segments, read, tail } = yield* recoverSegments({
       ...segmentOptions,
       recoveryPoint,
@@ -159,7 +178,13 @@ export class LogFolder {
       usesIndexFiles: epochs !== null,
       removeSegment: (segment) => this.removeSegment(segment),
       keepTornTail: (offset) => this.directory.aside.keepTornTail(this.name, offset),
-      onBatch: (bytes, at, previousEnd) => this.epochs.assign(batch.leaderEpoch(bytes, at), previousEnd),
+      seal: (segment) => this.seal(segment),
+      onBatch: (bytes, at, previousEnd) => {
+        this.epochs.assign(batch.leaderEpoch(bytes, at), previousEnd);
+        if (known?.end !== previousEnd) return;
+        known.producers.append(bytes, at, nowMs);
+        known.end = batch.nextOffset(bytes, at);
+      },
     });
     // The start offset is on disk, but the segment that begins there is missing, or nothing lies above it.
     // The log restarts empty.
@@ -173,11 +198,12 @@ export class LogFolder {
     this.epochs.truncateEnd(segments.at(-1)!.end);
     this.epochs.truncateStart(this.startOffset);
     try {
-      for (const segment of segments.slice(0, -1)) if (read.has(segment)) this.seal(segment);
+      const active = segments.at(-1)!;
       transactionsOf(segments, segments.length - 1);
-      segments.at(-1)!.removeIndexFiles();
+      this.#unsyncedFiles.push(...active.reopen(active.size < resumeBytesMin(segmentBytes)));
       this.#snapshots.remove((offset) => !isClean && offset > recoveryPoint);
-      this.producers = yield* this.#snapshots.load(segments);
+      this.producers = yield* this.#snapshots.load(segments, known);
+      this.producerExpiry.loaded(active.end);
     } catch (error) {
       throw asLogDamage(error, { folder: path, startOffset: this.startOffset, segments });
     }
@@ -315,7 +341,8 @@ export class LogFolder {
    * appends.
    */
   sealActive(active: Segment): void {
-    this.writeProducerSnapshot(active.end);
+    this.#writeProducerSnapshot(active);
+    this.snapshotSize = 0;
     active.endWith(this.producers.transactions.open);
     this.seal(active);
   }
@@ -423,10 +450,40 @@ export class LogFolder {
 
   // ---- Producers ----
 
-  writeProducerSnapshot(offset: number): void {
+  /** Writes a producer snapshot within the active segment. The next sync adds its resume point. */
+  snapshot(active: Segment): void {
+    this.snapshotSize = active.size;
+    this.#writeProducerSnapshot(active);
+    const taken = takeResumePoint(active, this.producers.transactions.open);
+    if (taken === null) return;
+    this.#unsyncedFiles.push(...taken.files);
+    this.resumePoints.push(taken.point);
+  }
+
+  /** How many bytes a snapshot would save a recovery from reading; 0 if that is not worth its cost. */
+  snapshotGain(active: Segment, { segmentBytes }: LogConfig): number {
+    const gain = active.size - this.snapshotSize;
+    const cost = 4 * (this.#snapshots.lastBytes + active.transactionBounds.byteLength);
+    return gain < Math.max(cost, resumeBytesMin(segmentBytes)) || this.resumePoints.length > 0 ? 0 : gain;
+  }
+
+  /** Nobody waits for these files, since recovery can do without them. */
+  writeResumePoints(points: readonly ResumePoint[]): void {
+    for (const point of points) {
+      const file = writeResumePoint(this.env, this.path, point);
+      file
+        ?.sync()
+        .finally(() => file.close())
+        .catch((error: DiskError) => {
+          if (!isDiskFull(error) && !this.#isReleased) this.directory.failed(error);
+        });
+    }
+  }
+
+  #writeProducerSnapshot(active: Segment): void {
     this.create();
     const recoveryPoint = this.directory.offsets.stored("recovery", this.name);
-    const file = this.#snapshots.write(this.producers, offset, recoveryPoint);
+    const file = this.#snapshots.write(this.producers, active, recoveryPoint);
     if (file !== null) this.#unsyncedFiles.push(file);
   }
 
@@ -440,6 +497,9 @@ export class LogFolder {
   /** After a truncation. */
   reloadProducers(segments: readonly Segment[]): void {
     this.producers = runAllSteps(this.#snapshots.load(segments));
+    this.producerExpiry.loaded(segments.at(-1)!.end);
+    this.snapshotSize = 0;
+    this.resumePoints = [];
   }
 
   /** Clears the epochs and producers of a log that restarts empty. */
@@ -447,5 +507,7 @@ export class LogFolder {
     this.epochs = new LeaderEpochCache();
     this.producers = new ProducerState();
     this.#snapshots.remove(() => true);
+    this.snapshotSize = 0;
+    this.resumePoints = [];
   }
 }

@@ -116,10 +116,10 @@ describe("a log", () => {
     const { log, append, settle } = await fixture();
     // The creation of the log has requested a sync.
     await settle();
-    append(["a".repeat(3_000)]);
+    append(["a".repeat(800)]);
     await settle();
     expect(log.durableEnd).toBe(0);
-    append(["b".repeat(3_000)]);
+    append(["b".repeat(3_500)]);
     await settle();
     expect(log.durableEnd).toBe(2);
   });

@@ -17,6 +17,7 @@ import { LateAppends } from "./durability/late-appends.ts";
 import { LogTail, type TailPoint } from "./durability/log-tail.ts";
 import { Unsynced } from "./durability/unsynced.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
+import type { ProducerExpiry } from "./producer-expiry.ts";
 import { snapshotIntervalBytes } from "./producer-snapshots.ts";
 import type { Purges } from "./purges.ts";
 import type {
@@ -69,8 +70,6 @@ export class PartitionLog implements ReplicaLog {
   });
   readonly #unsynced: Unsynced;
   #unsyncedBytes = 0;
-  /** Size of the active segment at the last producer snapshot. */
-  #snapshotSize = 0;
   #hasRolled = false;
   /** An append found the disk full. Nothing is appended until the removal of its leftovers is durable. */
   #mustTrim = false;
@@ -139,6 +138,10 @@ export class PartitionLog implements ReplicaLog {
     return this.folder.purges;
   }
 
+  get producerExpiry(): ProducerExpiry {
+    return this.folder.producerExpiry;
+  }
+
   get #active(): Segment {
     return this.#segments.at(-1)!;
   }
@@ -190,14 +193,16 @@ export class PartitionLog implements ReplicaLog {
       next = batch.nextOffset(batches, at);
       this.tail.appended(this.#active, batches, at);
     }
-    if (this.#active.size - this.#snapshotSize > snapshotIntervalBytes(this.#config.segmentBytes))
-      this.#writeProducerSnapshot();
+    if (this.#active.size - this.folder.snapshotSize > snapshotIntervalBytes(this.#config.segmentBytes))
+      this.snapshot();
     return { baseOffset, end: this.end };
   }
 
-  #writeProducerSnapshot(): void {
-    this.#snapshotSize = this.#active.size;
-    this.#guard(() => this.folder.writeProducerSnapshot(this.end));
+  /** Shortens the next recovery or truncation. */
+  snapshot(): void {
+    this.#guard(() => this.folder.snapshot(this.#active));
+    this.#unsynced.hasNewNames = true;
+    this.#unsynced.add(this.#active);
   }
 
   whenWritten(): Promise<void> | null {
@@ -225,12 +230,9 @@ export class PartitionLog implements ReplicaLog {
   }
 
   #roll(): void {
-    const nowMs = this.folder.env.clock.wallMs();
-    this.folder.producers.expire(nowMs - this.#config.producerExpirationMs);
     const full = this.#active;
     this.tail.reset();
     this.#segments.push(this.#newSegment(this.end));
-    this.#snapshotSize = 0;
     this.#unsynced.hasNewNames = true;
     this.#hasRolled = true;
     this.folder.sealActive(full);
@@ -346,7 +348,6 @@ export class PartitionLog implements ReplicaLog {
         this.folder.removeSegment(removed);
       });
       this.#unsynced.truncated(active);
-      this.#snapshotSize = Math.min(this.#snapshotSize, active.size);
       this.folder.reloadProducers(this.#segments);
     });
     this.#lateAppends.truncate(this.end);
@@ -377,7 +378,6 @@ export class PartitionLog implements ReplicaLog {
       this.folder.clear();
       // Assigned last: if the disk fails before, the log still has its old segments.
       this.#segments = [this.#newSegment(offset)];
-      this.#snapshotSize = 0;
     });
     this.#unsynced.hasNewNames = true;
     this.#unsynced.hasNewEpochs = true;
@@ -396,7 +396,7 @@ export class PartitionLog implements ReplicaLog {
     if (offset <= this.#start) return;
     assert(offset <= this.end, this.#describe(`start raised to ${offset}, it ends at ${this.end}`));
     // Otherwise the active segment would keep the space of its deleted records.
-    if (offset === this.end && !this.#active.isEmpty) this.#tryRoll();
+    if (offset === this.end && !this.#active.isEmpty) this.tryRoll();
     this.#start = offset;
     this.tail.reset();
     this.folder.setStart(offset);
@@ -416,7 +416,7 @@ export class PartitionLog implements ReplicaLog {
     const isAll = byTime + bySize === this.#segments.length;
     // The active segment can be deleted only once there is another. On a full disk there is none, and it
     // stays.
-    const count = isAll && !this.#tryRoll() ? byTime + bySize - 1 : byTime + bySize;
+    const count = isAll && !this.tryRoll() ? byTime + bySize - 1 : byTime + bySize;
     this.folder.reportRetention(this.#segments.slice(0, Math.min(byTime, count)), "time");
     this.folder.reportRetention(this.#segments.slice(byTime, count), "size");
     const first = this.#segments[count]!;
@@ -425,7 +425,7 @@ export class PartitionLog implements ReplicaLog {
   }
 
   /** False if the disk is full, or a truncation has to be synced first. */
-  #tryRoll(): boolean {
+  tryRoll(): boolean {
     if (this.#unsynced.hasTruncation) return false;
     try {
       this.#guard(() => this.#orDiskFull(() => this.#roll()));

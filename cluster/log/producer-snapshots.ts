@@ -24,7 +24,7 @@ import {
 } from "../../proto/batch/header.ts";
 import type { FileDeletion } from "./directories/file-deletion.ts";
 import { readWholeFile, writeNewFile } from "./durability/atomic-file.ts";
-import { paddedOffset } from "./file-names.ts";
+import { paddedOffset, resumeSuffix } from "./file-names.ts";
 import { type EndedRange, OpenTransactions, UnstableTransactions } from "./open-transactions.ts";
 import {
   batchesRemembered,
@@ -151,14 +151,14 @@ function readEnded(bytes: Uint8Array, from: number): EndedRange[] | null {
 
 /**
  * The newest snapshots are kept, plus one that survives when a crash invalidates those above the recovery
- * point.
+ * point, and the one at the start of the active segment.
  */
 const snapshotsMax = 3;
 
 /**
  * A truncation rereads all batches since the last producer snapshot in a single turn, so snapshots are also
- * taken within a segment: at most this many besides the one at its end, and at least `snapshotBytesMin`
- * apart.
+ * taken within a segment: at least this many besides the one at its end, unless they would be less than
+ * `snapshotBytesMin` apart.
  */
 const snapshotsPerSegment = 16;
 const snapshotBytesMin = 8 * 1024 * 1024;
@@ -167,11 +167,18 @@ export function snapshotIntervalBytes(segmentBytes: number): number {
   return Math.max(snapshotBytesMin, segmentBytes / snapshotsPerSegment);
 }
 
+export interface ProducersUpTo {
+  readonly producers: ProducerState;
+  end: number;
+}
+
 /**
  * Files that hold the producer state up to an offset. If one is missing or damaged, more batches are read
  * instead.
  */
 export class ProducerSnapshots {
+  /** The size of the last snapshot that was written. */
+  lastBytes = 0;
   readonly #env: Pick<Env, "clock" | "codecs" | "disk">;
   readonly #folder: string;
   readonly #deletion: FileDeletion;
@@ -186,41 +193,47 @@ export class ProducerSnapshots {
    * Returns the file, which is not synced yet, or null if the disk is full. `recoveryPoint` is the value on
    * stable storage.
    */
-  write(producers: ProducerState, offset: number, recoveryPoint: number): DiskFile | null {
+  write(producers: ProducerState, active: Segment, recoveryPoint: number): DiskFile | null {
     const { disk, codecs } = this.#env;
     const bytes = snapshotBytes(producers, (part) => codecs.crc32c(part));
-    const file = writeNewFile(disk, this.#pathOf(offset), bytes);
+    const file = writeNewFile(disk, this.#pathOf(active.end), bytes);
     if (file === null) return null;
-    const offsets = this.#offsets();
-    const kept = new Set(offsets.slice(-snapshotsMax));
+    this.lastBytes = bytes.length;
+    const files = this.#files();
+    const offsets = files.filter(({ isSnapshot }) => isSnapshot).map((one) => one.offset);
+    const kept = new Set([active.baseOffset, ...offsets.slice(-snapshotsMax)]);
     kept.add(offsets.findLast((one) => one <= recoveryPoint) ?? -1);
-    for (const old of offsets) if (!kept.has(old)) this.#deletion.deleteObsolete(this.#pathOf(old));
+    for (const old of files) if (!kept.has(old.offset)) this.#deletion.deleteObsolete(old.path);
     return file;
   }
 
   remove(isRemoved: (offset: number) => boolean): void {
-    for (const offset of this.#offsets()) if (isRemoved(offset)) this.#env.disk.remove(this.#pathOf(offset));
+    for (const { offset, path } of this.#files()) if (isRemoved(offset)) this.#env.disk.remove(path);
+  }
+
+  /** The newest intact snapshot up to `endMax`, or else the state of a log that begins at `start`. */
+  newest(start: number, endMax: number): ProducersUpTo {
+    const { disk, codecs, clock } = this.#env;
+    for (const { offset, path, isSnapshot } of this.#files().reverse()) {
+      const bytes = isSnapshot && offset <= endMax ? readWholeFile(disk, path) : null;
+      const producers = bytes && parseSnapshot(bytes, clock.wallMs(), (part) => codecs.crc32c(part));
+      if (producers) return { producers, end: offset };
+    }
+    return { producers: new ProducerState(), end: start };
   }
 
   /**
-   * Loads the newest snapshot, and adds every batch after it. Snapshots that end before the segments are not
-   * used: they lack what came in between, so the next batch of a producer would seem to be out of order.
+   * Takes `known` or the newest snapshot, and adds every batch after it. Snapshots that end before the
+   * segments are not used: they lack what came in between, so the next batch of a producer would seem to be
+   * out of order.
    */
-  *load(segments: readonly Segment[]): Steps<ProducerState> {
-    const { disk, codecs, clock } = this.#env;
+  *load(segments: readonly Segment[], known?: ProducersUpTo): Steps<ProducerState> {
     const { end } = segments.at(-1)!;
-    const nowMs = clock.wallMs();
-    let producers = new ProducerState();
-    let from = segments[0]!.baseOffset;
-    this.remove((offset) => offset > end || offset < from);
-    for (const offset of this.#offsets().reverse()) {
-      const bytes = readWholeFile(disk, this.#pathOf(offset));
-      const state = bytes && parseSnapshot(bytes, nowMs, (part) => codecs.crc32c(part));
-      if (!state) continue;
-      producers = state;
-      from = offset;
-      break;
-    }
+    const start = segments[0]!.baseOffset;
+    const nowMs = this.#env.clock.wallMs();
+    const isOutside = (offset: number): boolean => offset > end || offset < start;
+    this.remove(isOutside);
+    const { producers, end: from } = known && !isOutside(known.end) ? known : this.newest(start, end);
     for (const segment of segments) {
       if (segment.end <= from) continue;
       let stepPosition = segment.positionOf(from);
@@ -234,11 +247,16 @@ export class ProducerSnapshots {
     return producers;
   }
 
-  #offsets(): number[] {
+  /** The snapshots and their resume points, by offset. */
+  #files(): { offset: number; path: string; isSnapshot: boolean }[] {
     return this.#env.disk
       .list(this.#folder)
-      .filter((name) => /^\d{20}\.snapshot$/.test(name))
-      .map((name) => Number(name.slice(0, 20)));
+      .filter((name) => /^\d{20}\.(snapshot|resume)$/.test(name))
+      .map((name) => ({
+        offset: Number(name.slice(0, 20)),
+        path: `${this.#folder}/${name}`,
+        isSnapshot: !name.endsWith(resumeSuffix),
+      }));
   }
 
   #pathOf(offset: number): string {

@@ -154,14 +154,16 @@ export class ProducerState {
     const ended = this.transactions.note(bytes, at, end);
     // Markers have no sequence numbers, and neither have offsets that a group coordinator writes.
     if (batch.baseSequence(bytes, at) < 0) return ended;
-    entry.batches.push({
+    const written = {
       firstSequence: batch.baseSequence(bytes, at),
       lastSequence: lastSequenceOf(bytes, at),
       lastOffset: batch.lastOffset(bytes, at),
       offsetDelta: batch.lastOffsetDelta(bytes, at),
       timestamp: batch.maxTimestamp(bytes, at),
-    });
-    if (entry.batches.length > batchesRemembered) entry.batches.shift();
+    };
+    // A first `push` would reserve room for 17 batches, and most short-lived producers write only one.
+    if (entry.batches.length === 0) entry.batches = [written];
+    else if (entry.batches.push(written) > batchesRemembered) entry.batches.shift();
     return ended;
   }
 
@@ -177,10 +179,19 @@ export class ProducerState {
     return found;
   }
 
-  /** Forgets producers that were last seen before `beforeMs` (unix ms). */
-  expire(beforeMs: number): void {
+  /** The offset after the last batch of those producers that were last seen before `beforeMs` (unix ms). */
+  endOfIdle(beforeMs: number): number {
+    let end = 0;
+    for (const entry of this.#entries.values())
+      if (entry.lastSeenMs < beforeMs) end = Math.max(end, lastOffsetOf(entry) + 1);
+    return end;
+  }
+
+  /** Forgets the producers that have written nothing from `end` on, unless they have an open transaction. */
+  expire(end: number): void {
+    if (end === 0) return;
     for (const [id, entry] of this.#entries)
-      if (entry.lastSeenMs < beforeMs && !this.transactions.open.has(id)) this.#entries.delete(id);
+      if (lastOffsetOf(entry) < end && !this.transactions.open.has(id)) this.#entries.delete(id);
   }
 
   /**
@@ -195,6 +206,10 @@ export class ProducerState {
       return;
     }
   }
+}
+
+function lastOffsetOf({ batches, markerOffset }: ProducerEntry): number {
+  return Math.max(markerOffset, batches.at(-1)?.lastOffset ?? -1);
 }
 
 function lastSequenceOf(bytes: Uint8Array, at: number): number {

@@ -1,8 +1,9 @@
 // shell: finds out which segments and batches belong to a log when it is opened.
 //
 // What is read: after a clean shutdown, only index footers. After a crash, also every segment that does not
-// end below the recovery point, and the last one. A segment whose index files do not fit is always read.
-// Reading checks the CRC of every batch, and rebuilds the indexes.
+// end below the recovery point, and the last one, from its last resume point on (resume-points.ts). A segment
+// whose index files do not fit is always read. Reading checks the CRC of every batch, and rebuilds the
+// indexes.
 //
 // Torn tail or damage: a power cut keeps any subset of the unsynced pages, so valid batches can follow a
 // broken one. Only the recovery point decides what a broken batch means:
@@ -25,6 +26,7 @@ import type { DiskFile } from "../../base/ports/disk.ts";
 import { batch, batchHeaderBytes, crcCoversFrom } from "../../proto/batch/header.ts";
 import { baseOffsetsOf } from "./file-names.ts";
 import { OpenTransactions } from "./open-transactions.ts";
+import { resumeSegment } from "./resume-points.ts";
 import { BrokenBatchError, baseOffsetProblem, findHeaderProblem } from "./segments/batch-check.ts";
 import { Segment, type SegmentOptions } from "./segments/segment.ts";
 import { transactionsOf } from "./segments/segment-list.ts";
@@ -100,6 +102,8 @@ interface RecoveryOptions extends Omit<SegmentOptions, "baseOffset"> {
   usesIndexFiles: boolean;
   /** Removes a segment that does not belong to the log, with its files. */
   removeSegment(segment: Segment): void;
+  /** Called for a segment that was read once the next one is known to follow it. */
+  seal(segment: Segment): void;
   /** Creates a file that is set aside, for the bytes that are truncated from this offset on. */
   keepTornTail(offset: number): DiskFile;
   /** Called in order for every batch that is read, with the offset at which the batch before it ends. */
@@ -193,6 +197,8 @@ class Recovery {
 
   *#open(segment: Segment, nextBase: number | null): Steps<void> {
     const fileSize = segment.file.size();
+    const previous = this.#segments.at(-1);
+    if (previous !== undefined && this.#read.has(previous)) this.#options.seal(previous);
     const indexed = this.#usableFooters(segment, fileSize, nextBase);
     if (indexed !== null) {
       segment.useFooters(indexed);
@@ -200,6 +206,7 @@ class Recovery {
       this.#transactions = null;
       return;
     }
+    this.#resume(segment);
     this.#transactions ??= this.#findTransactions();
     this.#segments.push(segment);
     this.#read.add(segment);
@@ -213,6 +220,14 @@ class Recovery {
     this.#countTail(segment, size, fileSize);
     if (this.#isIntactAfter(segment, size, fileSize)) yield* this.#keep(segment, size, fileSize);
     segment.file.truncate(size);
+  }
+
+  #resume(segment: Segment): void {
+    const { isClean, usesIndexFiles, recoveryPoint } = this.#options;
+    const resumed = isClean || !usesIndexFiles ? null : resumeSegment(this.#options, segment, recoveryPoint);
+    if (resumed === null) return;
+    this.#epoch = resumed.epoch;
+    this.#transactions = resumed.open;
   }
 
   /** True if an intact batch follows the broken one at `position`. */
@@ -340,8 +355,8 @@ class Recovery {
   *#scan(segment: Segment, fileSize: number, transactions: OpenTransactions): Steps<string | null> {
     const { codecs, recoveryPoint, isClean, onBatch } = this.#options;
     const header = new Uint8Array(batchHeaderBytes);
-    let position = 0;
-    let stepPosition = 0;
+    let position = segment.size;
+    let stepPosition = position;
     let unsyncedBytes = 0;
     while (position < fileSize) {
       if (position - stepPosition >= stepBytes) {

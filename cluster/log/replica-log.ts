@@ -7,6 +7,7 @@
 
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import type { ReserveUser } from "./directories/disk-reserve.ts";
+import type { ProducerExpiry } from "./producer-expiry.ts";
 import type { Purges } from "./purges.ts";
 
 export interface LogConfig {
@@ -150,6 +151,7 @@ export interface ReplicaLog {
   readonly lastEpoch: number;
   readonly sizeBytes: number;
   readonly purges: Purges;
+  readonly producerExpiry: ProducerExpiry;
 
   /**
    * Appends whole, validated batches. Base offsets and leader epoch are set in place in `batches`, which the

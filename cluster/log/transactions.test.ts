@@ -196,13 +196,11 @@ describe("the last stable offset", () => {
 describe("a producer with an open transaction", () => {
   it("is remembered however long it writes nothing, and others are not", async () => {
     const { world, open } = fixture();
-    const { log, write, fill, make } = await open();
+    const { log, write, make } = await open();
     write(7);
     write(8, { isTransactional: false });
     await world.runFor(1_000);
-    log.setConfig({ ...logConfig, producerExpirationMs: 500 });
-    // Producers expire when a segment ends.
-    fill(20);
+    log.producerExpiry.expireIdle(log.folder.env.clock.wallMs() - 500, log.end);
     expect(log.producers().map(({ producerId }) => producerId)).toEqual([7]);
     expect(log.checkSequence(make(7, { sequence: 5 }), 0).kind).toBe("refuse");
   });

@@ -52,6 +52,7 @@ async function setup(epochs: number[]) {
     readOffset: log.end,
     records: new Uint8Array(0),
     purgedEnd: 0,
+    expiredEnd: 0,
     ...change,
   });
   const records = (at: number): Uint8Array => {

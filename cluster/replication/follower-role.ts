@@ -215,6 +215,7 @@ export class FollowerRole {
     }
     const logStart = Math.min(part.logStartOffset, this.#highWatermark);
     if (logStart > log.startOffset) log.raiseStart(logStart);
+    if (part.expiredEnd > 0) log.producerExpiry.raiseEnd(Math.min(part.expiredEnd, log.end));
   }
 
   #noteCaughtUp(): void {

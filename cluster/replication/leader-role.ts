@@ -454,6 +454,12 @@ export class LeaderRole {
     }
   }
 
+  /** Forgets the producers that have been idle since before `beforeMs` (unix ms), on all replicas. */
+  expireProducers(beforeMs: number): void {
+    if (this.#isActive && this.log.producerExpiry.expireIdle(beforeMs, this.state.highWatermark))
+      this.#wakeSenders();
+  }
+
   /** `offset` -1 deletes all committed records. Returns the log start offset. Throws OFFSET_OUT_OF_RANGE. */
   deleteRecordsBefore(offset: number): number {
     const { highWatermark } = this.state;

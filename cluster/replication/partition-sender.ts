@@ -29,6 +29,7 @@ export function partWithoutRecords(
     readOffset,
     records: noRecords,
     purgedEnd: fields.purgedEnd ?? 0,
+    expiredEnd: 0,
   };
 }
 
@@ -71,6 +72,7 @@ export class PartitionSender implements RecordSender {
   #nextOffset: number;
   #sentHighWatermark = -1;
   #sentLogStart = -1;
+  #sentExpiredEnd = 0;
   /** The next records are on a slow disk: "loading", then "loaded" until they are read. */
   #coldRead: "loading" | "loaded" | null = null;
   #isDetached = false;
@@ -160,10 +162,15 @@ export class PartitionSender implements RecordSender {
     const isStuck = canRead && minOneBatch && records.length === 0;
     assert(!isStuck, `no batch was read from ${from}, though the log ends at ${log.end}`);
     const { highWatermark } = state;
-    const isChanged = highWatermark !== this.#sentHighWatermark || log.startOffset !== this.#sentLogStart;
+    const expiredEnd = log.producerExpiry.end;
+    const isChanged =
+      expiredEnd !== this.#sentExpiredEnd ||
+      highWatermark !== this.#sentHighWatermark ||
+      log.startOffset !== this.#sentLogStart;
     if (records.length === 0 && !isChanged) return null;
     this.#sentHighWatermark = highWatermark;
     this.#sentLogStart = log.startOffset;
+    this.#sentExpiredEnd = expiredEnd;
     const part = this.#part(ErrorCode.NONE, records, -1);
     this.#nextOffset = endOfBatches(records, from);
     return part;
@@ -184,6 +191,7 @@ export class PartitionSender implements RecordSender {
       readOffset: this.#nextOffset,
       records,
       purgedEnd: purgedEnd > this.#nextOffset ? purgedEnd : 0,
+      expiredEnd: this.#sentExpiredEnd,
     };
   }
 }

@@ -42,7 +42,7 @@ export interface PullClientHost {
 }
 
 /** After this many received bytes, an acknowledgement is sent even without positions. */
-const acknowledgeBytes = limits.pullCreditBytes / 4;
+const acknowledgeBytes = limits.pullCreditBytesMin;
 
 /** Longer than it takes to replace a leader that has died. */
 const warnAfterMs = 5_000;

@@ -1,6 +1,7 @@
 // test: the credit and batching of pull streams, and the throttle for replicas that catch up.
 import { describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
+import { MemoryBudget } from "../../base/memory-budget.ts";
 import { CatchUpThrottle, lingerMs, PullFlow } from "./pull-pacing.ts";
 
 const sent = (flow: PullFlow, bytes: number, nowMs = 0, isAll = true): void =>
@@ -13,6 +14,16 @@ describe("a pull stream", () => {
     expect(flow.credit).toBe(limits.pullCreditBytes - 1_000);
     flow.acknowledged(400);
     expect(flow.credit).toBe(limits.pullCreditBytes - 600);
+  });
+
+  it("shares the memory budget with stalled streams, but keeps enough credit to be acknowledged", () => {
+    const budget = new MemoryBudget(8 * limits.pullCreditBytes);
+    const stalled = new PullFlow(budget);
+    const other = new PullFlow(budget);
+    sent(stalled, stalled.credit);
+    expect([stalled.credit, other.credit]).toEqual([0, limits.pullCreditBytesMin]);
+    stalled.memory.close();
+    expect(other.credit).toBe(limits.pullCreditBytes);
   });
 
   it("lingers from the third message on, until the first is acknowledged", () => {

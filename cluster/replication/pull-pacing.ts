@@ -1,6 +1,7 @@
 // core: the pacing of pull streams: when the next message is sent, when a silent stream is dropped, and how
 // fast replicas that are far behind catch up.
 import { limits } from "../../base/limits.ts";
+import { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 
 // ---- Timers ----
 
@@ -48,10 +49,16 @@ export class PullFlow {
   #previousEnd = 0;
   #waitingBytes = 0;
   #lastSentMs = Number.NEGATIVE_INFINITY;
+  readonly memory: MemoryHold;
 
-  /** Bytes that the leader can send before the next acknowledgement. */
+  constructor(budget: MemoryBudget = new MemoryBudget()) {
+    this.memory = new MemoryHold(budget.of.replication);
+  }
+
+  /** Bytes that the leader can send before the next acknowledgement. Stalled streams cannot take them all. */
   get credit(): number {
-    return limits.pullCreditBytes - (this.#sentBytes - this.#acknowledgedBytes);
+    const { bytes, share } = this.memory;
+    return Math.max(limits.pullCreditBytesMin - bytes, Math.min(limits.pullCreditBytes - bytes, share.free));
   }
 
   /** Adds bytes that are waiting to be sent; Infinity if the amount is unknown. */
@@ -65,12 +72,14 @@ export class PullFlow {
     if (bytes === 0) return;
     this.#previousEnd = this.#sentBytes;
     this.#sentBytes += bytes;
+    this.memory.add(bytes);
     this.#lastSentMs = options.nowMs;
   }
 
   /** `receivedBytes`: all that the follower has received on this stream. */
   acknowledged(receivedBytes: number): void {
     this.#acknowledgedBytes = receivedBytes;
+    this.memory.set(Math.max(0, this.#sentBytes - receivedBytes));
   }
 
   shouldLinger(nowMs: number): boolean {

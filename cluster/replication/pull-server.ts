@@ -5,6 +5,7 @@
 // A position counts for the ISR only after the follower's log was found to agree with the leader's
 // epochs in this round, and only under the follower's registered broker epoch.
 import { limits } from "../../base/limits.ts";
+import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Uuid } from "../../base/uuid.ts";
@@ -37,6 +38,7 @@ interface PullServerHost {
   readonly log: Log;
   readonly metrics: ReplicationMetrics;
   readonly throttle: CatchUpThrottle;
+  readonly memory: MemoryBudget | undefined;
   readonly buffer: MessageBuffer;
   partition(topicId: Uuid, partition: number): Partition | undefined;
   brokerStatus(nodeId: number): BrokerStatus;
@@ -67,7 +69,7 @@ export class PullServer {
   #offsetsTimer: Timer | null = null;
   #areOffsetsDue = false;
   #replies: PullPart[] = [];
-  readonly #flow = new PullFlow();
+  readonly #flow: PullFlow;
   #lingerTimer: Timer | null = null;
   #isScheduled = false;
   #isClosed = false;
@@ -77,6 +79,7 @@ export class PullServer {
   constructor(host: PullServerHost, stream: PeerStream<PullData, PullPositions>) {
     this.#host = host;
     this.#stream = stream;
+    this.#flow = new PullFlow(host.memory);
     const nowMs = host.clock.monotonicMs();
     this.#lastReceivedMs = nowMs;
     this.#lastSentMs = nowMs;
@@ -111,6 +114,7 @@ export class PullServer {
     this.#offsetsTimer?.cancel();
     this.#lingerTimer?.cancel();
     this.#replies = [];
+    this.#flow.memory.close();
     this.#stream.close();
     this.#host.closed(this);
   }

@@ -1,6 +1,7 @@
 // shell: all pull streams of one broker: one to each leader that it follows, one from each broker that
 // follows it.
 import { limits } from "../../base/limits.ts";
+import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import type { PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import type { FollowerRole } from "./follower-role.ts";
@@ -13,6 +14,7 @@ import type { BrokerStatus } from "./remote-replica.ts";
 
 interface PullStreamsHost extends PullClientHost {
   readonly throttle: CatchUpThrottle;
+  readonly memory: MemoryBudget | undefined;
   brokerStatus(nodeId: number): BrokerStatus;
   partition(topicId: Uuid, partition: number): Partition | undefined;
 }
@@ -71,6 +73,7 @@ export class PullStreams {
       log,
       metrics,
       throttle,
+      memory: this.#host.memory,
       buffer: this.#buffer,
       brokerStatus,
       partition,

@@ -102,6 +102,7 @@ export class ReplicaSet implements PartitionOwner {
       log,
       metrics,
       throttle,
+      memory: options.memory,
       intake: options.intake ?? null,
       heldMsMax: options.lagTimeMaxMs / 5,
       connect: options.connect.bind(options),

@@ -1,5 +1,6 @@
 // port: what replication needs from other components (logs, configs, the controller, a checkpoint), and the
 // events that it reports. services/ implements it, and tests have small implementations of their own.
+import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
 import type { AlterPartitionRequest, AlterPartitionResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
@@ -135,6 +136,7 @@ export interface ReplicaSetOptions {
   catchUpBytesPerSecondMax?(): number;
   /** While the intake is closed, this broker acknowledges nothing to its leaders, so they stop sending. */
   readonly intake?: RecordIntake;
+  readonly memory?: MemoryBudget;
   /**
    * The connection to another broker. Its owner keeps it; replication opens and closes only streams on it.
    */

@@ -63,6 +63,16 @@ export class FrameSplitter {
     return this.#headBytes + this.#filled;
   }
 
+  /** The length that the incomplete frame announces; 0 if there is none. */
+  get announcedBytes(): number {
+    return this.#frameBytes;
+  }
+
+  /** The API key of the incomplete request; -1 until it has arrived. */
+  get pendingApiKey(): number {
+    return this.#filled < 2 ? -1 : this.#frame!.readInt16BE(0);
+  }
+
   /**
    * All frames that end in this chunk, without their length bytes. Throws ProtocolError, after which the
    * connection must be closed. The chunk is not kept.

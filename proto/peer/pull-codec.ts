@@ -173,6 +173,7 @@ function partSize(part: PullPart): number {
     signedSize(part.round) +
     signedSize(part.readOffset) +
     signedSize(part.purgedEnd) +
+    signedSize(part.expiredEnd) +
     (length === 0 ? 0 : 1 + varintSize(length) + length)
   );
 }
@@ -191,7 +192,8 @@ function writePart(bytes: Buffer, from: number, part: PullPart): number {
   const { length } = part.records;
   at = writeUnsigned(bytes, at, 0x5a, length);
   bytes.set(part.records, at);
-  return writeSigned(bytes, at + length, 0x60, part.purgedEnd);
+  at = writeSigned(bytes, at + length, 0x60, part.purgedEnd);
+  return writeSigned(bytes, at, 0x68, part.expiredEnd);
 }
 
 /** The message starts after `headroom` bytes, which the caller must fill. */
@@ -228,6 +230,7 @@ function readPart(reader: WireReader): PullPart {
     readOffset: 0,
     records: emptyBytes,
     purgedEnd: 0,
+    expiredEnd: 0,
   };
   while (reader.hasMore) {
     const tag = reader.uint32();
@@ -243,6 +246,7 @@ function readPart(reader: WireReader): PullPart {
     else if (tag === 0x50) part.readOffset = reader.sint64();
     else if (tag === 0x5a) part.records = reader.view();
     else if (tag === 0x60) part.purgedEnd = reader.sint64();
+    else if (tag === 0x68) part.expiredEnd = reader.sint64();
     else reader.skip(tag & 7);
   }
   reader.leave(outer);

@@ -98,6 +98,7 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     };
   return {
     intake: deps.intake,
+    memory: deps.memory,
     quotas: deps.quotas,
     apiVersions: async (request, { apiVersion }) =>
       handleApiVersions(request, { apiVersion, image: metadata.isComplete ? metadata.image : emptyImage }),

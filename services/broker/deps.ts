@@ -1,6 +1,7 @@
 // port: what the request handlers of a broker need from the rest of the node. services/broker-server.ts
 // provides it; tests use small replacements.
 
+import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
@@ -158,7 +159,13 @@ export interface BrokerDeps {
   hasLostController(): boolean;
   readonly config: Pick<
     NodeConfig,
-    "fetchBytesMax" | "deleteTopicEnabled" | "values" | "voters" | "isController" | "parentId"
+    | "fetchBytesMax"
+    | "connectionIdleMs"
+    | "deleteTopicEnabled"
+    | "values"
+    | "voters"
+    | "isController"
+    | "parentId"
   >;
   readonly tls?: { status(): TlsStatus | null };
   readonly topicConfigs: TopicConfigs;
@@ -172,6 +179,7 @@ export interface BrokerDeps {
   readonly transactionPartitions: Pick<TransactionPartitions, "confirm">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly intake: RecordIntake;
+  readonly memory: MemoryBudget;
   readonly quotas?: BrokerQuotas;
   readonly validation?: ValidationPort;
   readonly logDirs: () => readonly LogDirState[];

@@ -1,6 +1,8 @@
 // test: a consumer gets the same with read-ahead as without, whatever happens to the log in between; and
 // read-ahead stays within its memory, and releases it.
+
 import { describe, expect, it, vi } from "vitest";
+import { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 import type { ReadAheadRange } from "../../cluster/log/replica-log.ts";
 import {
   endOfBatches,
@@ -13,11 +15,12 @@ import { fetchRequest, fixture, produceRequest, values } from "../../test/broker
 import { testSeed } from "../../test/parts/seed.ts";
 import { CompactionModel } from "../../test/support/log/compaction-model.ts";
 import { key } from "../../test/support/log/log-model.ts";
-import { LentBuffers, responseBufferPool } from "../kafka/lent-buffers.ts";
+import { LentBuffers, ResponseBufferPool } from "../kafka/lent-buffers.ts";
 import { ReadAhead, sweepEveryMs } from "./fetch-read-ahead.ts";
 
 const signal = { cancelled: false, onCancel: () => () => {} };
-const pool = responseBufferPool();
+const budget = new MemoryBudget();
+const pool = new ResponseBufferPool(budget);
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, at) => testSeed * 1_000 + at);
 
 interface Consumer extends PartitionReadOptions {
@@ -47,7 +50,7 @@ class Served {
     const { model } = served;
     await model.open();
     model.directory.appendCache.add = () => -1;
-    served.readAhead = new ReadAhead(model.directory.env.clock, bytesMax);
+    served.readAhead = new ReadAhead(model.directory.env.clock, new MemoryBudget(bytesMax && 8 * bytesMax));
     model.append(60, 30);
     await model.settle();
     return served;
@@ -70,7 +73,7 @@ class Served {
     if (records.length > 0 && records.buffer === expected?.batches?.bytes.buffer) this.hits++;
     const next = endOfBatches(records, consumer.offset);
     const isBehind = next < result.readableEnd;
-    const responseBuffers = new LentBuffers(pool);
+    const responseBuffers = new LentBuffers(pool, new MemoryHold(budget.of.responses));
     const progress = { replica, expected, records, next, isBehind, maxBytes: consumer.maxBytes };
     this.readAhead.served(records.length > 0 ? [progress] : [], { responseBuffers, signal });
     consumer.offset = next;
@@ -239,7 +242,7 @@ it("a sequential fetch is answered from what was read ahead, with the usual chec
   const fetch = async (offset: number, more = {}): Promise<{ found: unknown; wasAhead: boolean }> => {
     const request = fetchRequest({ offset, maxBytes: 150, ...more });
     const without = await made.run(made.other.fetch(request, made.context()));
-    const responseBuffers = new LentBuffers(pool);
+    const responseBuffers = new LentBuffers(pool, new MemoryHold(budget.of.responses));
     read.mockClear();
     const response = await made.run(made.other.fetch(request, made.context({ responseBuffers })));
     const { records, ...rest } = response.responses[0]!.partitions[0]!;

@@ -6,16 +6,17 @@
 // the log, which ignores them if their segment was truncated or replaced.
 //
 // Invariants: a buffer belongs to one expected fetch, one response or the free list. Together they
-// stay within `bytesMax`, and each is released within three sweeps of its last use.
+// stay within `budgetShare`, and each is released within three sweeps of its last use.
 import { limits } from "../../base/limits.ts";
+import { type MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { BatchesAhead } from "../../cluster/log/replica-log.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import type { ClientPartition } from "./deps.ts";
 
 const MiB = 1024 * 1024;
-/** For one broker. */
-const readAheadBytesMax = 32 * MiB;
+/** The most that it borrows of the memory budget. */
+const budgetShare = 1 / 8;
 const partitionBytesMax = 4 * MiB;
 /**
  * No further partitions of a response are read ahead beyond these limits. A fast consumer would be back
@@ -56,7 +57,7 @@ export interface PartitionProgress {
 
 export class ReadAhead {
   readonly #clock: Clock;
-  readonly #bytesMax: number;
+  readonly #budget: MemoryBudget;
   /** Oldest first. */
   readonly #expected = new Map<Replica, ExpectedFetch[]>();
   /** Buffers that responses use. True once one has seen a sweep. The next sweep leaves it to its response. */
@@ -65,17 +66,18 @@ export class ReadAhead {
   readonly #free: Uint8Array[] = [];
   /** How many of those have not been used since the last sweep. */
   #unusedCount = 0;
-  #bytes = 0;
+  readonly #memory: MemoryHold;
   #isSweepPlanned = false;
 
-  constructor(clock: Clock, bytesMax: number = readAheadBytesMax) {
+  constructor(clock: Clock, budget: MemoryBudget) {
     this.#clock = clock;
-    this.#bytesMax = bytesMax;
+    this.#budget = budget;
+    this.#memory = new MemoryHold(budget.of.caches);
   }
 
   /** The memory that it holds. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#memory.bytes;
   }
 
   /** Its batches may be used until the next `await`, or longer if `served` is called before. */
@@ -171,14 +173,16 @@ export class ReadAhead {
 
   /** Sizes are powers of two, so that buffers can be reused. Null at the limit. */
   #take(recordBytes: number): Uint8Array | null {
+    // Buffers that stay unused are released by the sweeps.
+    if (this.#budget.unused < 0 || this.#budget.of.responses.isShort) return null;
     const size = 2 ** (32 - Math.clz32(recordBytes - 1)) + 2 * marginBytes;
     const at = this.#free.findLastIndex(({ length }) => length === size);
     if (at >= 0) {
       if (at < this.#unusedCount) this.#unusedCount--;
       return this.#free.splice(at, 1)[0]!;
     }
-    if (this.#bytes + size > this.#bytesMax) return null;
-    this.#bytes += size;
+    if (this.bytes + size > budgetShare * this.#budget.bytes || size > this.#budget.unused) return null;
+    this.#memory.add(size);
     return Buffer.allocUnsafeSlow(size);
   }
 
@@ -204,11 +208,11 @@ export class ReadAhead {
     // A response that is dropped may never return its buffer.
     for (const [buffer, isOld] of this.#inResponses) {
       if (!isOld) this.#inResponses.set(buffer, true);
-      else if (this.#inResponses.delete(buffer)) this.#bytes -= buffer.length;
+      else if (this.#inResponses.delete(buffer)) this.#memory.add(-buffer.length);
     }
     const isIdle = this.#expected.size === 0 && this.#inResponses.size === 0;
     for (const { length } of this.#free.splice(0, isIdle ? this.#free.length : this.#unusedCount))
-      this.#bytes -= length;
+      this.#memory.add(-length);
     this.#unusedCount = this.#free.length;
     if (!isIdle) this.#planSweep();
   }

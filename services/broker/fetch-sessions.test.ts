@@ -1,6 +1,8 @@
 // test: fetch sessions: their epochs, which partitions a response names, and which session keeps its slot.
 // With a real replica: a response does not name a partition without changes.
+
 import { describe, expect, it } from "vitest";
+import { MemoryBudget } from "../../base/memory-budget.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import {
@@ -23,7 +25,11 @@ function sessions(slots = 10): FetchSessions {
     next += 1;
     return next / 1_000;
   };
-  return new FetchSessions({ slots, random: { float, uint32: () => 0, bytes: () => new Uint8Array(0) } });
+  return new FetchSessions({
+    memory: new MemoryBudget().of.sessions,
+    slots,
+    random: { float, uint32: () => 0, bytes: () => new Uint8Array(0) },
+  });
 }
 
 function request(

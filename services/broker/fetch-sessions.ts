@@ -6,7 +6,7 @@
 // session does not belong to a connection: its id finds it, for the principal that created it.
 //
 // Source: kafka-protocol Fetch, KIP-227 (sessions, eviction), KIP-516 (sessions by topic id)
-import { limits } from "../../base/limits.ts";
+import type { MemoryShare } from "../../base/memory-budget.ts";
 import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode, type ErrorName } from "../../proto/errors.ts";
@@ -18,6 +18,8 @@ export type TopicResults = ResponseOf<"Fetch">["responses"];
 
 /** A session that was used, or created, within this time keeps its slot (KIP-227). */
 const evictionMs = 120_000;
+/** The memory that one partition of a session takes. */
+export const partitionBytes = 300;
 const initialEpoch = 0;
 const lastEpoch = 0x7fffffff;
 
@@ -41,9 +43,10 @@ export class FetchSessions {
   readonly #random: Random;
   /** Least recently used first. */
   readonly #sessions = new Map<number, FetchSession>();
-  #partitions = 0;
+  readonly #memory: MemoryShare;
 
-  constructor(options: { slots: number; random: Random }) {
+  constructor(options: { slots: number; random: Random; memory: MemoryShare }) {
+    this.#memory = options.memory;
     this.#slots = options.slots;
     this.#random = options.random;
   }
@@ -54,7 +57,12 @@ export class FetchSessions {
 
   /** The number of partitions in all sessions. */
   get partitions(): number {
-    return this.#partitions;
+    return this.#memory.used / partitionBytes;
+  }
+
+  /** Forgets the sessions that were last used before `beforeMs`. Their clients may never have closed them. */
+  expire(beforeMs: number): void {
+    for (const [id, { usedMs }] of this.#sessions) if (usedMs < beforeMs) this.#remove(id);
   }
 
   /** Returns the name of the error when the session cannot continue; the client then starts a new one. */
@@ -84,14 +92,14 @@ export class FetchSessions {
   }
 
   #incremental(id: number, session: FetchSession, request: Request, nowMs: number): FetchScope | ErrorName {
-    this.#partitions -= session.size;
+    this.#memory.add(-session.size * partitionBytes);
     session.update(request.topics, request.forgottenTopicsData);
-    this.#partitions += session.size;
+    this.#memory.add(session.size * partitionBytes);
     if (session.size === 0) {
       this.#remove(id);
       return sessionless([]);
     }
-    if (this.#partitions > limits.fetchSessionPartitionsMax) {
+    if (this.#memory.free < 0) {
       // The client then sends a full request, and is served without a session.
       this.#remove(id);
       return "FETCH_SESSION_ID_NOT_FOUND";
@@ -118,18 +126,18 @@ export class FetchSessions {
     session.changed(results);
     const id = this.#freshId();
     this.#sessions.set(id, session);
-    this.#partitions += session.size;
+    this.#memory.add(session.size * partitionBytes);
     return id;
   }
 
   #makeRoom(size: number, nowMs: number): boolean {
-    if (this.#slots === 0) return false;
-    if (this.#sessions.size >= this.#slots) {
+    if (this.#slots === 0 || size * partitionBytes > this.#memory.bytes) return false;
+    if (this.#sessions.size >= this.#slots || size * partitionBytes > this.#memory.free) {
       const id = this.#evictable(size, nowMs);
       if (id === null) return false;
       this.#remove(id);
     }
-    return this.#partitions + size <= limits.fetchSessionPartitionsMax;
+    return size * partitionBytes <= this.#memory.free;
   }
 
   /**
@@ -163,7 +171,7 @@ export class FetchSessions {
     const session = this.#sessions.get(id);
     if (session === undefined) return;
     this.#sessions.delete(id);
-    this.#partitions -= session.size;
+    this.#memory.add(-session.size * partitionBytes);
   }
 }
 

@@ -1,17 +1,20 @@
 // test: the buffers that the caller of a fetch lends: one is used for the first records, none while the fetch
 // waits.
-import { expect, it } from "vitest";
-import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
-import { fetchRequest, fixture, produceRequest, values } from "../../test/broker/broker-fixture.ts";
-import { LentBuffers } from "../kafka/lent-buffers.ts";
-import { ResponseSpace } from "./fetch.ts";
 
-class CountedBuffers extends FrameBuffers {
+import { expect, it } from "vitest";
+import { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
+import { fetchRequest, fixture, produceRequest, values } from "../../test/broker/broker-fixture.ts";
+import { LentBuffers, ResponseBufferPool } from "../kafka/lent-buffers.ts";
+import { ResponseSpace } from "./response-space.ts";
+
+const budget = new MemoryBudget();
+
+class CountedBuffers extends ResponseBufferPool {
   readonly taken: Buffer[] = [];
   readonly given: Buffer[] = [];
 
   override take(): Buffer {
-    const buffer = super.take();
+    const buffer = super.take().subarray(0, 108_192);
     this.taken.push(buffer);
     return buffer;
   }
@@ -24,8 +27,8 @@ class CountedBuffers extends FrameBuffers {
 
 it("a fetch uses one buffer for its records, and returns it to the pool once", async () => {
   const made = await fixture();
-  const pool = new CountedBuffers({ bytes: 100_000, keptMax: 8 });
-  const responseBuffers = new LentBuffers(pool);
+  const pool = new CountedBuffers(budget);
+  const responseBuffers = new LentBuffers(pool, new MemoryHold(budget.of.responses));
   await made.run(made.leader.produce(produceRequest(-1, "first"), made.context()));
   const response = await made.leader.fetch(fetchRequest(), made.context({ responseBuffers }));
   expect(values(response)).toEqual(["first"]);
@@ -37,8 +40,10 @@ it("a fetch uses one buffer for its records, and returns it to the pool once", a
 
 it("a fetch has no buffer while it waits, nor when it finds no records", async () => {
   const made = await fixture();
-  const pool = new CountedBuffers({ bytes: 100_000, keptMax: 8 });
-  const context = made.context({ responseBuffers: new LentBuffers(pool) });
+  const pool = new CountedBuffers(budget);
+  const context = made.context({
+    responseBuffers: new LentBuffers(pool, new MemoryHold(budget.of.responses)),
+  });
   await made.run(made.leader.fetch(fetchRequest({ maxWaitMs: 100 }), context));
   expect(pool.taken).toEqual([]);
   await made.run(made.leader.produce(produceRequest(-1, "little"), made.context()));
@@ -49,8 +54,11 @@ it("a fetch has no buffer while it waits, nor when it finds no records", async (
 });
 
 it("records of many partitions use more buffers, each at least half full", () => {
-  const pool = new CountedBuffers({ bytes: 108_192, keptMax: 8 });
-  const room = new ResponseSpace(new LentBuffers(pool));
+  const pool = new CountedBuffers(budget);
+  const room = new ResponseSpace(
+    new LentBuffers(pool, new MemoryHold(budget.of.responses)),
+    budget.of.responses,
+  );
   const left = [40_000, 10_000, 1, 100_000, 10].map((bytes) => {
     const free = room.free!;
     room.take(free.subarray(0, bytes));

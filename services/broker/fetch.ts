@@ -11,7 +11,7 @@ import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/me
 import { findTopic } from "../../cluster/metadata/image.ts";
 import { endOfBatches, selectReadReplica } from "../../cluster/replication/partition-reads.ts";
 import { batch } from "../../proto/batch/header.ts";
-import type { RequestContext, ResponseBuffers, Rights } from "../../proto/broker-api.ts";
+import type { RequestContext, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import { rackAwareSelector } from "../config/broker-settings.ts";
@@ -27,8 +27,11 @@ import {
   noLeaderHint,
   requireReplica,
 } from "./lookups.ts";
+import { ResponseSpace } from "./response-space.ts";
 
 type FetchResponse = ResponseOf<"Fetch">;
+
+const sessionIdleMsMax = 600_000;
 
 export class FetchHandler {
   readonly #deps: BrokerDeps;
@@ -36,12 +39,13 @@ export class FetchHandler {
   readonly #readAhead: ReadAhead;
   /** Requests that wait for data. */
   #waiting = 0;
+  #isSweepPlanned = false;
 
   constructor(deps: BrokerDeps) {
     this.#deps = deps;
     const slots = deps.config.values.need("max.incremental.fetch.session.cache.slots");
-    this.#sessions = new FetchSessions({ slots, random: deps.random });
-    this.#readAhead = new ReadAhead(deps.clock);
+    this.#sessions = new FetchSessions({ slots, random: deps.random, memory: deps.memory.of.sessions });
+    this.#readAhead = new ReadAhead(deps.clock, deps.memory);
   }
 
   async handle(received: FetchRequest, context: RequestContext): Promise<FetchResponse> {
@@ -52,30 +56,37 @@ export class FetchHandler {
     if (typeof scope === "string") return sessionErrorResponse(scope);
     const request = scope.topics === received.topics ? received : { ...received, topics: scope.topics };
     const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
-    const room = new ResponseSpace(context.responseBuffers);
+    const room = new ResponseSpace(context.responseBuffers, this.#deps.memory.of.responses);
     const readAhead = this.#readAhead;
-    const read = (skipsUncached: boolean, unconfirmed?: ReadonlySet<ClientPartition>): FetchedPartitions =>
-      readPartitions(this.#deps, request, context, { room, readAhead, skipsUncached, unconfirmed });
-    let fetched = read(true);
-    while (!fetched.isEnough && !context.signal.cancelled) {
-      if (fetched.loading.length > 0) {
-        room.clear();
-        await Promise.all(fetched.loading);
-        fetched = read(false);
-        continue;
+    const options: ReadingOptions = { room, readAhead, skipsUncached: true, unconfirmed: undefined };
+    let fetched: FetchedPartitions;
+    for (;;) {
+      try {
+        fetched = readPartitions(this.#deps, request, context, options);
+      } finally {
+        room.endTurn();
       }
-      const leftMs = deadlineMs - clock.monotonicMs();
-      if (leftMs <= 0 || this.#waiting >= limits.waitingFetchesMax) break;
+      const { isEnough, lacksMemory, loading, replicas } = fetched;
+      if (context.signal.cancelled || (!lacksMemory && (isEnough || options.unconfirmed))) break;
+      const leftMs = this.#waiting < limits.waitingFetchesMax ? deadlineMs - clock.monotonicMs() : 0;
+      if (!lacksMemory && loading.length === 0 && leftMs <= 0 && !this.#deps.hasLostController()) break;
+      // A waiting fetch holds no records.
       room.clear();
-      const sources = request.isolationLevel === 1 ? fetched.replicas.map(stableOffsetOf) : fetched.replicas;
-      await this.#waitForChange(sources, leftMs, context);
-      fetched = read(true);
+      fetched.responses.length = fetched.progress.length = 0;
+      if (loading.length > 0) {
+        await Promise.all(loading);
+        options.skipsUncached = false;
+      } else if (lacksMemory) await room.awaitTurn(context.signal);
+      else if (leftMs > 0) {
+        const sources = request.isolationLevel === 1 ? replicas.map(stableOffsetOf) : replicas;
+        await this.#waitForChange(sources, leftMs, context);
+        options.skipsUncached = true;
+      } else {
+        options.unconfirmed = await this.#unconfirmedLeaders(replicas);
+        options.skipsUncached = false;
+      }
     }
-    if (!fetched.isEnough && !context.signal.cancelled && this.#deps.hasLostController()) {
-      room.clear();
-      fetched = read(false, await this.#unconfirmedLeaders(fetched.replicas));
-    }
-    if (context.quota?.admitFetch(recordBytesOf(fetched.responses)) === false) {
+    if (fetched.lacksMemory || context.quota?.admitFetch(recordBytesOf(fetched.responses)) === false) {
       room.clear();
       // An existing session continues and has noted nothing of these results. A new one is not created.
       const sessionId = received.sessionEpoch > 0 ? received.sessionId : 0;
@@ -84,8 +95,23 @@ export class FetchHandler {
     // Nothing may be awaited between the last read and this call: the records can be in its buffers.
     readAhead.served(fetched.progress, context);
     const { sessionId, responses } = scope.respond(fetched.responses, clock.monotonicMs());
+    this.#planSweep();
     const { endpoints: nodeEndpoints } = fetched.hints;
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses, nodeEndpoints };
+  }
+
+  #planSweep(): void {
+    if (this.#isSweepPlanned || this.#sessions.size === 0) return;
+    this.#isSweepPlanned = true;
+    const { clock, config } = this.#deps;
+    // A consumer that pauses for longer starts a new session, as it would open a new connection.
+    const idleMs =
+      config.connectionIdleMs < 0 ? sessionIdleMsMax : Math.min(config.connectionIdleMs, sessionIdleMsMax);
+    clock.after(Math.max(1_000, idleMs / 10), () => {
+      this.#isSweepPlanned = false;
+      this.#sessions.expire(clock.monotonicMs() - idleMs);
+      this.#planSweep();
+    });
   }
 
   /**
@@ -152,13 +178,15 @@ interface FetchedPartitions {
    * once: an error, or a log that diverges from the client's.
    */
   readonly isEnough: boolean;
+  /** The memory budget had no room for the records, so these results must not be sent. */
+  readonly lacksMemory: boolean;
   /** The partitions that could be read. */
   readonly replicas: ClientPartition[];
   readonly hints: LeaderHints;
   /** Loads of records from the disk into memory. Until they end, their partitions seem to have no records. */
   readonly loading: readonly Promise<void>[];
   /** The partitions whose reader is behind, or was until this read. */
-  readonly progress: readonly PartitionProgress[];
+  readonly progress: PartitionProgress[];
 }
 
 interface ReadingOptions {
@@ -168,12 +196,14 @@ interface ReadingOptions {
    * Records that are not in memory are left out, and their load is started. Otherwise the read waits for the
    * disk, and blocks the thread.
    */
-  readonly skipsUncached: boolean;
+  skipsUncached: boolean;
   /**
    * Leaders that may have been replaced. Once they have no more records, they make the client refresh its
    * metadata.
    */
-  readonly unconfirmed: ReadonlySet<ClientPartition> | undefined;
+  unconfirmed: ReadonlySet<ClientPartition> | undefined;
+  /** The partition with which a rationed read begins, counted over all topics. */
+  first?: number;
 }
 
 const firstVersionWithTopicIds = 13;
@@ -188,11 +218,11 @@ function readPartitions(
   options: ReadingOptions,
 ): FetchedPartitions {
   const reader = new Reader(deps, request, context, options);
-  const responses = request.topics.map((topic) => reader.topic(topic));
-  const { replicas, hints, loading, progress } = reader;
+  const responses = reader.readAll();
+  const { lacksMemory, replicas, hints, loading, progress } = reader;
   // A request without partitions has nothing to wait for.
   const isEnough = (reader.isEnough && !reader.looksLikeGap) || replicas.length === 0;
-  return { responses, isEnough, replicas, hints, loading, progress };
+  return { responses, isEnough, lacksMemory, replicas, hints, loading, progress };
 }
 
 class Reader {
@@ -200,6 +230,7 @@ class Reader {
   readonly hints: LeaderHints;
   readonly loading: Promise<void>[] = [];
   readonly progress: PartitionProgress[] = [];
+  lacksMemory = false;
   readonly #deps: BrokerDeps;
   readonly #request: FetchRequest;
   readonly #options: ReadingOptions;
@@ -210,6 +241,9 @@ class Reader {
   readonly #rights: Rights | undefined;
   readonly #bytesWanted: number;
   readonly #bytesMax: number;
+  /** True if the memory budget allows less than the client does. */
+  readonly #isRationed: boolean;
+  readonly #isExhausted: boolean;
   #bytesLeft: number;
   /** The bytes of batches with records. Batches without any are sent only when time is up. */
   #bytes = 0;
@@ -229,7 +263,10 @@ class Reader {
     this.#rights = context.rights;
     const quotaBytes = context.quota?.fetchBytesMax ?? request.maxBytes;
     this.#bytesMax = Math.max(0, Math.min(request.maxBytes, deps.config.fetchBytesMax, quotaBytes));
-    this.#bytesLeft = this.#bytesMax;
+    const { bytes, isExhausted } = options.room.allowance();
+    this.#isRationed = bytes < this.#bytesMax;
+    this.#isExhausted = isExhausted;
+    this.#bytesLeft = Math.min(bytes, this.#bytesMax);
     this.#bytesWanted = Math.min(request.minBytes, this.#bytesLeft);
     this.hints = new LeaderHints(deps.metadata.image, context.listenerName);
   }
@@ -243,10 +280,44 @@ class Reader {
     return this.loading.length > 0 && this.#bytes === 0 && !this.#mustRespond;
   }
 
-  topic(requested: RequestedTopic): TopicResult {
-    const found = this.#readableTopic(requested);
-    const partitions = requested.partitions.map((partition) => this.#partition(found, partition));
-    return { topic: requested.topic, topicId: this.#byId ? requested.topicId : zeroUuid, partitions };
+  readAll(): TopicResult[] {
+    const { topics } = this.#request;
+    const found = topics.map((topic) => this.#readableTopic(topic));
+    const results = topics.map(({ topic, topicId, partitions }) => ({
+      topic,
+      topicId: this.#byId ? topicId : zeroUuid,
+      partitions: new Array<PartitionResult>(partitions.length),
+    }));
+    const readRange = (from: number, to: number): void => {
+      for (let topic = 0, before = 0; topic < topics.length && before < to; topic++) {
+        const { partitions } = topics[topic]!;
+        for (let at = Math.max(0, from - before); at < partitions.length && before + at < to; at++)
+          results[topic]!.partitions[at] = this.#partition(found[topic]!, partitions[at]!);
+        before += partitions.length;
+      }
+    };
+    const first = this.#firstToRead();
+    readRange(first, Number.POSITIVE_INFINITY);
+    readRange(0, first);
+    return results;
+  }
+
+  /**
+   * A client whose own limits leave room for all its partitions need not rotate them. If the budget may cut
+   * the response short, reading therefore begins at a random one, or the last ones would starve.
+   */
+  #firstToRead(): number {
+    if (!this.#isRationed) return 0;
+    let count = 0;
+    let bytes = 0;
+    for (const { partitions } of this.#request.topics) {
+      count += partitions.length;
+      for (const { partitionMaxBytes } of partitions) bytes += partitionMaxBytes;
+    }
+    if (bytes <= this.#bytesLeft) return 0;
+    // Each read of one request begins at the same partition, whose records may have been loaded for it.
+    this.#options.first ??= Math.floor(this.#deps.random.float() * count);
+    return this.#options.first;
   }
 
   /**
@@ -299,7 +370,7 @@ class Reader {
       maxBytes,
       // The first records are sent even if they are larger than the limit. Otherwise the client could never
       // get past them.
-      minOneBatch: this.#bytes === 0 && preferred === null,
+      minOneBatch: this.#bytes === 0 && preferred === null && !this.#isExhausted,
       isolation: isCommitted ? "readCommitted" : "readUncommitted",
       currentLeaderEpoch: requested.currentLeaderEpoch,
       lastFetchedEpoch: requested.lastFetchedEpoch,
@@ -324,6 +395,15 @@ class Reader {
     }
     this.#bytesLeft = Math.max(0, this.#bytesLeft - records.length);
     if (diverging !== null || preferred !== null) this.#mustRespond = true;
+    else if (
+      isBehind &&
+      !isUncached &&
+      (this.#isExhausted || (this.#isRationed && maxBytes < requested.partitionMaxBytes))
+    ) {
+      // What is left is less than a batch. Offering it to each further partition would cost a read each.
+      this.#bytesLeft = 0;
+      this.lacksMemory = this.#isExhausted;
+    }
     return {
       partitionIndex: requested.partition,
       errorCode: ErrorCode.NONE,
@@ -372,42 +452,6 @@ function errorResult(
     preferredReadReplica: -1,
     records: nothing,
   };
-}
-
-/**
- * Where the records of one response are read to: buffers that the connection lends. The next one is used once
- * more than half of the last is full.
- */
-export class ResponseSpace {
-  readonly #buffers: ResponseBuffers | undefined;
-  #buffer: Uint8Array | null = null;
-  #used = 0;
-
-  constructor(buffers: ResponseBuffers | undefined) {
-    this.#buffers = buffers;
-  }
-
-  /** The unused rest of the buffer; undefined when the caller lends no buffers. */
-  get free(): Uint8Array | undefined {
-    if (this.#buffer === null || this.#used > this.#buffer.length / 2) {
-      this.#buffer = this.#buffers?.lend() ?? null;
-      this.#used = 0;
-    }
-    return this.#buffer?.subarray(this.#used);
-  }
-
-  /** Keeps `bytes`, if they are the start of `free`. */
-  take(bytes: Uint8Array): void {
-    if (this.#buffer === null || bytes.buffer !== this.#buffer.buffer) return;
-    this.#used = bytes.byteOffset - this.#buffer.byteOffset + bytes.length;
-  }
-
-  /** Returns the buffers: what was read into them is not sent. */
-  clear(): void {
-    this.#buffers?.giveAllBack();
-    this.#buffer = null;
-    this.#used = 0;
-  }
 }
 
 /**

@@ -1,5 +1,9 @@
 // shell: the log cleaner of a broker. It compacts logs one at a time, those that the broker leads and those
 // that it follows, the dirtiest first. When none is dirty enough it waits for log.cleaner.backoff.ms.
+//
+// The coordinators' topics have a cleaner of their own, which never queues behind a large log. It also rolls
+// their segments early, because a failover takes as long as the new coordinator needs to read its log.
+import type { MemoryBudget, MemoryShare } from "../../base/memory-budget.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -12,16 +16,23 @@ import {
   isWorthCleaning,
 } from "../../cluster/log/cleaning/cleanable.ts";
 import type { CleaningExecutor } from "../../cluster/log/cleaning/cleaning-executor.ts";
+import { mapBytesFor } from "../../cluster/log/cleaning/offset-map.ts";
 import type { PartitionLog } from "../../cluster/log/partition-log.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { dynamicText, type TopicConfigs } from "../config/dynamic-settings.ts";
+import { dynamicText, isDefault, type TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { BrokerLogs } from "../storage/replica-logs.ts";
 
 /** After checking this many logs, the cleaner pauses, so that other work can run. */
 const logsPerTurn = 20;
 const yieldMs = 1;
+const internalBackoffMs = 500;
+const internalRollBytes = 512 * 1024;
+/** Room for about 160,000 keys. */
+const internalMapBytes = 4 * 1024 * 1024;
+const mapSetting = "log.cleaner.dedupe.buffer.size";
 
 /** They may change while the broker runs. */
 interface CleanerSettings {
@@ -44,31 +55,51 @@ interface CleanerOptions {
   /** Null: the topic is not compacted. */
   policyOf(topicName: string): CompactionPolicy | null;
   settings(): CleanerSettings;
+  readonly memory?: MemoryShare;
+  /** Shared by the cleaners of a broker. */
+  readonly metrics?: CleanerMetrics;
+  /** True for the cleaner of the coordinators' topics. */
+  readonly isInternal?: boolean;
 }
 
-/** Null when this node has no cleaner. */
-export function nodeCleaner(deps: {
+export function nodeCleaners(deps: {
   readonly config: NodeConfig;
   readonly env: Env;
   readonly executor: CleaningExecutor;
   readonly logs: BrokerLogs;
+  readonly memory: MemoryBudget;
   readonly topicConfigs: TopicConfigs;
   image(): MetadataImage;
-}): Cleaner | null {
+}): Cleaner[] {
   const { config, env, executor, logs, topicConfigs } = deps;
-  if (!config.isBroker || !config.values.need("log.cleaner.enable")) return null;
+  if (!config.isBroker || !config.values.need("log.cleaner.enable")) return [];
   const read = (name: string): number => Number(dynamicText(config, deps.image(), name));
-  return new Cleaner({
-    env,
-    executor,
-    logs: () => logs.opened(),
-    policyOf: (topic) => topicConfigs.compaction(topic),
-    settings: () => ({
-      backoffMs: read("log.cleaner.backoff.ms"),
-      mapBytes: read("log.cleaner.dedupe.buffer.size"),
-      bytesPerSecond: read("log.cleaner.io.max.bytes.per.second"),
-    }),
+  const memory = deps.memory.of.compaction;
+  const settings = (): CleanerSettings => ({
+    backoffMs: read("log.cleaner.backoff.ms"),
+    mapBytes: isDefault(config, deps.image(), mapSetting)
+      ? Math.min(read(mapSetting), memory.bytes)
+      : read(mapSetting),
+    bytesPerSecond: read("log.cleaner.io.max.bytes.per.second"),
   });
+  const policyOf = (topic: string): CompactionPolicy | null => topicConfigs.compaction(topic);
+  const common = { env, executor, memory, policyOf, metrics: new CleanerMetrics(env.metrics) };
+  return [
+    new Cleaner({ ...common, settings, logs: () => logs.opened((topic) => !isInternalTopic(topic)) }),
+    new Cleaner({
+      ...common,
+      isInternal: true,
+      logs: () => logs.opened(isInternalTopic),
+      settings: () => {
+        const { backoffMs, mapBytes, bytesPerSecond } = settings();
+        return {
+          backoffMs: Math.min(backoffMs, internalBackoffMs),
+          mapBytes: Math.min(mapBytes, internalMapBytes),
+          bytesPerSecond,
+        };
+      },
+    }),
+  ];
 }
 
 interface DirtyLog {
@@ -89,7 +120,7 @@ export class Cleaner {
 
   constructor(options: CleanerOptions) {
     this.#options = options;
-    this.#metrics = new CleanerMetrics(options.env.metrics);
+    this.#metrics = options.metrics ?? new CleanerMetrics(options.env.metrics);
     this.#scheduleRound();
   }
 
@@ -132,11 +163,12 @@ export class Cleaner {
       if (this.#uncleanable.has(log)) uncleanable++;
       if (this.#uncleanable.has(log) || this.#skipped.has(log)) continue;
       const cleanable = findCleanable(log, policy);
+      if (this.#options.isInternal) rollEarly(log, cleanable);
       maxRatio = Math.max(maxRatio, cleanable.dirtyRatio);
       if (!isWorthCleaning(cleanable, policy)) continue;
       if (best === null || comesBefore(cleanable, best.cleanable)) best = { log, policy, cleanable };
     }
-    this.#metrics.setDirtiest(maxRatio, uncleanable);
+    this.#metrics.setDirtiest(this, maxRatio, uncleanable);
     return best;
   }
 
@@ -153,6 +185,8 @@ export class Cleaner {
     const { mapBytes, bytesPerSecond } = this.#options.settings();
     const beganMs = env.clock.monotonicMs();
     executor.setRate(bytesPerSecond);
+    const heldBytes = Math.min(mapBytes, mapBytesFor(cleanable.end - cleanable.firstDirty));
+    this.#options.memory?.add(heldBytes);
     let report: CleaningReport;
     try {
       const secret = [random.uint32(), random.uint32(), random.uint32(), random.uint32()] as const;
@@ -168,6 +202,8 @@ export class Cleaner {
           : "compaction of a log failed unexpectedly";
       env.log.error({ log: log.folder.name, error: String(error) }, text);
       return;
+    } finally {
+      this.#options.memory?.add(-heldBytes);
     }
     if (this.#isStopped) return;
     const ms = Math.round(env.clock.monotonicMs() - beganMs);
@@ -206,8 +242,20 @@ export class Cleaner {
         withoutKey: stats.withoutKey,
         ...sizes,
       };
-      env.log.info(fields, "compacted a log");
+      env.log[this.#options.isInternal ? "debug" : "info"](fields, "compacted a log");
     }
+  }
+}
+
+/** Segments that cannot be cleaned yet, for example behind an open transaction, must not pile up. */
+function rollEarly(log: PartitionLog, { end }: Cleanable): void {
+  const { size, baseOffset } = log.segments.at(-1)!;
+  if (size < Math.min(internalRollBytes, log.config.segmentBytes / 2) || end < baseOffset) return;
+  try {
+    if (log.hasRoom(size, false)) log.tryRoll();
+  } catch (error) {
+    // The directory has failed, and has logged why.
+    if (!(error instanceof BrokerError)) throw error;
   }
 }
 
@@ -225,6 +273,7 @@ class CleanerMetrics {
   readonly #passMs;
   readonly #dirtiest;
   readonly #uncleanable;
+  readonly #found = new Map<Cleaner, { ratio: number; uncleanable: number }>();
 
   constructor(metrics: Metrics) {
     this.#passes = metrics.counter("ottla_log_cleaner_passes_total", "Compaction passes", ["outcome"]);
@@ -253,9 +302,10 @@ class CleanerMetrics {
     );
   }
 
-  setDirtiest(maxDirtyRatio: number, uncleanable: number): void {
-    this.#dirtiest.set(Math.round(100 * maxDirtyRatio));
-    this.#uncleanable.set(uncleanable);
+  setDirtiest(cleaner: Cleaner, ratio: number, uncleanable: number): void {
+    const all = [...this.#found.set(cleaner, { ratio, uncleanable }).values()];
+    this.#dirtiest.set(Math.round(100 * Math.max(...all.map((one) => one.ratio))));
+    this.#uncleanable.set(all.reduce((sum, one) => sum + one.uncleanable, 0));
   }
 
   addPass({ outcome, stats, bytesBefore, bytesAfter }: CleaningReport, ms: number): void {

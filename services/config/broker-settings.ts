@@ -155,6 +155,13 @@ export const brokerSettings = [
     reason: "Files in /tmp may not survive a reboot.",
   }),
   setting(
+    "ottla.memory.budget.bytes",
+    long(65_536),
+    null,
+    "The memory that each broker uses for requests, responses, replication, compaction and caches. By " +
+      "default, a quarter of its part of the container or machine, from 16 to 256 MiB.",
+  ),
+  setting(
     "ottla.log.dir.reserve.bytes",
     long(0),
     "16777216",
@@ -356,6 +363,12 @@ export const brokerSettings = [
     "How long an idempotent producer may be inactive before its state can be removed.",
   ),
   setting(
+    "producer.id.expiration.check.interval.ms",
+    int(1),
+    "600000",
+    "How often leaders look for expired producers.",
+  ),
+  setting(
     "log.retention.check.interval.ms",
     long(1),
     "300000",
@@ -378,7 +391,8 @@ export const brokerSettings = [
     long(1024),
     "134217728",
     "The maximum memory for the keys of one compaction pass, in bytes. Each key takes 27 bytes; a log " +
-      "with more keys takes several passes.",
+      "with more keys takes several passes. Unless you set it, a pass takes at most a quarter of the " +
+      "memory budget.",
   ),
   setting(
     "log.cleaner.io.max.bytes.per.second",

@@ -85,6 +85,12 @@ export function dynamicText(
   return dynamic ?? values.entry(name)?.text ?? null;
 }
 
+/** True if nobody has set the value for this broker. */
+export function isDefault({ nodeId, values }: NodeConfig, { configs }: MetadataImage, name: string): boolean {
+  const isDynamic = [`broker:${nodeId}`, "broker:"].some((scope) => configs.get(scope)?.has(name));
+  return !isDynamic && values.entry(name)?.source === "default";
+}
+
 /** The numbers of Kafka's ConfigSource. */
 export const configSource = {
   topic: 1,
@@ -117,6 +123,12 @@ const reserveUsers: ReadonlyMap<string, ReserveUser> = new Map([
   [offsetsTopic, "groups"],
   [transactionsTopic, "transactions"],
 ]);
+
+/**
+ * Every transaction leaves a marker in a coordinator's log, and every expired group or id a tombstone. Those of
+ * a whole day would slow down each failover. A replica that misses one copies the log again (purges.ts).
+ */
+const internalDefaults: Readonly<Record<string, string>> = { "delete.retention.ms": "600000" };
 
 /**
  * The effective topic settings on this broker. The first of these that is set applies: the topic's
@@ -204,7 +216,11 @@ export class TopicConfigs {
 
   value<Name extends TopicSettingName>(topicName: string, name: Name): TopicValueOf<Name> {
     const { configs } = this.#image();
-    if (configs.get(`topic:${topicName}`)?.has(name)) return this.#parsed(topicName, name);
+    if (
+      configs.get(`topic:${topicName}`)?.has(name) ||
+      (isInternalTopic(topicName) && name in internalDefaults)
+    )
+      return this.#parsed(topicName, name);
     if (this.#inheritedOf !== configs) {
       this.#inheritedOf = configs;
       this.#inherited.clear();
@@ -237,7 +253,10 @@ export class TopicConfigs {
       add(configs.get(`broker:${nodeId}`)?.get(setting), configSource.dynamicBroker);
       add(configs.get("broker:")?.get(setting), configSource.dynamicDefaultBroker);
       if (entry?.source !== "default") add(entry?.text, configSource.staticBroker);
-      add(entry?.definition.defaultText, configSource.default);
+      add(
+        (isInternalTopic(topicName) ? internalDefaults[name] : null) ?? entry?.definition.defaultText,
+        configSource.default,
+      );
     }
     const own = topicSettings.get(name)?.defaultText ?? null;
     if (own !== null) found.push({ name, text: own, source: configSource.default });

@@ -104,6 +104,8 @@ function boundsOf(values: ConfigValues) {
     connectionsMax: values.need("max.connections"),
     connectionsPerAddressMax: values.need("max.connections.per.ip"),
     fetchBytesMax: values.need("fetch.max.bytes"),
+    /** Null: it follows the memory of the container or machine. */
+    memoryBudgetBytes: values.get("ottla.memory.budget.bytes"),
     /** Records leave this many bytes free on each disk. */
     diskReserveBytes: values.need("ottla.log.dir.reserve.bytes"),
   };

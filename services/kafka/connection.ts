@@ -9,25 +9,26 @@
 // closes this connection and no other. The session sees each frame before it is decoded, and keeps those of
 // a client that has not logged in. Once requests have used up a turn of the event loop, the rest waits for a
 // later one (turns.ts). Requests with acks=0 keep waiting for a limited time after their client has closed.
-import { InvariantError } from "../../base/assert.ts";
+
 import { limits } from "../../base/limits.ts";
+import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Host } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Socket } from "../../base/ports/network.ts";
 import { startsLikeTls } from "../../base/tls-error.ts";
-import type { BrokerApi, CancelSignal, QuotaMeter, RequestContext } from "../../proto/broker-api.ts";
-import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
-import { buildErrorResponse, replaceNewErrors } from "../../proto/kafka/api.ts";
+import type { BrokerApi, QuotaMeter, RequestContext } from "../../proto/broker-api.ts";
+import { BrokerError, ProtocolError } from "../../proto/errors.ts";
 import { apis, isLoginApi } from "../../proto/kafka/apis.ts";
 import { type FrameBuffers, FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
-import { apiKeyOf, encodeApiVersionsFallback, encodeResponseParts } from "../../proto/kafka/frames.ts";
-import type { ProduceResponse } from "../../proto/kafka/generated/messages.ts";
-import { encodePlainProduceResponse } from "../../proto/kafka/produce-codec.ts";
+import { apiKeyOf, encodeApiVersionsFallback } from "../../proto/kafka/frames.ts";
+import { Cancellation } from "./cancellation.ts";
+import { ConnectionMemory } from "./connection-memory.ts";
 import { type DecodedRequest, decodeRequest, isFireAndForget } from "./decode-request.ts";
-import { LentBuffers } from "./lent-buffers.ts";
+import { LentBuffers, type ResponseBufferPool } from "./lent-buffers.ts";
 import type { ListenerMetrics } from "./listener-metrics.ts";
 import { slicesOf } from "./request-items.ts";
+import { ResponseEncoder } from "./response-encoder.ts";
 import type { LoginResponse, Session } from "./session.ts";
 import { serveInSlices } from "./sliced-request.ts";
 import { Throttle } from "./throttle.ts";
@@ -57,7 +58,8 @@ export interface ConnectionContext {
   /** For requests that arrive in pieces. */
   readonly frameBuffers: FrameBuffers;
   /** For the records in responses. */
-  readonly responseBuffers: FrameBuffers;
+  readonly responseBuffers: ResponseBufferPool;
+  readonly memory: MemoryBudget;
   /** The connection has a Produce that waits for the record intake: call its `resume` once that opens. */
   waitForIntake(connection: KafkaConnection): void;
   onClose(connection: KafkaConnection): void;
@@ -96,30 +98,6 @@ interface HandlerCall {
 
 const noChunks: readonly Uint8Array[] = [];
 
-function releaseOf(allLent: readonly LentBuffers[]): () => void {
-  return () => {
-    for (const lent of allLent) lent.giveAllBack();
-  };
-}
-
-class Cancellation implements CancelSignal {
-  cancelled = false;
-  readonly #listeners = new Set<() => void>();
-
-  onCancel(run: () => void): () => void {
-    if (this.cancelled) run();
-    else this.#listeners.add(run);
-    return () => void this.#listeners.delete(run);
-  }
-
-  cancel(): void {
-    if (this.cancelled) return;
-    this.cancelled = true;
-    for (const run of [...this.#listeners]) run();
-    this.#listeners.clear();
-  }
-}
-
 export class KafkaConnection {
   readonly id: number;
   readonly socket: Socket;
@@ -129,6 +107,8 @@ export class KafkaConnection {
   readonly #session: Session;
   readonly #splitter: FrameSplitter;
   readonly #signal = new Cancellation();
+  readonly #memory: ConnectionMemory;
+  readonly #encoder: ResponseEncoder;
   readonly #throttle: Throttle;
   readonly #turns: ConnectionTurns;
   /** Whole frames that have not started. */
@@ -137,6 +117,7 @@ export class KafkaConnection {
   readonly #started: StartedRequest[] = [];
   /** Of waiting and started requests. */
   #bytes = 0;
+  #writtenBytes = 0;
   #isPaused = false;
   /** The client does not read its responses as fast as they are written. */
   #isBlocked = false;
@@ -164,6 +145,10 @@ export class KafkaConnection {
     this.#context = options.context;
     const { requestBytesMax: frameBytesMax, frameBuffers: pool } = options.context;
     this.#splitter = new FrameSplitter({ frameBytesMax, lend: true, pool });
+    this.#memory = new ConnectionMemory(options.context.memory, this.#splitter, () =>
+      this.#applyBackPressure(),
+    );
+    this.#encoder = new ResponseEncoder(options.context, (...line) => this.#log(...line));
     this.#lastActiveMs = options.context.clock.monotonicMs();
     this.#turns = new ConnectionTurns(options.context.turns, () => this.resume());
     this.#throttle = new Throttle(options.context.clock, () => {
@@ -205,6 +190,18 @@ export class KafkaConnection {
     this.#applyBackPressure();
   }
 
+  /** Called periodically. Closes the connection if its client has stalled, and holds memory that is short. */
+  sweep(): void {
+    if (this.#hasClientLeft) return;
+    const sentBytes = this.#writtenBytes - (this.socket.unsentBytes?.() ?? this.socket.pendingBytes());
+    const stopped = this.#memory.sweep({ sentBytes, isPaused: this.#isPaused });
+    if (stopped === null) return;
+    const text = `closing a client connection: it has stopped ${stopped}, and others need the memory`;
+    this.#log("warn", { reason: "stalled" }, text);
+    this.#context.metrics.connectionsBroken.add(1, { reason: "stalled" });
+    this.socket.destroy();
+  }
+
   // ---- Requests ----
 
   #received(chunk: Uint8Array): void {
@@ -233,6 +230,7 @@ export class KafkaConnection {
       );
       return;
     }
+    if (frames.length > 0) this.#memory.frameEnded();
     for (const frame of frames) this.#accept(frame);
     this.#splitter.release();
     this.#startWaiting();
@@ -290,7 +288,10 @@ export class KafkaConnection {
       bytes: frame.length,
       response: undefined,
       isLast: false,
-      lent: apiKey === apis.Fetch.key ? new LentBuffers(this.#context.responseBuffers) : null,
+      lent:
+        apiKey === apis.Fetch.key
+          ? new LentBuffers(this.#context.responseBuffers, this.#memory.responses)
+          : null,
     };
     this.#started.push(started);
     if (decoded.kind === "refused") {
@@ -347,7 +348,7 @@ export class KafkaConnection {
       const producedBytes = api.key === apis.Produce.key ? started.bytes : 0;
       if (quota !== null) this.#throttle.started(quota, { startedMs, producedBytes });
     } catch (error) {
-      response = this.#errorResponse(request, error);
+      response = this.#encoder.errorResponse(request, error);
     }
     const call: HandlerCall = { started, request, quota, startedMs };
     if (response instanceof Promise) this.#respondLater(call, response);
@@ -380,7 +381,7 @@ export class KafkaConnection {
   #respondLater(call: HandlerCall, pending: Promise<unknown>): void {
     void pending.then(
       (response) => this.#finishCall(call, response),
-      (error) => this.#finishCall(call, this.#errorResponse(call.request, error)),
+      (error) => this.#finishCall(call, this.#encoder.errorResponse(call.request, error)),
     );
   }
 
@@ -392,54 +393,11 @@ export class KafkaConnection {
     if (!this.#isClosed) this.#throttle.applyTo(quota, response);
     if (this.#isClosed) started.lent?.giveAllBack();
     else if (this.#isOverAfter(started))
-      void this.#turns.later(() => this.#respond(started, this.#encode(request, response)));
-    else this.#respond(started, this.#encode(request, response));
-  }
-
-  /** Null: the response of this API cannot carry the error. */
-  #errorResponse({ api, body }: DecodedRequest, error: unknown): unknown {
-    if (error instanceof InvariantError) this.#context.host.halt(`${api.name}: ${error.message}`);
-    const isExpected = error instanceof BrokerError;
-    if (!isExpected) {
-      const text = error instanceof Error ? (error.stack ?? error.message) : error;
-      this.#log("error", { api: api.name, error: text }, "a request failed with an unexpected error");
-    }
-    const name = isExpected ? error.errorName : "UNKNOWN_SERVER_ERROR";
-    this.#context.metrics.requestErrors.add(1, { request: api.name, error: name });
-    const requestError = isExpected
-      ? { code: error.code, message: error.message }
-      : { code: ErrorCode.UNKNOWN_SERVER_ERROR, message: "the broker failed; see its log" };
-    const response = buildErrorResponse(api, body, requestError);
-    if (response === null) {
-      const fields = { api: api.name, error: name, reason: requestError.message };
-      this.#log("warn", fields, "closing a client connection: no response can carry the error");
-    }
-    return response;
+      void this.#turns.later(() => this.#respond(started, this.#encoder.encode(request, response)));
+    else this.#respond(started, this.#encoder.encode(request, response));
   }
 
   // ---- Responses ----
-
-  #encode(
-    { api, head, expectsResponse }: DecodedRequest,
-    response: unknown,
-  ): readonly Uint8Array[] | "close" {
-    // With acks=0 a closed connection is the only way to report an error.
-    if (!expectsResponse) return hasError(response as ProduceResponse | null) ? "close" : [];
-    if (response === null) return "close";
-    const { apiVersion: version, correlationId } = head;
-    try {
-      if (api.key === apis.Produce.key) {
-        const frame = encodePlainProduceResponse(version, correlationId, response as ProduceResponse);
-        if (frame !== null) return [frame];
-      }
-      replaceNewErrors(api, version, response);
-      return encodeResponseParts({ api, version, correlationId, body: response as object });
-    } catch (error) {
-      const fields = { api: api.name, version, error: String(error) };
-      this.#log("error", fields, "closing a client connection: a response could not be encoded");
-      return "close";
-    }
-  }
 
   #respond(started: StartedRequest, response: readonly Uint8Array[] | "close"): void {
     started.response = response;
@@ -484,7 +442,21 @@ export class KafkaConnection {
     let bytes = 0;
     for (const chunk of chunks) bytes += chunk.length;
     this.#context.metrics.sentBytes.add(bytes);
-    if (!this.socket.write(chunks, allLent === null ? undefined : releaseOf(allLent))) this.#isBlocked = true;
+    this.#writtenBytes += bytes;
+    // Lent buffers count themselves.
+    const counted =
+      allLent === null && (bytes > limits.smallMessageBytes || this.socket.pendingBytes() > 0) ? bytes : 0;
+    const sent = allLent === null && counted === 0 ? undefined : this.#holdUntilSent(counted, allLent ?? []);
+    if (!this.socket.write(chunks, sent)) this.#isBlocked = true;
+  }
+
+  #holdUntilSent(bytes: number, allLent: readonly LentBuffers[]): () => void {
+    this.#memory.responses.add(bytes);
+    return () => {
+      this.#memory.responseSent();
+      this.#memory.responses.add(-bytes);
+      for (const lent of allLent) lent.giveAllBack();
+    };
   }
 
   #drained(): void {
@@ -494,7 +466,11 @@ export class KafkaConnection {
   }
 
   #applyBackPressure(): void {
+    if (this.#isClosed) return;
+    // A JoinGroup or Fetch may wait for minutes, even for the requests of others, so it must hold no budget.
+    const first = this.#started[0];
     const isFull =
+      !this.#memory.update(this.#bytes - (first?.appendingApi === null ? first.bytes : 0)) ||
       this.#isDraining ||
       this.#isBlocked ||
       this.#throttle.isActive ||
@@ -569,6 +545,7 @@ export class KafkaConnection {
     this.#isClosed = true;
     this.#giveUp?.cancel();
     this.#throttle.cancel();
+    this.#memory.close();
     this.#session.close();
     this.#waiting.length = 0;
     this.#started.length = 0;
@@ -585,10 +562,3 @@ export class KafkaConnection {
 
 /** Returns the response, or a promise of it. */
 type Handler = (request: unknown, context: RequestContext) => unknown;
-
-function hasError(response: ProduceResponse | null): boolean {
-  if (response === null) return true;
-  return response.responses.some(({ partitionResponses }) =>
-    partitionResponses.some(({ errorCode }) => errorCode !== ErrorCode.NONE),
-  );
-}

@@ -1,15 +1,18 @@
 // test: a response whose records are in a lent buffer becomes a single buffer; other responses stay as they
 // are.
+
 import { describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
-import { LentBuffers, responseBufferPool } from "./lent-buffers.ts";
+import { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
+import { LentBuffers, ResponseBufferPool } from "./lent-buffers.ts";
 
 const head = Buffer.from("what stands before");
 const tail = Buffer.from("and after");
 
 /** A response with `recordsBytes` bytes of records in a lent buffer, from position `at` on. */
 function responseOf(recordsBytes: number, at = 0): { lent: LentBuffers; records: Uint8Array } {
-  const lent = new LentBuffers(responseBufferPool());
+  const budget = new MemoryBudget();
+  const lent = new LentBuffers(new ResponseBufferPool(budget), new MemoryHold(budget.of.responses));
   const records = lent.lend().subarray(at, at + recordsBytes);
   return { lent, records: records.fill(7) };
 }

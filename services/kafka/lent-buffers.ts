@@ -8,39 +8,80 @@
 // Invariants: a buffer returns to the pool once, after its last reader. A buffer that is never given back is
 // garbage collected.
 import { limits } from "../../base/limits.ts";
+import type { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 import type { ResponseBuffers } from "../../proto/broker-api.ts";
-import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
 
 const marginBytes = limits.responseMarginBytes;
+const bufferBytes = limits.responseBufferBytes + 2 * marginBytes;
 
-export function responseBufferPool(): FrameBuffers {
-  return new FrameBuffers({
-    bytes: limits.responseBufferBytes + 2 * marginBytes,
-    keptMax: limits.responseBuffersKept,
-  });
+/** Buffers that await reuse count as a cache. */
+export class ResponseBufferPool {
+  readonly #memory: MemoryBudget;
+  readonly #free: Buffer[] = [];
+  /** How many of those have not been used since the last sweep. */
+  #unusedCount = 0;
+
+  constructor(memory: MemoryBudget) {
+    this.#memory = memory;
+  }
+
+  get isEmpty(): boolean {
+    return this.#free.length === 0;
+  }
+
+  take(): Buffer {
+    const buffer = this.#free.pop();
+    if (buffer === undefined) return Buffer.allocUnsafeSlow(bufferBytes);
+    this.#unusedCount = Math.min(this.#unusedCount, this.#free.length);
+    this.#memory.of.caches.add(-bufferBytes);
+    return buffer;
+  }
+
+  give(buffer: Buffer): void {
+    if (this.#memory.unused < bufferBytes) return;
+    this.#free.push(buffer);
+    this.#memory.of.caches.add(bufferBytes);
+  }
+
+  /** Drops the buffers that were not needed since the last call. */
+  sweep(): void {
+    this.#memory.of.caches.add(-bufferBytes * this.#free.splice(0, this.#unusedCount).length);
+    this.#unusedCount = this.#free.length;
+  }
 }
 
 export class LentBuffers implements ResponseBuffers {
-  readonly #pool: FrameBuffers;
+  readonly #pool: ResponseBufferPool;
+  readonly #memory: MemoryHold;
+  #bytes = 0;
   #lent: Buffer[] | null = null;
   #held: { own: Uint8Array | null; onFree: () => void }[] | null = null;
 
-  constructor(pool: FrameBuffers) {
+  /** `memory` is what the responses of the connection hold. */
+  constructor(pool: ResponseBufferPool, memory: MemoryHold) {
     this.#pool = pool;
+    this.#memory = memory;
   }
 
   get isUsed(): boolean {
-    return this.#lent !== null || this.#held !== null;
+    return this.#bytes > 0 || this.#held !== null;
   }
 
   lend(): Uint8Array {
     const buffer = this.#pool.take();
     this.#lent ??= [];
     this.#lent.push(buffer);
+    this.count(buffer.length);
     return buffer.subarray(marginBytes, buffer.length - marginBytes);
   }
 
+  count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#memory.add(bytes);
+  }
+
   giveAllBack(): void {
+    if (this.#bytes > 0) this.count(-this.#bytes);
     for (const buffer of this.#lent ?? []) this.#pool.give(buffer);
     this.#lent = null;
     const held = this.#held;

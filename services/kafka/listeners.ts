@@ -1,7 +1,8 @@
 // shell: the Kafka listeners of a broker: accepts client connections, limits their number, and closes idle
-// ones.
+// and stalled ones.
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -11,7 +12,8 @@ import type { GatedBroker } from "../../proto/broker-api.ts";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { type ConnectionContext, KafkaConnection } from "./connection.ts";
-import { responseBufferPool } from "./lent-buffers.ts";
+import { sweepEveryMs } from "./connection-memory.ts";
+import { ResponseBufferPool } from "./lent-buffers.ts";
 import { type ListenerMetrics, listenerMetrics } from "./listener-metrics.ts";
 import type { ListenerSecurity, Session } from "./session.ts";
 import { Turns } from "./turns.ts";
@@ -74,6 +76,7 @@ export class KafkaListeners {
   #handshakes = 0;
   #nextId = 1;
   #idleTimer: Timer | null = null;
+  #sweepTimer: Timer | null = null;
   #isClosing = false;
 
   private constructor(options: KafkaListenerOptions) {
@@ -83,6 +86,7 @@ export class KafkaListeners {
     this.#log = env.log.child({ component: "kafka-listener" });
     this.#refusals = new RefusalLog(this.#clock, this.#log, "refused client connections: too many are open");
     this.#metrics = listenerMetrics(env.metrics);
+    const memory = broker.memory ?? new MemoryBudget();
     this.#context = {
       clock: this.#clock,
       host: env.host,
@@ -92,7 +96,8 @@ export class KafkaListeners {
       requestBytesMax: options.requestBytesMax,
       turns: new Turns(this.#clock),
       frameBuffers: new FrameBuffers({ bytes: limits.pooledFrameBytes, keptMax: limits.pooledFramesMax }),
-      responseBuffers: responseBufferPool(),
+      responseBuffers: new ResponseBufferPool(memory),
+      memory,
       waitForIntake: (connection) => void this.#waitingForIntake.add(connection),
       onClose: (connection) => this.#closed(connection),
     };
@@ -142,6 +147,7 @@ export class KafkaListeners {
   async close(options: { drainMs: number }): Promise<void> {
     this.#isClosing = true;
     this.#idleTimer?.cancel();
+    this.#sweepTimer?.cancel();
     this.#refusals.close();
     await Promise.all(this.#listeners.map(({ listener }) => listener.close()));
     for (const connection of [...this.#connections]) connection.drain();
@@ -192,6 +198,7 @@ export class KafkaListeners {
     this.#connections.add(connection);
     this.#countChanged();
     this.#watchIdle();
+    this.#planSweep();
   }
 
   #countChanged(): void {
@@ -232,6 +239,17 @@ export class KafkaListeners {
     else this.#countByAddress.set(host, left);
     this.#countChanged();
     if (this.#connections.size === 0) for (const resolve of this.#emptyWaiters.splice(0)) resolve();
+  }
+
+  #planSweep(): void {
+    if (this.#isClosing) return;
+    this.#sweepTimer ??= this.#clock.after(sweepEveryMs, () => {
+      this.#sweepTimer = null;
+      const { responseBuffers } = this.#context;
+      for (const connection of this.#connections) connection.sweep();
+      responseBuffers.sweep();
+      if (this.#connections.size > 0 || !responseBuffers.isEmpty) this.#planSweep();
+    });
   }
 
   /** One timer serves all connections, and runs only while there are any. */

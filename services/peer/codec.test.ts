@@ -193,6 +193,7 @@ describe("the codec of messages between nodes", () => {
       readOffset: 10,
       records: Buffer.from("records"),
       purgedEnd: 20,
+      expiredEnd: 20,
     };
     const bytes = peerCodecs.PullData.encode({ parts: [part] });
     const [read] = peerCodecs.PullData.decode(bytes).parts;

@@ -74,7 +74,14 @@ function positions(receivedBytes: number, count = 0): PullPositions {
 
 function data(bytes: number): PullData {
   const records = Buffer.alloc(bytes, `${bytes} bytes`);
-  const offsets = { highWatermark: 1, logStartOffset: 0, readOffset: 0, divergingEnd: -1, purgedEnd: 0 };
+  const offsets = {
+    highWatermark: 1,
+    logStartOffset: 0,
+    readOffset: 0,
+    divergingEnd: -1,
+    purgedEnd: 0,
+    expiredEnd: 0,
+  };
   const part = { topicId: "t", partition: 1, leaderEpoch: 1, errorCode: 0, divergingEpoch: -1, round: 1 };
   return { parts: bytes === 0 ? [] : [{ ...part, ...offsets, records }] };
 }

@@ -189,7 +189,14 @@ async function replicate(isSecure: boolean) {
     for (const length of lengths) {
       const records = Buffer.alloc(length, `message ${sent.length};`);
       sent.push(records);
-      const offsets = { highWatermark: 1, logStartOffset: 0, readOffset: 0, divergingEnd: -1, purgedEnd: 0 };
+      const offsets = {
+        highWatermark: 1,
+        logStartOffset: 0,
+        readOffset: 0,
+        divergingEnd: -1,
+        purgedEnd: 0,
+        expiredEnd: 0,
+      };
       const part = { topicId: "t", partition: 1, leaderEpoch: 1, errorCode: 0, divergingEpoch: -1, round: 1 };
       leader.send({ parts: [{ ...part, ...offsets, records }] });
       await new Promise(setImmediate);

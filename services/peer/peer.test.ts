@@ -110,6 +110,7 @@ const part = (records: Uint8Array, readOffset: number) => ({
   round: 1,
   readOffset,
   purgedEnd: 0,
+  expiredEnd: 0,
   records,
 });
 

@@ -1,5 +1,6 @@
 // shell: the log directories of a node: opens them together, and keeps track of those that fail.
 import { DiskError } from "../../base/disk-error.ts";
+import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Disk, DiskLock } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
@@ -17,6 +18,7 @@ interface DirectoryClaim {
   readonly clusterId: Uuid | null;
   readonly incarnationId: Uuid | null;
   readonly isMetadata: boolean;
+  readonly memory: MemoryBudget | undefined;
   readonly otherPaths: readonly string[];
 }
 
@@ -54,7 +56,7 @@ export class LogDirectories {
   static async open(
     config: NodeConfig,
     env: Env,
-    process: { incarnationId: Uuid; onLocked?: (() => void) | undefined },
+    process: { incarnationId: Uuid; onLocked?: (() => void) | undefined; memory?: MemoryBudget },
   ): Promise<LogDirectories> {
     const failed = new FailedDirectories();
     const all: LogDirectory[] = [];
@@ -75,7 +77,15 @@ export class LogDirectories {
         const isMetadata = all.length === 0;
         const incarnationId = config.isBroker && config.logDirs.includes(path) ? process.incarnationId : null;
         const otherPaths = layout.paths.filter((other) => other !== path);
-        const claim = { path, otherPaths, lock, clusterId, incarnationId, isMetadata };
+        const claim = {
+          path,
+          otherPaths,
+          lock,
+          clusterId,
+          incarnationId,
+          isMetadata,
+          memory: process.memory,
+        };
         const directory = await openDirectory(claim, { config, env, failed });
         if (directory !== null) all.push(directory);
       }

@@ -210,10 +210,12 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       directory.opened(id)?.setConfig(this.#options.configOf(id.topicName));
   }
 
-  /** All open logs, of leaders and followers. */
-  *opened(): Generator<{ topicName: string; log: PartitionLog }> {
+  /** The open logs of leaders and followers. */
+  *opened(
+    isWanted: (topicName: string) => boolean = () => true,
+  ): Generator<{ topicName: string; log: PartitionLog }> {
     for (const { id, directory } of this.#all()) {
-      const log = directory.failure === null ? directory.opened(id) : undefined;
+      const log = isWanted(id.topicName) && directory.failure === null ? directory.opened(id) : undefined;
       if (log !== undefined) yield { topicName: id.topicName, log };
     }
   }

@@ -1,5 +1,6 @@
 // test: the request handlers of three brokers with real replicas, in virtual time. The test acts as the
 // controller.
+import { MemoryBudget } from "../../base/memory-budget.ts";
 import { realCodecs } from "../../base/real/codecs.ts";
 import type { BrokerImage, MetadataImage } from "../../cluster/metadata/image.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
@@ -124,6 +125,7 @@ export class Fixture {
       config,
       topicConfigs: new TopicConfigs(config, image),
       intake: { isClosed: false, onOpen: () => {} },
+      memory: new MemoryBudget(config.memoryBudgetBytes ?? undefined),
       logDirs: () => [],
       // The handlers for topics only; there are no groups here.
       groups: {

@@ -1,5 +1,7 @@
 // test: a broker whose handlers wait until the test responds, and a client that sends raw frames.
+
 import { limits } from "../../base/limits.ts";
+import { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Socket } from "../../base/ports/network.ts";
 import type { GatedBroker, RequestContext } from "../../proto/broker-api.ts";
 import { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
@@ -18,6 +20,7 @@ export class FakeBroker {
   readonly calls: Call[] = [];
   readonly api: GatedBroker;
   readonly intake = new SwitchedIntake();
+  memory = new MemoryBudget();
   quotas: GatedBroker["quotas"];
   /** Returns the response of requests that do not wait; undefined for those that do. */
   immediate: (name: string, request: unknown) => unknown = () => undefined;
@@ -25,7 +28,7 @@ export class FakeBroker {
   constructor() {
     this.api = new Proxy({} as GatedBroker, {
       get: (_, name: string) =>
-        name === "intake" || name === "quotas"
+        name === "intake" || name === "quotas" || name === "memory"
           ? this[name]
           : (request: unknown, context: RequestContext) => this.#call(name, request, context),
     });

@@ -1,8 +1,10 @@
 // test: the client's and the broker's fetch sessions together, with encoded messages. Whatever is lost,
 // evicted or changed, a broker that accepts a request reads exactly the partitions that the client wants, and
 // the client learns all changes.
+
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { MemoryBudget } from "../../base/memory-budget.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 import {
@@ -79,7 +81,7 @@ class SessionModel {
 
   #newBroker(): FetchSessions {
     const slots = this.#chance(0.2) ? 0 : 1 + (this.random.uint32() % 2);
-    return new FetchSessions({ slots, random: this.random });
+    return new FetchSessions({ memory: new MemoryBudget().of.sessions, slots, random: this.random });
   }
 
   #version(): number {

@@ -308,6 +308,13 @@ export const parts: readonly Part[] = [
     covers: ["services/kafka/", "proto/kafka/"],
   },
   {
+    name: "memory",
+    about: "brokers with 512 MB under load, and a heap that returns to its level after churn",
+    files: ["test/process/{churn,memory/*}.test.ts"],
+    needs: [],
+    covers: ["base/memory-budget.ts", "services/kafka/", "services/broker/fetch", "cluster/log/"],
+  },
+  {
     name: "conformance",
     about: "groups and settings with foreign clients, and with Ottla's client",
     files: ["test/conformance/!(everyday).test.ts"],

@@ -1,4 +1,4 @@
-// test: when CI runs each part. The fixed list always runs, and five sets take turns. On two slow cores the
+// test: when CI runs each part. The fixed list always runs, and six sets take turns. On two slow cores the
 // list takes about 32 minutes and a set up to 28. Only `simulation` and `mutants` are too long for CI.
 import { withFixtures } from "./fixtures.ts";
 import type { History } from "./history.ts";
@@ -25,7 +25,7 @@ export const fixedList: readonly string[] = [
 export const sets: readonly { readonly name: string; readonly parts: readonly string[] }[] = [
   {
     name: "cluster",
-    parts: ["disks", "operator", "soak", "processes", "load", "scaling", "consensus", "regression-seeds"],
+    parts: ["disks", "operator", "soak", "processes", "consensus", "regression-seeds"],
   },
   {
     name: "clients",
@@ -59,6 +59,10 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   {
     name: "delivery",
     parts: ["package", "deploy", "containers", "connect-manual", "connect"],
+  },
+  {
+    name: "growth",
+    parts: ["memory", "load", "scaling"],
   },
 ];
 

@@ -74,6 +74,7 @@ const expirySettings: Readonly<Record<string, string>> = {
   "offsets.retention.minutes": String(expiryMs / 60_000),
   "offsets.retention.check.interval.ms": "300",
   "producer.id.expiration.ms": String(expiryMs),
+  "producer.id.expiration.check.interval.ms": "1000",
   "transactional.id.expiration.ms": String(expiryMs),
   "transaction.remove.expired.transaction.cleanup.interval.ms": "300",
 };
@@ -134,6 +135,10 @@ function commonPlanOf(seed: string): Plan {
       "log.retention.check.interval.ms": "300",
       "ottla.log.dir.reserve.bytes": String(disks.pick([0, 5_000, 16_777_216])),
       "ottla.metadata.log.trailing.records": String(random.pick([0, 0, 20, 10_000])),
+      // With the small budget, one response exhausts its share, and fetches shrink to a batch or two.
+      "ottla.memory.budget.bytes": String(
+        new SeededRandom(seed).fork("memory").pick([2 ** 17, 2 ** 28, 2 ** 28]),
+      ),
       "log.cleaner.enable": String(compaction !== null || transactions?.isCompacted === true),
       ...compaction?.settings,
       ...(aim === "absences" ? expirySettings : {}),

@@ -38,6 +38,7 @@ export class LocalCleaningPass implements CleaningPass {
   readonly #aborted: AbortedRecords;
   /** Null before the keys are gathered, and after the end. */
   #cleaner: BatchCleaner | null = null;
+  #map: OffsetMap | null = null;
   #isEnded = false;
   /** Read or written since the last pause. */
   #stepBytes = 0;
@@ -51,6 +52,8 @@ export class LocalCleaningPass implements CleaningPass {
   end(): void {
     this.#isEnded = true;
     this.#cleaner = null;
+    this.#map?.release();
+    this.#map = null;
   }
 
   gather(): Promise<GatheredKeys> {
@@ -60,6 +63,7 @@ export class LocalCleaningPass implements CleaningPass {
       const { end } = segments.at(-1)!;
       const keysMax = Math.max(1, end - firstDirty);
       const map = new OffsetMap({ bytes: mapBytes, keysMax, secret });
+      this.#map = map;
       const mapEnd = await this.#gatherKeys(map);
       this.#cleaner = new BatchCleaner({
         map,
@@ -106,7 +110,7 @@ export class LocalCleaningPass implements CleaningPass {
   rewrite(job: RewriteJob): Promise<Rewritten> {
     return this.#withCleaningErrors(async () => {
       const cleaner = this.#cleaner;
-      if (cleaner === null) throw this.#ended(job.to);
+      if (cleaner === null || this.#isEnded) throw this.#ended(job.to);
       cleaner.stats = emptyStats();
       cleaner.purgedEnd = 0;
       const { to: path, indexIntervalBytes } = job;

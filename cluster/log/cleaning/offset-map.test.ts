@@ -50,12 +50,19 @@ describe("the map of offsets", () => {
   });
 
   it("says when it is full, and still takes the keys it has", () => {
-    const map = new OffsetMap({ bytes: 100 * mapEntryBytes, keysMax: 1e6, secret });
+    const map = new OffsetMap({ bytes: 120 * mapEntryBytes, keysMax: 1e6, secret });
     expect(map.capacity).toBe(90);
     for (let n = 0; n < 90; n++) expect(put(map, n, n)).toBe(true);
     expect(put(map, 90, 90)).toBe(false);
     expect(put(map, 5, 91)).toBe(true);
     expect([get(map, 5), get(map, 6), get(map, 90)]).toEqual([91, 6, -1]);
+  });
+
+  it("is full before an offset would wrap around", () => {
+    const map = new OffsetMap({ bytes: 1e3, keysMax: 10, secret });
+    const offsets = [2 ** 40, 2 ** 40 + 2 ** 31 - 2, 2 ** 40 + 2 ** 31 - 1];
+    expect(offsets.map((offset, n) => put(map, n, offset))).toEqual([true, true, false]);
+    expect([0, 1, 2].map((n) => get(map, n))).toEqual([offsets[0], offsets[1], -1]);
   });
 
   it("takes no more memory than its keys may need, and always takes one", () => {

@@ -3,17 +3,22 @@
 // Invariants: the map never forgets a key. It reports when it is full, and the cleaner ends its pass there.
 // Source: Kafka, SkimpyOffsetMap (which hashes with MD5).
 
-/** Four words of hash and an offset. */
-export const mapEntryBytes = 24;
+/** Four words of hash, and the offset relative to the first one, plus 1. That word is 0 in a free slot. */
+const entryWords = 5;
+export const mapEntryBytes = 4 * entryWords;
 /** The maximum load factor. Above it, probe sequences get long. */
-const load = 0.9;
+const load = 0.75;
+const relativeOffsetMax = 0x7fff_fffe;
+
+export function mapBytesFor(keys: number): number {
+  return (Math.ceil(keys / load) + 1) * mapEntryBytes;
+}
 
 export class OffsetMap {
   readonly #hash: KeyedHash;
   readonly #slots: number;
-  readonly #words: Int32Array;
-  /** -1 if the slot is free. */
-  readonly #offsets: Float64Array;
+  readonly #words: Int32Array<ArrayBuffer>;
+  #firstOffset = -1;
   readonly capacity: number;
   size = 0;
 
@@ -21,44 +26,56 @@ export class OffsetMap {
   constructor(options: { bytes: number; keysMax: number; secret: HashSecret }) {
     const { bytes, keysMax, secret } = options;
     this.#hash = new KeyedHash(secret);
-    this.#slots = Math.max(2, Math.min(Math.floor(bytes / mapEntryBytes), Math.ceil(keysMax / load) + 1));
+    this.#slots = Math.max(2, Math.floor(Math.min(bytes, mapBytesFor(keysMax)) / mapEntryBytes));
     this.capacity = Math.max(1, Math.floor(this.#slots * load));
-    this.#words = new Int32Array(4 * this.#slots);
-    this.#offsets = new Float64Array(this.#slots).fill(-1);
+    this.#words = new Int32Array(entryWords * this.#slots);
   }
 
   /**
-   * Sets a key's offset, which must be higher than all earlier ones. Returns false if the key is new and the
-   * map is full.
+   * Sets a key's offset, which must be higher than all earlier ones. Returns false if the map has no room for
+   * a new key, or for so high an offset.
    */
   put(bytes: Uint8Array, at: number, length: number, offset: number): boolean {
-    const slot = this.#find(bytes, at, length);
-    if (this.#offsets[slot]! < 0) {
+    if (this.size === 0) this.#firstOffset = offset;
+    if (offset - this.#firstOffset > relativeOffsetMax) return false;
+    const entry = this.#find(bytes, at, length);
+    if (this.#words[entry + 4] === 0) {
       if (this.size >= this.capacity) return false;
       this.size++;
-      this.#words.set(this.#hash.words, 4 * slot);
+      for (let word = 0; word < 4; word++) this.#words[entry + word] = this.#hash.words[word]!;
     }
-    this.#offsets[slot] = offset;
+    this.#words[entry + 4] = offset - this.#firstOffset + 1;
     return true;
   }
 
   /** -1 when the map does not have the key. */
   get(bytes: Uint8Array, at: number, length: number): number {
-    return this.#offsets[this.#find(bytes, at, length)]!;
+    const stored = this.#words[this.#find(bytes, at, length) + 4]!;
+    return stored === 0 ? -1 : this.#firstOffset + stored - 1;
   }
 
-  /** The slot of the key, or the free one for it. */
+  /** Frees the memory now. The garbage collector might not before the next pass has allocated its own. */
+  release(): void {
+    this.#words.buffer.transfer(0);
+  }
+
+  /** Where the entry of the key begins, or the free one for it. */
   #find(bytes: Uint8Array, at: number, length: number): number {
     this.#hash.update(bytes, at, length);
-    const [a, b, c, d] = this.#hash.words;
-    let slot = (a! >>> 0) % this.#slots;
-    while (this.#offsets[slot]! >= 0) {
-      const word = 4 * slot;
-      const w = this.#words;
-      if (w[word] === a && w[word + 1] === b && w[word + 2] === c && w[word + 3] === d) return slot;
-      slot = slot + 1 === this.#slots ? 0 : slot + 1;
+    const hash = this.#hash.words;
+    const w = this.#words;
+    let entry = entryWords * ((hash[0]! >>> 0) % this.#slots);
+    while (w[entry + 4]! > 0) {
+      if (
+        w[entry] === hash[0] &&
+        w[entry + 1] === hash[1] &&
+        w[entry + 2] === hash[2] &&
+        w[entry + 3] === hash[3]
+      )
+        break;
+      entry = entry + entryWords === w.length ? 0 : entry + entryWords;
     }
-    return slot;
+    return entry;
   }
 }
 
@@ -139,12 +156,14 @@ function littleEndian(bytes: Uint8Array, at: number): number {
 
 /** v[a] += v[b]; v[b] = rotate left(v[b], by) ^ v[a]. Indexes are those of the low words. */
 function half(v: Int32Array, a: number, b: number, by: number): void {
-  const low = (v[a]! >>> 0) + (v[b]! >>> 0);
-  const high = v[a + 1]! + v[b + 1]! + (low > 0xffff_ffff ? 1 : 0);
-  v[a] = low | 0;
-  v[a + 1] = high | 0;
+  const al = v[a]!;
   const bl = v[b]!;
   const bh = v[b + 1]!;
+  const low = (al + bl) | 0;
+  // The carry is random, so a branch for it would be mispredicted half of the time.
+  const carry = ((al & bl) | ((al | bl) & ~low)) >>> 31;
+  v[a] = low;
+  v[a + 1] = (v[a + 1]! + bh + carry) | 0;
   v[b] = ((bl << by) | (bh >>> (32 - by))) ^ v[a]!;
   v[b + 1] = ((bh << by) | (bl >>> (32 - by))) ^ v[a + 1]!;
 }

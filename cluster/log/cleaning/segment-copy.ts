@@ -40,13 +40,14 @@ export class SegmentReader {
   readonly #segment: SealedSegment;
   readonly #codecs: Codecs;
   readonly #file: DiskFile;
+  #buffer = new Uint8Array(0);
   #window = new Uint8Array(0);
   #windowPosition = 0;
   #nextOffset: number;
   #nextPosition = 0;
   /** Position of the current batch in the file. */
   position = 0;
-  /** The current batch begins at `at` of `bytes`. */
+  /** The current batch begins at `at` of `bytes`. The next one may overwrite it. */
   bytes: Uint8Array = new Uint8Array(0);
   at = 0;
 
@@ -85,8 +86,8 @@ export class SegmentReader {
     const at = this.position - this.#windowPosition;
     if (at >= 0 && at + length <= this.#window.length) return;
     const wanted = Math.min(Math.max(windowBytes, length), this.#segment.size - this.position);
-    // A new buffer, because batches in the last one may still be in use.
-    const window = Buffer.allocUnsafeSlow(wanted);
+    if (this.#buffer.length < wanted) this.#buffer = Buffer.allocUnsafeSlow(wanted);
+    const window = this.#buffer.subarray(0, wanted);
     const have = this.#file.readAt(window, this.position);
     if (have < length) throw this.#damaged("the file ends there");
     this.#window = window.subarray(0, have);
@@ -110,7 +111,8 @@ const syncBytes = 8 * 1024 * 1024;
 export class SegmentWriter {
   readonly #file: DiskFile;
   readonly #index: SegmentIndex;
-  #gathered: Uint8Array[] = [];
+  /** Reused, because batches that waited in buffers of their own would outlive young collections. */
+  #gathered = new Uint8Array(0);
   #gatheredBytes = 0;
   #writtenBytes = 0;
   #unsyncedBytes = 0;
@@ -130,8 +132,12 @@ export class SegmentWriter {
     if (position === 0) this.#firstTimestamp = batch.maxTimestamp(bytes, 0);
     this.#index.note(bytes, 0, position);
     this.#end = batch.nextOffset(bytes, 0);
-    // Copied, because a view would keep the whole read window alive.
-    this.#gathered.push(new Uint8Array(bytes));
+    if (this.#gatheredBytes + bytes.length > this.#gathered.length) {
+      const grown = Buffer.allocUnsafeSlow(2 * this.#gatheredBytes + bytes.length);
+      grown.set(this.#gathered.subarray(0, this.#gatheredBytes));
+      this.#gathered = grown;
+    }
+    this.#gathered.set(bytes, this.#gatheredBytes);
     this.#gatheredBytes += bytes.length;
   }
 
@@ -144,10 +150,9 @@ export class SegmentWriter {
   async flush(): Promise<number> {
     const bytes = this.#gatheredBytes;
     if (bytes === 0) return 0;
-    this.#file.writeAt(this.#gathered, this.#writtenBytes);
+    this.#file.writeAt([this.#gathered.subarray(0, bytes)], this.#writtenBytes);
     this.#writtenBytes += bytes;
     this.#unsyncedBytes += bytes;
-    this.#gathered = [];
     this.#gatheredBytes = 0;
     if (this.#unsyncedBytes >= syncBytes) {
       this.#unsyncedBytes = 0;

@@ -3,6 +3,7 @@
 // acknowledged.
 import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
 import { limits } from "../../../base/limits.ts";
+import { MemoryBudget } from "../../../base/memory-budget.ts";
 import { messageOf } from "../../../base/message-of.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { DiskFile, DiskLock } from "../../../base/ports/disk.ts";
@@ -21,8 +22,8 @@ import { type LogEnv, LogFolder, type ParentDirectory } from "../log-folder.ts";
 import { PartitionLog } from "../partition-log.ts";
 import { LogDamagedError, runAllSteps } from "../recovery.ts";
 import type { LogConfig } from "../replica-log.ts";
+import { IdleFiles } from "../segments/idle-files.ts";
 import { PageCache } from "../segments/page-cache.ts";
-import { IdleFiles } from "../segments/segment-file.ts";
 import { DamagedLogs, damageRemedy } from "./damaged-logs.ts";
 import { DepartingLogs } from "./departing-logs.ts";
 import {
@@ -79,6 +80,7 @@ interface DirectoryOptions {
   otherPaths?: readonly string[];
   /** True if this process acknowledges writes that are only in the page cache. */
   usesOsPolicy?: boolean;
+  memory?: MemoryBudget | undefined;
 }
 
 export class LogDirectory implements ParentDirectory {
@@ -119,7 +121,7 @@ export class LogDirectory implements ParentDirectory {
     { lock, identity }: LockedDirectory,
     offsets: OffsetCheckpoints,
   ) {
-    const { env, path } = options;
+    const { env, path, memory = new MemoryBudget() } = options;
     const { log, metrics, clock, disk } = env;
     const nowMs = (): number => clock.monotonicMs();
     const onDiskFailed = (error: DiskError): void => void this.failed(error);
@@ -144,6 +146,7 @@ export class LogDirectory implements ParentDirectory {
     this.backlog = new DiskBacklog<Syncable>({
       requestSync: (one) => this.rounds.requestInBackground(one),
       onSyncOfAll: () => this.journal.rotate(),
+      memory: memory.of.writes,
       nowMs,
       after: (delayMs, run) => clock.after(delayMs, run),
     });
@@ -182,7 +185,8 @@ export class LogDirectory implements ParentDirectory {
           : onSyncFailed(error),
     });
     this.deletion = new FileDeletion(env, onDiskFailed);
-    this.idleFiles = new IdleFiles(options.segmentFilesOpenMax ?? limits.segmentFilesOpenMax);
+    const { segmentFilesOpenMax = limits.segmentFilesOpenMax } = options;
+    this.idleFiles = new IdleFiles(segmentFilesOpenMax, memory.of.indexes);
     this.#newFolders = new NewFolders(disk, path);
     this.offsets = offsets;
     const { deletion } = this;
@@ -297,7 +301,7 @@ export class LogDirectory implements ParentDirectory {
       let folder = recovered;
       if (folder === null) {
         folder = this.#newFolder(name, topicId, isCreated);
-        runAllSteps(folder.recover(config.indexIntervalBytes));
+        runAllSteps(folder.recover(config));
       }
       const log = new PartitionLog(folder, config);
       log.noteCommitted(Math.max(folder.recoveryPoint, this.offsets.get("highWatermark", name)));
@@ -334,7 +338,7 @@ export class LogDirectory implements ParentDirectory {
     let recovered: LogFolder | null = null;
     if ((!this.wasClean || this.damaged.marks.has(name)) && this.failure === null) {
       const folder = this.#newFolder(name, topicId, true);
-      const steps = folder.recover(config.indexIntervalBytes);
+      const steps = folder.recover(config);
       try {
         for (let step = during(() => steps.next()); !step.done; step = during(() => steps.next())) {
           if (step.value !== null) await this.#syncRecovered(step.value);
@@ -502,6 +506,7 @@ export class LogDirectory implements ParentDirectory {
   #scheduleCheckpoint(): void {
     this.#timer = this.env.clock.after(checkpointEveryMs, () => {
       this.aside.refresh();
+      this.#logs.snapshotLongestTails();
       const next = (): void => {
         if (this.failure === null && !this.#isClosed) this.#scheduleCheckpoint();
       };

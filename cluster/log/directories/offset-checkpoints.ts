@@ -15,9 +15,9 @@ import type { FoundLog } from "./partition-folders.ts";
 
 /**
  * `cleaner`: end of the part of a log that compaction has cleaned. `purged`: tombstones and transaction
- * markers below it may be missing (purges.ts).
+ * markers below it may be missing (purges.ts). `expired`: see producer-expiry.ts.
  */
-type CheckpointKind = "recovery" | "start" | "highWatermark" | "purged" | "cleaner";
+type CheckpointKind = "recovery" | "start" | "highWatermark" | "purged" | "cleaner" | "expired";
 
 const fileNames: Readonly<Record<CheckpointKind, string>> = {
   recovery: "recovery-point-offset-checkpoint",
@@ -25,8 +25,16 @@ const fileNames: Readonly<Record<CheckpointKind, string>> = {
   highWatermark: "replication-offset-checkpoint",
   purged: "purged-offset-checkpoint",
   cleaner: "cleaner-offset-checkpoint",
+  expired: "expired-producers-offset-checkpoint",
 };
-const kinds: readonly CheckpointKind[] = ["recovery", "start", "highWatermark", "purged", "cleaner"];
+const kinds: readonly CheckpointKind[] = [
+  "recovery",
+  "start",
+  "highWatermark",
+  "purged",
+  "cleaner",
+  "expired",
+];
 
 type CheckpointEnv = Pick<Env, "disk" | "codecs" | "log">;
 
@@ -55,14 +63,16 @@ export class OffsetCheckpoints {
       highWatermark: this.#read("highWatermark"),
       purged: this.#read("purged"),
       cleaner: this.#read("cleaner"),
+      expired: this.#read("expired"),
     };
-    const { recovery, start, highWatermark, purged, cleaner } = this.#entries;
+    const { recovery, start, highWatermark, purged, cleaner, expired } = this.#entries;
     this.#stored = {
       recovery: new Map(recovery),
       start: new Map(start),
       highWatermark: new Map(highWatermark),
       purged: new Map(purged),
       cleaner: new Map(cleaner),
+      expired: new Map(expired),
     };
     // The file is damaged, or the log was cleaned by a release that did not write it. Anything cleaned may
     // have been purged.
@@ -144,8 +154,9 @@ export class OffsetCheckpoints {
 
   /** True if a log with this name existed and had records. */
   has(name: string): boolean {
-    // A follower stores its leader's purged end before it has any records.
-    return kinds.some((kind) => kind !== "purged" && this.get(kind, name) > 0);
+    // A follower stores its leader's purged end before it has any records. Earlier releases delete a log
+    // without its expired end.
+    return kinds.some((kind) => kind !== "purged" && kind !== "expired" && this.get(kind, name) > 0);
   }
 
   set(kind: CheckpointKind, name: string, offset: number): void {
@@ -157,9 +168,9 @@ export class OffsetCheckpoints {
     this.#dirty.add(kind);
   }
 
-  /** The log was truncated to `end`. Returns whether a recovery point or cleaner offset was above it. */
+  /** The log was truncated to `end`. Returns whether one of the lowered offsets was above it. */
   truncate(name: string, end: number): boolean {
-    const above = (["recovery", "cleaner"] as const).filter((kind) => this.get(kind, name) > end);
+    const above = (["recovery", "cleaner", "expired"] as const).filter((kind) => this.get(kind, name) > end);
     for (const kind of above) this.set(kind, name, end);
     return above.length > 0;
   }

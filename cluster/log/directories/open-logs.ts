@@ -1,6 +1,7 @@
 // shell: the open logs of a log directory by folder name, and the operations on all of them: raising their
-// recovery points, and closing them.
+// recovery points, taking snapshots, and closing them.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
+import { BrokerError } from "../../../proto/errors.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import type { OffsetCheckpoints } from "./offset-checkpoints.ts";
 
@@ -10,6 +11,9 @@ import type { OffsetCheckpoints } from "./offset-checkpoints.ts";
  */
 const epochFilesPerCheckpoint = 64;
 const epochFilesAtOnce = 16;
+
+/** Each takes a few small files and a sync. */
+const snapshotsPerCheckpoint = 8;
 
 const closesAtOnce = 1_024;
 /** Each log has up to three files to sync. */
@@ -61,6 +65,28 @@ export class OpenLogs {
       const isUnchanged = this.#logs.get(name) === log && !log.folder.isEpochFileBehind;
       if (isUnchanged && log.recoveryPoint > offsets.get("recovery", name))
         offsets.set("recovery", name, log.recoveryPoint);
+    }
+  }
+
+  /** Takes snapshots of the logs of which a recovery would have to read the most. */
+  snapshotLongestTails(): void {
+    const due: { log: PartitionLog; gain: number }[] = [];
+    for (const log of this.#logs.values()) {
+      const gain = log.folder.snapshotGain(log.segments.at(-1)!, log.config);
+      // Creating a file on a slow disk would block the thread.
+      if (gain > 0 && !log.isClosed && !log.folder.directory.backlog.isSlow && log.hasRoom(0, false))
+        due.push({ log, gain });
+    }
+    try {
+      for (const { log } of due
+        .sort((one, other) => other.gain - one.gain)
+        .slice(0, snapshotsPerCheckpoint)) {
+        log.snapshot();
+        log.folder.directory.rounds.requestInBackground(log);
+      }
+    } catch (error) {
+      // The directory has failed, and has logged why.
+      if (!(error instanceof BrokerError)) throw error;
     }
   }
 

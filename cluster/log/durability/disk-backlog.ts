@@ -13,6 +13,7 @@
 // Few large rounds cost less CPU than many small ones, but any other fsync on the disk waits behind them. So
 // rounds are large only while nobody waits for a sync in this directory. Even then they take a fraction of a
 // second, because a round of gigabytes also blocks the writes to its files, for seconds.
+import type { MemoryShare } from "../../../base/memory-budget.ts";
 import type { Timer } from "../../../base/ports/clock.ts";
 
 const MiB = 1024 * 1024;
@@ -96,6 +97,8 @@ interface DiskBacklogOptions<Log> extends BacklogTime {
   readonly requestSync: (log: Log) => void;
   /** Called after a sync of all logs was requested. */
   readonly onSyncOfAll?: () => void;
+  /** For appends that wait in memory. All directories share it. */
+  readonly memory?: MemoryShare;
 }
 
 export class DiskBacklog<Log> {
@@ -103,6 +106,9 @@ export class DiskBacklog<Log> {
   /** Logs with bytes that are not on stable storage. */
   readonly #logs = new Set<Log>();
   #bytes = 0;
+  /** The part of the backlog that has not even reached the page cache. */
+  #queuedBytes = 0;
+  #isUpdatePlanned = false;
   /** Bytes appended since the last request to sync all logs. */
   #gatheredBytes = 0;
   /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs. */
@@ -161,6 +167,7 @@ export class DiskBacklog<Log> {
     if (this.#gatheredBytes >= this.#roundBytes || this.#isSmallRoundDue()) this.requestSyncOfAll();
     const { from, width } = this.#throttledRange;
     this.#fullBytes = Math.max(this.#fullBytes, from + width);
+    if (this.#isOutOfMemory) this.#update();
     if (this.#bytes < from) return;
     const share = firstShare + (lastShare - firstShare) * Math.min(1, (this.#bytes - from) / width);
     this.#throttle.add(bytes / (share * this.#bytesPerMs));
@@ -238,6 +245,18 @@ export class DiskBacklog<Log> {
     this.requestSyncOfAll();
   }
 
+  queued(bytes: number): void {
+    this.#queuedBytes += bytes;
+    this.#options.memory?.add(bytes);
+    if (bytes >= 0 || !this.#isClosed || this.#isUpdatePlanned) return;
+    // The intake opens in a turn of its own, because the listener starts other appends.
+    this.#isUpdatePlanned = true;
+    this.#options.after(0, () => {
+      this.#isUpdatePlanned = false;
+      this.#update();
+    });
+  }
+
   requestSyncOfAll(): void {
     this.#gatheredBytes = 0;
     this.#syncRequestedMs = this.nowMs();
@@ -306,8 +325,13 @@ export class DiskBacklog<Log> {
     return this.#bytes >= this.#fullBytes;
   }
 
+  /** Writes that a full disk has refused stay queued, but are settled: producers must get their error. */
+  get #isOutOfMemory(): boolean {
+    return this.#queuedBytes > 0 && this.#bytes > 0 && (this.#options.memory?.free ?? 0) < 0;
+  }
+
   #update(): void {
-    const isClosed = this.#isFull || this.#throttle.isPaused;
+    const isClosed = this.#isFull || this.#isOutOfMemory || this.#throttle.isPaused;
     if (isClosed === this.#isClosed) return;
     this.#isClosed = isClosed;
     this.#listener();

@@ -86,6 +86,7 @@ export class Unsynced {
     if (!folder.isCreated) return true;
     const segments = [...this.#segments];
     const files = folder.takeUnsyncedFiles();
+    const resumePoints = folder.resumePoints.splice(0);
     const { hasNewStart, hasNewEpochs, hasNewNames } = this;
     const deletedFiles = this.#deletedFiles;
     const truncations = this.#truncations;
@@ -118,6 +119,7 @@ export class Unsynced {
       for (const segment of segments) segment.unpin();
       for (const file of files) file.close();
     }
+    if (!isClosed() && truncations === this.#truncations) folder.writeResumePoints(resumePoints);
     if (!hasNewEpochs) onWritten();
     try {
       if (hasNewStart && !isClosed()) await folder.directory.writeCheckpoints();

@@ -149,14 +149,13 @@ class Examiner {
   ): { end: number; transactionIndex: TransactionIndex | null } | null {
     const { folder, isClean, recoveryPoint } = this.#facts;
     const stem = `${folder}/${paddedOffset(baseOffset)}`;
-    const access = { ...this.#env, indexIntervalBytes: 0 };
-    const footers = readIndexFooters(access, stem);
+    const footers = readIndexFooters(this.#env, stem);
     if (footers?.baseOffset !== baseOffset || footers.segmentBytes < size) return null;
     const { end, segmentBytes } = footers;
     const next = this.#bases.find((one) => one > baseOffset) ?? Number.POSITIVE_INFINITY;
     if ((!isClean && end > recoveryPoint) || (end > next && !this.#bases.includes(end))) return null;
     if (footers.transactions.byteLength === 0) return { end, transactionIndex: new TransactionIndex() };
-    const index = readTransactionIndex(access, stem, { baseOffset, end, size: segmentBytes });
+    const index = readTransactionIndex(this.#env, stem, { baseOffset, end, size: segmentBytes });
     return { end, transactionIndex: typeof index === "string" ? null : index };
   }
 

@@ -39,7 +39,7 @@ export async function repairLog(
   if (disk.exists(epochFile)) disk.remove(epochFile);
   // They may name open transactions whose records and markers are lost.
   for (const name of disk.list(folder))
-    if (name.endsWith(".snapshot") && Number.parseInt(name, 10) > repairs[0]!.baseOffset)
+    if (/\.(snapshot|resume)$/.test(name) && Number.parseInt(name, 10) > repairs[0]!.baseOffset)
       disk.remove(`${folder}/${name}`);
   await disk.syncDirectory(folder);
   for (const repair of repairs) {

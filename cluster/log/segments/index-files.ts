@@ -12,8 +12,7 @@
 // up to date, rebuilds its own indexes. All other footers have version 1.
 //
 // There are two checksums so that a start has to read footers only. Index files that are damaged, or of
-// another version, are rebuilt from the segment.
-import { isDiskFull } from "../../../base/disk-error.ts";
+// another version, are rebuilt from the segment. Those of the active segment have no footer yet.
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
 import {
@@ -24,7 +23,8 @@ import {
   writeInt32,
   writeInt64,
 } from "../../../proto/batch/header.ts";
-import { findEntryProblem, offsetEntryBytes, SegmentIndex, timeEntryBytes } from "./segment-index.ts";
+import { writeNewFile } from "../durability/atomic-file.ts";
+import { offsetEntryBytes, timeEntryBytes } from "./segment-index.ts";
 import {
   noTransactions,
   type TransactionBounds,
@@ -56,33 +56,43 @@ export interface SegmentBounds {
   readonly maxTimestamp: number;
 }
 
-export interface IndexFooter extends SegmentBounds {
-  readonly hasTransactions: boolean;
+/** The entries at the start of an index file. */
+export interface StoredEntries {
   readonly entriesCrc: number;
   readonly entryBytes: number;
+}
+
+export interface IndexFooter extends SegmentBounds, StoredEntries {
+  readonly hasTransactions: boolean;
 }
 
 export function indexFileBytes(
   kind: IndexKind,
   entries: Uint8Array,
-  segment: SegmentBounds & { readonly hasTransactions?: boolean },
+  segment: SegmentBounds,
   crc32c: Crc,
 ): Uint8Array {
+  const stored = { entriesCrc: crc32c(entries), entryBytes: entries.length };
   const bytes = new Uint8Array(entries.length + footerBytes);
   bytes.set(entries);
-  const footer = bytes.subarray(entries.length);
+  bytes.set(encodeFooter(kind, { ...segment, ...stored, hasTransactions: false }, crc32c), entries.length);
+  return bytes;
+}
+
+export function encodeFooter(kind: IndexKind, segment: IndexFooter, crc32c: Crc): Uint8Array {
+  const footer = new Uint8Array(footerBytes);
   writeInt32(footer, 0, magic);
-  writeInt16(footer, 4, segment.hasTransactions === true ? versionWithTransactions : version);
+  writeInt16(footer, 4, kind === "index" && segment.hasTransactions ? versionWithTransactions : version);
   writeInt16(footer, 6, kinds[kind].number);
   writeInt64(footer, 8, segment.baseOffset);
   writeInt64(footer, 16, segment.end);
   writeInt64(footer, 24, segment.segmentBytes);
   writeInt64(footer, 32, segment.firstTimestamp);
   writeInt64(footer, 40, segment.maxTimestamp);
-  writeInt32(footer, 48, crc32c(entries) | 0);
-  writeInt32(footer, 52, entries.length);
+  writeInt32(footer, 48, segment.entriesCrc | 0);
+  writeInt32(footer, 52, segment.entryBytes);
   writeInt32(footer, 56, crc32c(footer.subarray(0, 56)) | 0);
-  return bytes;
+  return footer;
 }
 
 /**
@@ -115,50 +125,32 @@ export function parseFooter(
   };
 }
 
-interface IndexAccess {
+export interface IndexAccess {
   disk: Disk;
   codecs: Codecs;
-  indexIntervalBytes: number;
 }
 
 // ---- Writing ----
 
 /**
- * `stem` is the segment's path without its extension. Returns the files open, to be synced; null on a full
- * disk.
+ * `stem` is the segment's path without its extension. Returns the file open, to be synced, unless the index
+ * is empty. Null on a full disk.
  */
-export function writeIndexFiles(
+export function writeTransactionIndex(
   { disk, codecs }: IndexAccess,
   stem: string,
   segment: SegmentBounds,
-  { index, transactions }: { index: SegmentIndex; transactions: TransactionIndex },
+  { abortedFrom, openFrom, bytes }: TransactionIndex,
 ): DiskFile[] | null {
-  const crc32c: Crc = (part) => codecs.crc32c(part);
-  const hasTransactions = transactions.byteLength > 0;
-  const { abortedFrom, openFrom } = transactions;
-  const about = { ...segment, firstTimestamp: finite(abortedFrom), maxTimestamp: finite(openFrom) };
-  const contents: [IndexKind, Uint8Array][] = [
-    ["index", indexFileBytes("index", index.offsets, { ...segment, hasTransactions }, crc32c)],
-    ["timeindex", indexFileBytes("timeindex", index.times, segment, crc32c)],
-  ];
-  if (hasTransactions)
-    contents.push(["txnindex", indexFileBytes("txnindex", transactions.bytes, about, crc32c)]);
-  // An earlier release may have left one, which it did not keep up to date.
-  else removeIndexFiles(disk, stem, ["txnindex"]);
-  const files: DiskFile[] = [];
-  try {
-    for (const [kind, bytes] of contents) {
-      const file = disk.open(`${stem}.${kind}`, { create: true });
-      files.push(file);
-      file.truncate(0);
-      file.writeAt([bytes], 0);
-    }
-    return files;
-  } catch (error) {
-    for (const file of files) file.close();
-    if (!isDiskFull(error)) throw error;
-    return null;
+  if (bytes.length === 0) {
+    // An earlier release may have left one, which it did not keep up to date.
+    removeIndexFiles(disk, stem, ["txnindex"]);
+    return [];
   }
+  const about = { ...segment, firstTimestamp: finite(abortedFrom), maxTimestamp: finite(openFrom) };
+  const content = indexFileBytes("txnindex", bytes, about, (part) => codecs.crc32c(part));
+  const file = writeNewFile(disk, `${stem}.txnindex`, content);
+  return file && [file];
 }
 
 export function removeIndexFiles(disk: Disk, stem: string, removed: readonly IndexKind[] = indexKinds): void {
@@ -180,6 +172,8 @@ function orInfinity(offset: number): number {
 
 /** What the index files say about a segment. */
 export interface IndexedSegment extends SegmentBounds {
+  readonly offsets: StoredEntries;
+  readonly times: StoredEntries;
   readonly transactions: TransactionBounds;
 }
 
@@ -188,16 +182,17 @@ export function readIndexFooters(access: IndexAccess, stem: string): IndexedSegm
   const offsets = readIndexFile(access, stem, "index", false);
   const times = readIndexFile(access, stem, "timeindex", false);
   if (offsets === null || times === null || !coverTheSame(offsets.footer, times.footer)) return null;
+  const indexed = { ...offsets.footer, offsets: offsets.footer, times: times.footer };
   if (!offsets.footer.hasTransactions) {
     // An earlier release has written to this segment, so it may contain other transactions.
     if (access.disk.exists(`${stem}.txnindex`)) return null;
-    return { ...offsets.footer, transactions: noTransactions };
+    return { ...indexed, transactions: noTransactions };
   }
   const found = readIndexFile(access, stem, "txnindex", false)?.footer;
   if (found === undefined || !coverTheSame(offsets.footer, found)) return null;
   const abortedFrom = orInfinity(found.firstTimestamp);
   const openFrom = orInfinity(found.maxTimestamp);
-  return { ...offsets.footer, transactions: { abortedFrom, openFrom, byteLength: found.entryBytes } };
+  return { ...indexed, transactions: { abortedFrom, openFrom, byteLength: found.entryBytes } };
 }
 
 interface SegmentRange {
@@ -206,30 +201,7 @@ interface SegmentRange {
   readonly size: number;
 }
 
-/** Reads the index of a segment. Returns a description of the problem if its files cannot be used. */
-export function readSegmentIndex(
-  access: IndexAccess,
-  stem: string,
-  segment: SegmentRange,
-): SegmentIndex | string {
-  const offsets = readIndexFile(access, stem, "index", true);
-  if (offsets === null) return "the offset index is missing or damaged";
-  const times = readIndexFile(access, stem, "timeindex", true);
-  if (times === null) return "the time index is missing or damaged";
-  if (!coverTheSame(offsets.footer, times.footer)) return "the two index files cover different bytes";
-  const problem =
-    findRangeProblem(offsets.footer, segment) ??
-    findEntryProblem(offsets.entries, times.entries, {
-      bytes: segment.size,
-      offsets: Math.max(1, segment.end - segment.baseOffset),
-    });
-  if (problem !== null) return problem;
-  const { baseOffset } = segment;
-  const intervalBytes = access.indexIntervalBytes;
-  return SegmentIndex.of({ baseOffset, intervalBytes, offsets: offsets.entries, times: times.entries });
-}
-
-/** Like `readSegmentIndex`, for the transaction index. */
+/** Returns a description of the problem if the file cannot be used. */
 export function readTransactionIndex(
   access: IndexAccess,
   stem: string,

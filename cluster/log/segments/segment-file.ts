@@ -15,12 +15,16 @@ export interface WritePace {
   tookMs(ms: number): void;
   /** A write on the thread pool failed. If the disk is only full, the next sync retries it. */
   writeFailed(): void;
+  /** Bytes have begun to wait in memory or, if negative, have ceased to. */
+  queued?(bytes: number): void;
 }
 
 interface Change {
   readonly position: number;
   /** Null if the file is truncated to `position`. */
   bytes: Uint8Array | null;
+  /** A truncation may shorten `bytes`, but frees no memory. */
+  readonly heldBytes: number;
 }
 
 interface Waiter {
@@ -85,7 +89,7 @@ export class WriteBehindFile implements DiskFile {
 
   #writeLater(buffers: readonly Uint8Array[], position: number): void {
     const bytes = Buffer.concat(buffers);
-    this.#add({ position, bytes });
+    this.#add({ position, bytes, heldBytes: bytes.length });
     this.#size = Math.max(this.#size, position + bytes.length);
   }
 
@@ -114,7 +118,7 @@ export class WriteBehindFile implements DiskFile {
     }
     for (const change of this.#changes)
       if (change.bytes !== null) change.bytes = change.bytes.subarray(0, Math.max(0, size - change.position));
-    this.#add({ position: size, bytes: null });
+    this.#add({ position: size, bytes: null, heldBytes: 0 });
     this.#fileBytes = Math.min(this.#fileBytes, size);
     this.#size = size;
   }
@@ -149,6 +153,7 @@ export class WriteBehindFile implements DiskFile {
 
   #closeFile(): void {
     for (const { resolve } of this.#waiters.splice(0)) resolve();
+    this.#drop(this.#changes.length);
     this.#file.close();
   }
 
@@ -158,6 +163,7 @@ export class WriteBehindFile implements DiskFile {
       this.#fileBytes = this.#size;
     }
     this.#changes.push(change);
+    this.#pace.queued?.(change.heldBytes);
     if (!this.#isWriting && this.#error === null) void this.#write();
   }
 
@@ -200,49 +206,14 @@ export class WriteBehindFile implements DiskFile {
     this.#done(buffers.length);
   }
 
+  #drop(count: number): void {
+    for (const { heldBytes } of this.#changes.splice(0, count)) this.#pace.queued?.(-heldBytes);
+  }
+
   #done(count: number): void {
-    this.#changes.splice(0, count);
+    this.#drop(count);
     this.#doneCount += count;
     while (this.#waiters.length > 0 && this.#waiters[0]!.count <= this.#doneCount)
       this.#waiters.shift()!.resolve();
-  }
-}
-
-export interface Closable {
-  /** The next use opens the file again. */
-  closeIdle(): void;
-}
-
-/**
- * The read-only segment files that a log directory has open. Over the limit, the least recently used file is
- * closed. Files that are being written or await a sync are not listed, because closing them could hide a
- * failed write-back. This bounds the indexes in memory; the disk adapter limits the descriptors.
- */
-export class IdleFiles {
-  readonly #max: number;
-  /** In order of use, the latest last. */
-  readonly #files = new Set<Closable>();
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  get size(): number {
-    return this.#files.size;
-  }
-
-  used(file: Closable): void {
-    this.#files.delete(file);
-    this.#files.add(file);
-    if (this.#files.size <= this.#max) return;
-    for (const oldest of this.#files) {
-      this.#files.delete(oldest);
-      oldest.closeIdle();
-      return;
-    }
-  }
-
-  forget(file: Closable): void {
-    this.#files.delete(file);
   }
 }

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { batchHeaderBytes, writeInt32, writeInt64 } from "../../../proto/batch/header.ts";
 import { footerBytes, indexFileBytes, parseFooter } from "./index-files.ts";
-import { findEntryProblem, RecentPositions, SegmentIndex } from "./segment-index.ts";
+import { RecentPositions, SegmentIndex } from "./segment-index.ts";
 
 const baseOffset = 1_000;
 /** Any function that changes with the bytes. */
@@ -38,14 +38,14 @@ function check(
     expect(index.maxTimestampOffset).toBe(batches.find(({ timestamp }) => timestamp === latest)!.offset);
   for (let left = 20; left > 0; left--) {
     const offset = baseOffset + random.below(3_000);
-    const floor = index.floor(offset);
+    const floor = index.floor(offset) ?? 0;
     const holder = batches.findLast((one) => one.offset <= offset);
     // At or before the batch, and at most one interval before it.
     expect(floor).toBeLessThanOrEqual(holder?.position ?? 0);
     expect((holder?.position ?? 0) - floor).toBeLessThan(Math.max(1, intervalBytes));
     const timestamp = random.below(2_000);
     const first = batches.find((one) => one.timestamp >= timestamp);
-    if (first) expect(index.floorOfTimestamp(timestamp)).toBeLessThanOrEqual(first.position);
+    if (first) expect(index.offsetBefore(timestamp) ?? 0).toBeLessThanOrEqual(first.offset);
   }
 }
 
@@ -74,13 +74,7 @@ describe("the index of a segment", () => {
       check(index, batches, about);
       if (random.chance(0.5)) index.seal();
       if (random.chance(0.5)) {
-        const { offsets, times } = index;
-        const segment = { bytes: 1e6, offsets: 1e6 };
-        expect(findEntryProblem(offsets, times, segment)).toBe(null);
-        if (offsets.length > 0)
-          expect(findEntryProblem(offsets, times, { ...segment, bytes: 0 })).toMatch(
-            /past the end of the segment/,
-          );
+        const { offsets } = index;
         index.seal();
         index = SegmentIndex.of({
           baseOffset,
@@ -98,26 +92,6 @@ describe("the index of a segment", () => {
       for (const one of batches) if (one.position >= from) index.note(headerOf(one), 0, one.position);
       check(index, batches, about);
     }
-  });
-
-  it("refuses entries that do not grow", () => {
-    const index = new SegmentIndex({ baseOffset, intervalBytes: 1 });
-    for (const n of [0, 1, 2])
-      index.note(
-        headerOf({ offset: baseOffset + n, count: 1, position: n * 70, bytes: 70, timestamp: n }),
-        0,
-        n * 70,
-      );
-    const segment = { bytes: 210, offsets: 3 };
-    const { offsets, times } = index;
-    expect(findEntryProblem(offsets, times, segment)).toBe(null);
-    expect(findEntryProblem(offsets, times, { ...segment, offsets: 2 })).toMatch(/past the end/);
-    const twice = offsets.slice();
-    twice.copyWithin(8, 0, 8);
-    expect(findEntryProblem(twice, times, segment)).toMatch(/offset entry at 8 does not grow/);
-    const back = times.slice();
-    back.copyWithin(24, 0, 12);
-    expect(findEntryProblem(offsets, back, segment)).toMatch(/time entry at 24 does not grow/);
   });
 });
 

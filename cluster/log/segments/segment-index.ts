@@ -49,12 +49,12 @@ export class SegmentIndex {
     return this.#times.view();
   }
 
-  /** True if one more entry would make an index file larger than `bytesMax`. */
-  isFull(bytesMax: number): boolean {
-    return (
-      (this.#offsets.count + 1) * offsetEntryBytes > bytesMax ||
-      (this.#times.count + 1) * timeEntryBytes > bytesMax
-    );
+  get offsetCount(): number {
+    return this.#offsets.count;
+  }
+
+  get timeCount(): number {
+    return this.#times.count;
   }
 
   /** Adds the batch at `at`, which is at `position` of the segment. */
@@ -86,16 +86,21 @@ export class SegmentIndex {
     writeInt32(this.#times.bytes, entry + 8, this.maxTimestampOffset - this.#baseOffset);
   }
 
-  /** Position of the last entry at or before `offset`; 0 when there is none. */
-  floor(offset: number): number {
+  /** Position of the last entry at or before `offset`; null when there is none. */
+  floor(offset: number): number | null {
     const found = findLastEntry(this.#offsets.count, (entry) => this.#offset(entry) <= offset);
-    return found < 0 ? 0 : this.#position(found);
+    return found < 0 ? null : this.#position(found);
   }
 
-  /** A position at or before the first batch with a timestamp of at least `timestamp`. */
-  floorOfTimestamp(timestamp: number): number {
+  /** The offset of the last entry with an earlier timestamp; null when there is none. */
+  offsetBefore(timestamp: number): number | null {
     const found = findLastEntry(this.#times.count, (entry) => this.#timestamp(entry) < timestamp);
-    return found < 0 ? 0 : this.floor(this.#timeOffset(found));
+    return found < 0 ? null : this.#timeOffset(found);
+  }
+
+  /** True if a truncation to `end` would leave the first entry of each kind. */
+  beginsBefore(end: number): boolean {
+    return this.floor(end - 1) !== null && (this.#times.count === 0 || this.#timeOffset(0) < end);
   }
 
   /**
@@ -138,7 +143,7 @@ export class SegmentIndex {
  * Returns the last of `count` entries for which `matches` is true, or -1. The matching entries must come
  * first.
  */
-function findLastEntry(count: number, matches: (entry: number) => boolean): number {
+export function findLastEntry(count: number, matches: (entry: number) => boolean): number {
   let low = 0;
   let high = count - 1;
   while (low <= high) {
@@ -175,35 +180,6 @@ export class Entries {
     }
     return start;
   }
-}
-
-/** Checks that entries ascend and stay within their segment. Returns the problem, or null. */
-export function findEntryProblem(
-  offsets: Uint8Array,
-  times: Uint8Array,
-  segment: { bytes: number; offsets: number },
-): string | null {
-  let offset = -1;
-  let position = -1;
-  for (let at = 0; at < offsets.length; at += offsetEntryBytes) {
-    const nextOffset = readInt32(offsets, at) >>> 0;
-    const nextPosition = readInt32(offsets, at + 4) >>> 0;
-    if (nextOffset <= offset || nextPosition <= position) return `offset entry at ${at} does not grow`;
-    offset = nextOffset;
-    position = nextPosition;
-  }
-  let timestamp = -1;
-  let timeOffset = -1;
-  for (let at = 0; at < times.length; at += timeEntryBytes) {
-    const nextTimestamp = readInt64(times, at);
-    const nextOffset = readInt32(times, at + 8) >>> 0;
-    if (nextTimestamp <= timestamp || nextOffset <= timeOffset) return `time entry at ${at} does not grow`;
-    timestamp = nextTimestamp;
-    timeOffset = nextOffset;
-  }
-  if (position >= segment.bytes || offset >= segment.offsets || timeOffset >= segment.offsets)
-    return "entries point past the end of the segment";
-  return null;
 }
 
 /** Batches that a segment remembers for lookups without the index. */

@@ -1,12 +1,11 @@
 // shell: one segment of a log: its file and its indexes. It knows bytes and offsets, not leader epochs or
 // producers.
 //
-// The active segment, and those that wait for a sync, are pinned: their file is open and their index in
-// memory. The others close their file and drop their index when they are idle, and open them again for the
-// next reader. Index files hold nothing of their own: one that is damaged is rebuilt from the segment.
+// The active segment, and those that wait for a sync, are pinned: their file is open. The others close it
+// and drop their transaction index when they are idle, and open them again for the next reader. Index files
+// hold nothing of their own: one that is damaged is rebuilt from the segment.
 import { DiskError, isDiskFull } from "../../../base/disk-error.ts";
-import type { Codecs } from "../../../base/ports/codecs.ts";
-import type { Disk, DiskFile } from "../../../base/ports/disk.ts";
+import type { DiskFile } from "../../../base/ports/disk.ts";
 import { batch, batchHeaderBytes } from "../../../proto/batch/header.ts";
 import { type AppendCache, SegmentAppends } from "../append-cache.ts";
 import { renameDeletedSegment } from "../directories/file-deletion.ts";
@@ -19,18 +18,19 @@ import {
 } from "../open-transactions.ts";
 import type { BatchesAhead, ReadAheadRange, ReadRange } from "../replica-log.ts";
 import { BrokenBatchError, batchesWithValidCrc, findHeaderProblem } from "./batch-check.ts";
+import type { Closable, IdleFiles } from "./idle-files.ts";
 import {
   type IndexedSegment,
   indexKinds,
   readIndexFooters,
-  readSegmentIndex,
   readTransactionIndex,
   removeIndexFiles,
-  writeIndexFiles,
+  writeTransactionIndex,
 } from "./index-files.ts";
 import { CachedRanges, type PageCache } from "./page-cache.ts";
-import { type Closable, type IdleFiles, WriteBehindFile, type WritePace } from "./segment-file.ts";
-import { RecentPositions, SegmentIndex, timeEntryBytes } from "./segment-index.ts";
+import { WriteBehindFile, type WritePace } from "./segment-file.ts";
+import { RecentPositions, timeEntryBytes } from "./segment-index.ts";
+import { type IndexOptions, StoredIndex } from "./stored-index.ts";
 import { noTransactions, type TransactionBounds, TransactionIndex } from "./transaction-index.ts";
 
 const scanBytes = 256 * 1024;
@@ -39,18 +39,13 @@ const lookupBytes = 16 * 1024;
 /** Shared by all segments without transactions. */
 const emptyTransactionIndex = new TransactionIndex();
 
-export interface SegmentOptions {
-  disk: Disk;
-  codecs: Codecs;
+export interface SegmentOptions extends IndexOptions {
   idleFiles: IdleFiles;
   appendCache: AppendCache;
   pageCache: PageCache;
   pace: WritePace;
   folder: string;
   baseOffset: number;
-  indexIntervalBytes: number;
-  /** An index file could not be used, and the index was rebuilt from the segment. */
-  onIndexRebuilt(path: string, what: string): void;
   /** Called before the file is opened, or created if it does not exist. */
   beforeOpen?(): void;
 }
@@ -85,13 +80,12 @@ export class Segment implements Closable {
   readonly #options: SegmentOptions;
   /** The path without its extension. */
   readonly #stem: string;
-  /** Null while the index is only on disk. */
-  #index: SegmentIndex | null;
+  readonly index: StoredIndex;
   /** Null while the transaction index is only on disk, or if it would be empty. */
   #transactions: TransactionIndex | null = null;
   /** The bounds of the transaction index while it is not in memory. */
   #transactionBounds = noTransactions;
-  /** True if the indexes need not stay in memory. */
+  /** True if the transaction index need not stay in memory. */
   #isIndexOnDisk = false;
   #file: WriteBehindFile | null = null;
   #pins = 0;
@@ -110,7 +104,7 @@ export class Segment implements Closable {
     this.end = options.baseOffset;
     this.#stem = `${options.folder}/${paddedOffset(options.baseOffset)}`;
     this.path = `${this.#stem}.log`;
-    this.#index = this.#newIndex();
+    this.index = new StoredIndex(options, this, this.#stem);
     this.#cached = new CachedRanges(options.pageCache);
   }
 
@@ -126,11 +120,6 @@ export class Segment implements Closable {
     return new WriteBehindFile(disk.open(this.path, { create: true }), pace);
   }
 
-  get index(): SegmentIndex {
-    this.#index ??= this.#loadIndex();
-    return this.#index;
-  }
-
   /**
    * The transactions that were aborted in this segment, for reading. Null if its file is damaged, and
    * `rebuildTransactions` must come first.
@@ -141,6 +130,7 @@ export class Segment implements Closable {
     const found = readTransactionIndex(this.#options, this.#stem, this);
     if (typeof found === "string") this.#options.onIndexRebuilt(this.path, found);
     else this.#transactions = found;
+    if (this.#pins === 0) this.#options.idleFiles.used(this);
     return this.#transactions;
   }
 
@@ -222,13 +212,15 @@ export class Segment implements Closable {
     if (this.#pins === 0 && this.#file !== null) this.#options.idleFiles.used(this);
   }
 
+  get idleBytes(): number {
+    return this.#isIndexOnDisk ? (this.#transactions?.byteLength ?? 0) : 0;
+  }
+
   closeIdle(): void {
     this.#recentAppends = null;
     this.#file?.close();
     this.#file = null;
-    if (!this.#isIndexOnDisk) return;
-    this.#index = null;
-    this.#transactions = null;
+    if (this.#isIndexOnDisk) this.#transactions = null;
   }
 
   // ---- Writing ----
@@ -240,6 +232,7 @@ export class Segment implements Closable {
   append(bytes: Uint8Array, { isHot }: { isHot: boolean }): void {
     const position = this.size;
     this.trimFailedAppend();
+    this.index.spill(this.#options.pace);
     try {
       this.file.writeAt([bytes], position);
     } catch (error) {
@@ -261,8 +254,8 @@ export class Segment implements Closable {
   note(bytes: Uint8Array, at: number, position: number): void {
     if (position === 0) this.firstTimestamp = batch.maxTimestamp(bytes, at);
     this.#recentPositions.note(this.end, position);
-    this.index.note(bytes, at, position);
-    this.maxTimestamp = this.index.maxTimestamp;
+    this.index.tail.note(bytes, at, position);
+    this.maxTimestamp = this.index.tail.maxTimestamp;
     this.size = position + batch.byteLength(bytes, at);
     this.end = batch.nextOffset(bytes, at);
   }
@@ -276,8 +269,9 @@ export class Segment implements Closable {
 
   /** Removes everything from `position` on. The next offset is then `end`, and appends can follow. */
   truncate(position: number, end: number): void {
-    const { index } = this;
-    this.removeIndexFiles();
+    this.index.prepareTruncation(end);
+    this.#removeTransactionFile();
+    const index = this.index.tail;
     this.#transactions?.truncate(end);
     this.#recentPositions.clear();
     this.#recentAppends = null;
@@ -291,6 +285,7 @@ export class Segment implements Closable {
       index.note(header.bytes, header.at, header.position);
     this.maxTimestamp = index.maxTimestamp;
     if (position === 0) this.firstTimestamp = -1;
+    this.index.spill({ isSlow: false });
   }
 
   // ---- Reading ----
@@ -383,7 +378,7 @@ export class Segment implements Closable {
    */
   preload(offset: number, bytes: number): Promise<void> | null {
     const known = this.#recentPositions.get(offset);
-    const from = known >= 0 ? known : this.index.floor(offset);
+    const from = known >= 0 ? known : this.index.guessFloor(offset);
     const to = from + bytes + (known >= 0 ? 0 : scanBytes);
     return this.#cached.load(this.file, { from, to, size: this.size });
   }
@@ -475,20 +470,18 @@ export class Segment implements Closable {
 
   /**
    * Writes the index files of a segment that accepts no more appends. Returns them open, to be synced. On a
-   * full disk there are none, and the index stays in memory.
+   * full disk there are none, and the indexes stay in memory.
    */
   seal(): DiskFile[] {
-    this.index.seal();
-    const { index } = this;
     const transactions = this.transactions!;
     const { baseOffset, end, size: segmentBytes, firstTimestamp, maxTimestamp } = this;
     const segment = { baseOffset, end, segmentBytes, firstTimestamp, maxTimestamp };
-    const files = writeIndexFiles(this.#options, this.#stem, segment, { index, transactions });
-    if (files === null) return [];
     const { abortedFrom, openFrom, byteLength } = transactions;
+    const files = writeTransactionIndex(this.#options, this.#stem, segment, transactions);
+    if (files === null) return [];
     this.#transactionBounds = byteLength === 0 ? noTransactions : { abortedFrom, openFrom, byteLength };
     this.#isIndexOnDisk = true;
-    return files;
+    return [...files, ...(this.index.seal({ ...segment, hasTransactions: byteLength > 0 }) ?? [])];
   }
 
   /** What the index files say about this segment; null when they are missing or damaged. */
@@ -502,7 +495,7 @@ export class Segment implements Closable {
     this.end = indexed.end;
     this.firstTimestamp = indexed.firstTimestamp;
     this.maxTimestamp = indexed.maxTimestamp;
-    this.#index = null;
+    this.index.useFooters(indexed);
     this.#transactionBounds = indexed.transactions;
     this.#isIndexOnDisk = true;
   }
@@ -513,38 +506,40 @@ export class Segment implements Closable {
     this.end = written.end;
     this.firstTimestamp = written.firstTimestamp;
     this.maxTimestamp = written.maxTimestamp;
-    const { baseOffset, indexIntervalBytes: intervalBytes } = this.#options;
-    const { offsets, times, transactions } = written;
-    this.#index = SegmentIndex.of({ baseOffset, intervalBytes, offsets, times });
-    this.#transactions = TransactionIndex.of(transactions);
+    this.index.useEntries(written.offsets, written.times);
+    this.#transactions = TransactionIndex.of(written.transactions);
   }
 
-  /**
-   * Must be called before the segment changes: its index files would not cover the change. The transaction
-   * index must be valid.
-   */
+  /** For recovery, which then reads on from there. The index must have been resumed. */
+  resume(
+    from: Pick<WrittenSegment, "size" | "end" | "firstTimestamp">,
+    transactions: TransactionIndex,
+  ): void {
+    this.size = from.size;
+    this.end = from.end;
+    this.firstTimestamp = from.firstTimestamp;
+    this.maxTimestamp = this.index.tail.maxTimestamp;
+    this.#transactions = transactions;
+  }
+
+  /** Prepares a log's last segment for appends. Returns open files that must be synced. */
+  reopen(isSmall: boolean): DiskFile[] {
+    this.#removeTransactionFile();
+    return this.index.reopen(isSmall);
+  }
+
+  /** Must be called before the segment's file is replaced. */
   removeIndexFiles(): void {
-    // Loads the indexes while their files still exist.
-    this.#index = this.index;
+    this.#removeTransactionFile();
+    this.index.removeFiles();
+  }
+
+  /** The transaction index must be valid. It is loaded while its file still exists. */
+  #removeTransactionFile(): void {
     if (this.#transactionBounds.byteLength > 0) this.#transactions = this.transactions;
     this.#transactionBounds = noTransactions;
     this.#isIndexOnDisk = false;
-    removeIndexFiles(this.#options.disk, this.#stem);
-  }
-
-  #loadIndex(): SegmentIndex {
-    const found = readSegmentIndex(this.#options, this.#stem, this);
-    if (typeof found !== "string") return found;
-    this.#options.onIndexRebuilt(this.path, found);
-    this.#isIndexOnDisk = false;
-    const index = this.#newIndex();
-    for (const { bytes, at, position } of this.headers(0)) index.note(bytes, at, position);
-    return index;
-  }
-
-  #newIndex(): SegmentIndex {
-    const { baseOffset, indexIntervalBytes: intervalBytes } = this.#options;
-    return new SegmentIndex({ baseOffset, intervalBytes });
+    removeIndexFiles(this.#options.disk, this.#stem, ["txnindex"]);
   }
 
   // ---- Closing and deletion ----

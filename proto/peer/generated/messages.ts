@@ -785,6 +785,8 @@ export interface PullPart {
   records: Uint8Array;
   /** Tombstones and transaction markers below this offset may be missing from the leader's log; 0 if the follower is past it. With OFFSET_OUT_OF_RANGE it is the reason: the follower must copy the log again. */
   purgedEnd: number;
+  /** The leader has forgotten the producers whose last batch lies below this offset. */
+  expiredEnd: number;
 }
 
 export const pullPartTable: MessageTable<PullPart> = {
@@ -802,6 +804,7 @@ export const pullPartTable: MessageTable<PullPart> = {
     { id: 10, name: "readOffset", type: "sint64" },
     { id: 11, name: "records", type: "bytes" },
     { id: 12, name: "purgedEnd", type: "sint64" },
+    { id: 13, name: "expiredEnd", type: "sint64" },
   ],
 };
 

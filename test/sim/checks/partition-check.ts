@@ -1,11 +1,14 @@
 // test: the replicas of partitions, checked after every event of their broker: one leader for each leader
 // epoch, committed records on every leader and in-sync replica, a high watermark that never goes back, and
 // producer state that matches the log.
+
+import type { PartitionLog } from "../../../cluster/log/partition-log.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import type { CommittedLog } from "../committed-log.ts";
 import { isCompacted } from "../compaction-load.ts";
 import type { DiskBatch, DiskLog } from "../disk-log.ts";
+import { expiryMs } from "../plan.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
@@ -245,6 +248,8 @@ class ProducerCheck {
       const bytes = log.bytesOf(last).slice();
       // A marker may have raised the epoch. Offsets in transactions have no sequence numbers.
       if (batch.isControl(bytes, 0) || batch.baseSequence(bytes, 0) < 0) continue;
+      const ageMs = (partition.log as PartitionLog).folder.env.clock.wallMs() - batch.maxTimestamp(bytes, 0);
+      if (last.end <= partition.log.producerExpiry.end && ageMs >= expiryMs / 2) continue;
       const what = `producer ${batch.producerId(bytes, 0)} wrote the batch that ends at ${last.end}`;
       const where = `${topicName}-${index} on ${node.name} (${partition.role})`;
       const retry = partition.log.checkSequence(bytes, 0);

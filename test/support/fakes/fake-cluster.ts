@@ -1,6 +1,8 @@
 // test: a small Kafka cluster of fake brokers on a virtual network, which exchange real frames with clients.
 // `fault` decides about each request whether it is cut off, delayed, refused or ignored.
+
 import { limits } from "../../../base/limits.ts";
+import { MemoryBudget } from "../../../base/memory-budget.ts";
 import type { Env } from "../../../base/ports/env.ts";
 import type { Socket } from "../../../base/ports/network.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
@@ -137,7 +139,10 @@ export class FakeCluster {
   /** Removes all fetch sessions, as a restart of the broker does. */
   forgetSessions(id: number): void {
     const { random } = this.world.node(`b${id}`).env;
-    this.sessions.set(id, new FetchSessions({ slots: this.#sessionSlots, random }));
+    this.sessions.set(
+      id,
+      new FetchSessions({ memory: new MemoryBudget().of.sessions, slots: this.#sessionSlots, random }),
+    );
   }
 
   crash(id: number): void {

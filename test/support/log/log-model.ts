@@ -2,6 +2,7 @@
 // damaged files beside the segments. It is compared with plain arrays: it must have all durable records, and
 // no record that was never written at its offset. Lookups by time and by producer are compared, too, and
 // transactions.
+import type { MemoryBudget } from "../../../base/memory-budget.ts";
 import type { VirtualNode } from "../../../base/virtual/node.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
@@ -49,6 +50,7 @@ export async function openDirectory(
   onFailed = (_: string): void => {},
   more: {
     segmentFilesOpenMax?: number;
+    memory?: MemoryBudget;
     reserveBytes?: number;
     usesOsPolicy?: boolean;
     env?: ReturnType<VirtualNode["start"]>;
@@ -204,7 +206,7 @@ class LogModelRun {
     const { random } = this.#world;
     if (random.chance(0.5)) return;
     const names =
-      /\.(index|timeindex|txnindex|snapshot)$|leader-epoch-checkpoint$|recovery-point-offset-checkpoint$/;
+      /\.(index|timeindex|txnindex|snapshot|resume)$|leader-epoch-checkpoint$|recovery-point-offset-checkpoint$/;
     const paths = this.#node.disk.files().filter(({ path, bytes }) => names.test(path) && bytes.length > 0);
     if (paths.length === 0) return;
     for (let left = 1 + random.below(3); left > 0; left--)

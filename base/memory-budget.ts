@@ -1,0 +1,136 @@
+// core: the memory that one broker may use for buffers and caches. Each use has a fixed share, so no use can
+// starve another or wait for it. Caches have no share: they borrow what the others leave unused.
+//
+// A share is a target, not a wall. Its users check `free` before they begin something, and may always finish
+// it, so that a batch larger than the share still gets through.
+
+const MiB = 1024 * 1024;
+
+/** In sixteenths of the budget. */
+const shares = {
+  /** Requests that are arriving, waiting to start, or waiting for their records to be replicated. */
+  requests: 2,
+  /** Responses that the kernel has not accepted yet. */
+  responses: 4,
+  /** Records that followers have not acknowledged yet. */
+  replication: 2,
+  /** Appends that wait for a slow disk. */
+  writes: 2,
+  /** The keys of a compaction pass. */
+  compaction: 4,
+  /** Indexes of aborted transactions. The other indexes are searched in their files. */
+  indexes: 1,
+  /** Incremental fetch sessions. */
+  sessions: 1,
+  /** Records that were read ahead, and buffers that await reuse. */
+  caches: 0,
+} as const;
+
+export type MemoryUse = keyof typeof shares;
+export const memoryUses = Object.keys(shares) as readonly MemoryUse[];
+
+/** One thread gains nothing from more, and the page cache puts the rest of the machine to better use. */
+export const defaultBudgetBytesMax = 256 * MiB;
+const defaultBudgetBytesMin = 16 * MiB;
+
+/** `memoryBytes` is the broker's part of its container or machine. */
+export function defaultBudgetBytes(memoryBytes: number): number {
+  return Math.floor(Math.min(defaultBudgetBytesMax, Math.max(defaultBudgetBytesMin, memoryBytes / 4)));
+}
+
+export class MemoryBudget {
+  readonly bytes: number;
+  readonly of: Readonly<Record<MemoryUse, MemoryShare>>;
+
+  constructor(bytes: number = defaultBudgetBytesMax) {
+    this.bytes = bytes;
+    const entries = memoryUses.map((use) => [use, new MemoryShare(Math.floor((bytes * shares[use]) / 16))]);
+    this.of = Object.fromEntries(entries);
+  }
+
+  /** What caches may still borrow. They must shrink while it is negative. */
+  get unused(): number {
+    let { bytes } = this;
+    for (const use of memoryUses) bytes -= this.of[use].used;
+    return bytes;
+  }
+}
+
+export class MemoryShare {
+  readonly bytes: number;
+  #used = 0;
+  /** In the order of their arrival. */
+  readonly #waiters = new Set<() => void>();
+
+  constructor(bytes: number) {
+    this.bytes = bytes;
+  }
+
+  get used(): number {
+    return this.#used;
+  }
+
+  /** Negative while the share is overdrawn. */
+  get free(): number {
+    return this.bytes - this.#used;
+  }
+
+  /** True if more than half is in use. */
+  get isShort(): boolean {
+    return 2 * this.#used > this.bytes;
+  }
+
+  get waiting(): number {
+    return this.#waiters.size;
+  }
+
+  /** Takes memory, or returns it if `bytes` is negative. */
+  add(bytes: number): void {
+    this.#used += bytes;
+    if (bytes >= 0 || this.#waiters.size === 0) return;
+    for (const admit of this.#waiters) {
+      if (this.free <= 0) return;
+      this.#waiters.delete(admit);
+      admit();
+    }
+  }
+
+  /**
+   * For a caller that found nothing free. `admit` must take its memory before it returns, or all other
+   * waiters are admitted too. The returned function gives up the place in the queue.
+   */
+  wait(admit: () => void): () => void {
+    this.#waiters.add(admit);
+    return () => void this.#waiters.delete(admit);
+  }
+}
+
+/** What one owner holds of a share. Closing returns all of it, whatever the owner still had in progress. */
+export class MemoryHold {
+  readonly share: MemoryShare;
+  #bytes = 0;
+  #isClosed = false;
+
+  constructor(share: MemoryShare) {
+    this.share = share;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  add(bytes: number): void {
+    if (this.#isClosed) return;
+    this.#bytes += bytes;
+    this.share.add(bytes);
+  }
+
+  set(bytes: number): void {
+    if (bytes !== this.#bytes) this.add(bytes - this.#bytes);
+  }
+
+  close(): void {
+    this.set(0);
+    this.#isClosed = true;
+  }
+}

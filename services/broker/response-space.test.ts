@@ -1,0 +1,58 @@
+// test: fetches when the memory for responses is short.
+import { expect, it } from "vitest";
+import { fetchRequest, fixture, produceRequest, values } from "../../test/broker/broker-fixture.ts";
+
+/** Responses have 256 KiB, and the log has twenty batches of 20 kB and a small one. */
+async function backlog() {
+  const made = await fixture({ overrides: [`ottla.memory.budget.bytes=${2 ** 20}`] });
+  for (const value of [...new Array<string>(20).fill("x".repeat(20_000)), "last"])
+    await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
+  const fetch = (options = {}) => made.leader.fetch(fetchRequest(options), made.context());
+  return { made, fetch, share: made.leader.memory!.of.responses };
+}
+
+it("responses shrink with the free memory, down to one batch, whatever minimum the client wants", async () => {
+  const { made, fetch, share } = await backlog();
+  const counts = [];
+  for (const taken of [0, 90_000, 170_000]) {
+    share.add(taken);
+    counts.push(values(await made.run(fetch({ minBytes: 500_000, maxWaitMs: 60_000 }), 100)).length);
+  }
+  expect(counts).toEqual([3, 2, 1]);
+});
+
+it("without free memory, a consumer that keeps up is served, and the others wait for records in turn", async () => {
+  const { made, fetch, share } = await backlog();
+  share.add(share.bytes);
+  const served: number[][] = [];
+  const waiting = [5, 0, 9].map(async (offset) =>
+    served.push([offset, values(await fetch({ offset })).length]),
+  );
+  expect(values(await made.run(fetch({ offset: 20 })))).toEqual(["last"]);
+  await made.cluster.world.runFor(5_000);
+  expect([served, share.waiting]).toEqual([[], 3]);
+  share.add(-1);
+  await made.run(Promise.all(waiting));
+  expect(served.join(" ")).toBe("5,1 0,1 9,1");
+  expect(share.free).toBe(1);
+});
+
+it("no partition starves, although the client always lists them in the same order", async () => {
+  const { made, fetch } = await backlog();
+  const served = new Set<number>();
+  for (let n = 0; n < 40; n++) {
+    const response = await made.run(fetch({ partitions: [0, 0, 0, 0] }));
+    served.add([0, 1, 2, 3].findIndex((at) => values(response, at).length > 0));
+  }
+  expect([...served].sort()).toEqual([0, 1, 2, 3]);
+});
+
+it("a session that its client has abandoned is forgotten", async () => {
+  const made = await fixture({ overrides: ["connections.max.idle.ms=5000"] });
+  const { sessions } = made.leader.memory!.of;
+  await made.run(made.leader.fetch({ ...fetchRequest(), sessionEpoch: 0 }, made.context()));
+  await made.cluster.world.runFor(4_000);
+  expect(sessions.used).toBeGreaterThan(0);
+  await made.cluster.world.runFor(3_000);
+  expect(sessions.used).toBe(0);
+});
